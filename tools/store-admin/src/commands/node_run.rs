@@ -7,16 +7,15 @@ use std::time::Duration;
 
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NotReady, StartError};
 use tokio::signal::unix::{SignalKind, signal};
-use tracing_subscriber::EnvFilter;
+use tracing::Level;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::prelude::*;
 
 use crate::args::{GlobalArgs, LocalDataChoice, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::node_file;
 use crate::output;
 use crate::session::read_secret;
-
-/// The log filter unless `RUST_LOG` is set. The Raft library logs each of its steps at level info.
-const DEFAULT_FILTER: &str = "info,openraft=warn";
 
 /// How often a node that is not ready checks what it waits for.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
@@ -164,15 +163,23 @@ fn say(line: &str) {
     }
 }
 
+/// Logs what `RUST_LOG` selects: a level, and levels for modules, such as `info,tabularaft::raft=debug`.
 fn log_to_stderr() {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(DEFAULT_FILTER));
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    // The Raft library logs each of its steps at level info.
+    let default = || Targets::new().with_default(Level::INFO).with_target("openraft", Level::WARN);
+    let chosen = std::env::var("RUST_LOG").map_or_else(|_| Ok(default()), |filter| filter.parse());
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
         .with_ansi(io::stderr().is_terminal())
         // Reporting a failed write to a closed stderr would panic.
-        .log_internal_errors(false)
+        .log_internal_errors(false);
+    tracing_subscriber::registry()
+        .with(lines)
+        .with(chosen.as_ref().map_or_else(|_| default(), Clone::clone))
         .init();
+    if let Err(error) = chosen {
+        tracing::warn!(%error, "RUST_LOG is ignored: write it like info,tabularaft::raft=debug");
+    }
 }
 
 /// The signals that stop a node, and a watch.
