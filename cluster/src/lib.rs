@@ -64,7 +64,6 @@ mod simulation;
 mod table;
 mod tables;
 mod transaction;
-mod watch;
 mod write;
 
 pub use tabularaft_schema as schema;

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use tabularaft_store::{Change, HistoryEntry, LogIndex, Position, Store};
+use tokio::sync::watch;
 
 use super::error::SubscribeError;
 use super::position::ClusterPosition;
@@ -12,7 +13,6 @@ use super::selector::Selector;
 use crate::error::ReadError;
 use crate::replica::Replica;
 use crate::replica::read_index::ReadIndex;
-use crate::watch;
 
 /// How many entries a subscriber takes from the history at once. They stay in memory until it has used them, at most
 /// a megabyte each.

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use arc_swap::ArcSwapOption;
 use tabularaft_schema::NodeName;
-use tokio::sync::Mutex as AsyncMutex;
+use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::copy::BulkSession;
 use crate::error::StartError;
@@ -21,7 +21,6 @@ use crate::transaction::KnownTypes;
 use crate::transport::{
     Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Service, Session, TransportConfig,
 };
-use crate::watch;
 
 /// The parts that the builder has gathered.
 pub(crate) struct NodeParts {

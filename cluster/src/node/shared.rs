@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwapOption;
 use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
-use tokio::sync::Mutex as AsyncMutex;
+use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::node::config::NodeConfig;
 use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
 use crate::replica::Replica;
 use crate::rpc::client::Introduction;
+use crate::runtime;
 use crate::transaction::KnownTypes;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
-use crate::{runtime, watch};
 
 /// How long a stopped replica's files may stay open for reads that are under way.
 const FILES_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);

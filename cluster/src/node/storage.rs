@@ -12,13 +12,14 @@ use tabularaft_store::{
     DataDir, DataDirError, Identity, IdentityError, Incarnation, LogIndex, Removal, RetainedTables, Retired,
     Store, StoreOptions,
 };
+use tokio::sync::watch;
 
 use crate::error::StartError;
 use crate::node::config::NodeConfig;
 use crate::node::lifecycle::Reason;
 use crate::replica::Replica;
+use crate::runtime;
 use crate::simulation::{self, Mutation};
-use crate::{runtime, watch};
 
 /// The file that tests whether the disk is writable, and its size.
 const PROBE: &str = "probe";

@@ -20,10 +20,10 @@ use std::sync::Arc;
 use openraft::raft::AppendEntriesRequest;
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Position, Store};
+use tokio::sync::watch;
 
 use super::types::{LogId, TypeConfig, Vote, position};
 use crate::simulation::{self, Mutation};
-use crate::watch;
 
 /// Compares what leaders send with what this node holds.
 pub(super) struct DivergenceCheck {

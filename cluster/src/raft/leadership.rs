@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use super::types::TypeConfig;
 use crate::rpc::client::Peers;
-use crate::watch;
 use crate::{runtime, simulation};
 
 type Metrics = openraft::RaftMetrics<TypeConfig>;

@@ -4,14 +4,13 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
 
-use openraft::rt::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
-use openraft::{AsyncRuntime, OptionalSend, OptionalSync};
+use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use tracing::instrument::WithSubscriber as _;
 
-use crate::{runtime, watch};
+use crate::runtime;
 
-/// As [`TokioRuntime`], but randomness, blocking work and watched values come from sources that a simulation owns.
+/// As [`TokioRuntime`], but randomness and blocking work come from sources that a simulation owns.
 #[derive(Debug)]
 pub(crate) struct RaftRuntime(TokioRuntime);
 
@@ -24,7 +23,7 @@ impl AsyncRuntime for RaftRuntime {
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = RaftRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
-    type Watch = RaftWatch;
+    type Watch = <TokioRuntime as AsyncRuntime>::Watch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
@@ -108,77 +107,6 @@ impl rand::TryRng for RaftRng {
             chunk.iter_mut().zip(random).for_each(|(byte, random)| *byte = random);
         }
         Ok(())
-    }
-}
-
-/// Values that openraft watches.
-pub(crate) struct RaftWatch;
-
-/// The sender of a watched value.
-pub(crate) struct RaftSender<T>(watch::Sender<T>);
-
-/// A receiver of a watched value.
-pub(crate) struct RaftReceiver<T>(watch::Receiver<T>);
-
-impl<T> Clone for RaftSender<T> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
-}
-
-impl<T> Clone for RaftReceiver<T> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
-}
-
-impl Watch for RaftWatch {
-    type Sender<T: OptionalSend + OptionalSync> = RaftSender<T>;
-    type Receiver<T: OptionalSend + OptionalSync> = RaftReceiver<T>;
-    type Ref<'a, T: OptionalSend + 'a> = watch::Ref<'a, T>;
-
-    fn channel<T: OptionalSend + OptionalSync>(value: T) -> (RaftSender<T>, RaftReceiver<T>) {
-        let (sender, receiver) = watch::channel(value);
-        (RaftSender(sender), RaftReceiver(receiver))
-    }
-}
-
-impl<T: OptionalSend + OptionalSync> WatchSender<RaftWatch, T> for RaftSender<T> {
-    fn send(&self, value: T) -> Result<(), SendError<T>> {
-        if self.0.is_closed() {
-            return Err(SendError(value));
-        }
-        self.0.send_replace(value);
-        Ok(())
-    }
-
-    fn send_if_modified<F>(&self, modify: F) -> bool
-    where
-        F: FnOnce(&mut T) -> bool,
-    {
-        self.0.send_if_modified(modify)
-    }
-
-    fn borrow_watched(&self) -> watch::Ref<'_, T> {
-        self.0.borrow()
-    }
-
-    fn subscribe(&self) -> RaftReceiver<T> {
-        RaftReceiver(self.0.subscribe())
-    }
-}
-
-impl<T: OptionalSend + OptionalSync> WatchReceiver<RaftWatch, T> for RaftReceiver<T> {
-    async fn changed(&mut self) -> Result<(), RecvError> {
-        self.0.changed().await.map_err(|_| RecvError(()))
-    }
-
-    fn borrow_watched(&self) -> watch::Ref<'_, T> {
-        self.0.borrow()
-    }
-
-    fn borrow_and_update(&mut self) -> watch::Ref<'_, T> {
-        self.0.borrow_and_update()
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use openraft::{Config, Raft, SnapshotPolicy};
 use tabularaft_store::Store;
 use tabularaft_store::log::RaftLog;
+use tokio::sync::watch;
 use tracing::instrument::WithSubscriber as _;
 
 use super::divergence::DivergenceCheck;
@@ -18,7 +19,6 @@ use super::snapshot::Offering;
 use super::state_machine::StateMachine;
 use crate::node::config::NodeConfig;
 use crate::rpc::client::Peers;
-use crate::watch;
 
 /// What Raft needs to start.
 pub(crate) struct RaftParts {

@@ -11,11 +11,11 @@ use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tabularaft_store::{Batch, Staging, Store, StoreError, View};
+use tokio::sync::watch;
 
 use super::codec;
 use super::types::{Applied, Entry, LogId, StoredMembership, TypeConfig, log_id, position};
 use crate::simulation::{self, Mutation};
-use crate::watch;
 
 /// How many entries are applied before the view is published and other tasks may run.
 const RUN_ENTRIES_MAX: usize = 256;

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Incarnation, Position, Store};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::progress::{Loading, Rewriting};
@@ -36,12 +36,12 @@ use crate::rpc::address_book::NodeAddress;
 use crate::rpc::client::Peers;
 use crate::rpc::leader::LeaderClient;
 use crate::rpc::message::Electorate;
+use crate::runtime;
 use crate::write::hot::HotRecords;
 use crate::write::{
     Committed, EFFECTS_BYTES_MAX, ENTRY_BYTES, LockClient, Proposer, ProposerParts, Request, Rules,
     Sequencer, SequencerLimits, Submitted, Work, is_local, write_local,
 };
-use crate::{runtime, watch};
 
 /// Batches that may wait for the sequencer.
 const WORK_WAITING_MAX: usize = 1_024;

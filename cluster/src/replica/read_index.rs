@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use tabularaft_store::LogIndex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::error::ReadError;
 use crate::raft::RaftHandle;
 use crate::rpc::leader::LeaderClient;
 use crate::rpc::message::{Answer, Call, GROUP};
-use crate::{runtime, watch};
+use crate::runtime;
 
 const WAITING_MAX: usize = 16_384;
 /// The pause before the next attempt when there is no leader, or the node that was asked does not lead.

@@ -7,10 +7,11 @@ use std::time::Instant;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use tokio::sync::watch;
 
 use super::Replica;
 use crate::raft::Leadership;
-use crate::{runtime, watch};
+use crate::runtime;
 
 /// A task that brings the replica, or the cluster that it leads, to where it should be.
 pub(crate) trait Reconcile: Send + 'static {
@@ -81,7 +82,7 @@ impl Changes {
     }
 
     /// Waits for a change after what was seen.
-    async fn next(&mut self) -> Result<(), watch::Closed> {
+    async fn next(&mut self) -> Result<(), watch::error::RecvError> {
         tokio::select! {
             // All arms are cancel-safe: a change counts as seen only when its arm is ready.
             biased;

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeId;
 use tabularaft_store::Incarnation;
-
-use crate::watch;
+use tokio::sync::watch;
 
 /// How many nodes are remembered; the newest ids are kept.
 pub(crate) const ADDRESSES_MAX: usize = 1_024;

@@ -6,17 +6,18 @@ use std::time::{Duration, Instant};
 
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Store, View};
+use tokio::sync::watch;
 
 use crate::rpc::address_book::{ADDRESSES_MAX, AddressBook, NodeAddress};
 use crate::rpc::error::PeerError;
 use crate::rpc::fault_log::{FaultLog, Report};
 use crate::rpc::message::{Answer, Call, decode};
+use crate::runtime;
 use crate::simulation::{self, Mutation};
 use crate::transport::{
     ConnectError, Connection, Greeting, Hello, Lane, Observer, PeerIdentity, Pool, Refusal, Role,
     TransportConfig,
 };
-use crate::{runtime, watch};
 
 /// How long to wait for the answer to a call without a deadline, unless a large message is still being
 /// transferred.

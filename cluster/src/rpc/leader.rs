@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tokio::sync::watch;
+
 use crate::raft::Leadership;
 use crate::rpc::client::Peers;
 use crate::rpc::error::PeerError;
 use crate::rpc::message::{Answer, Call};
-use crate::{runtime, watch};
+use crate::runtime;
 
 /// The pause between two attempts to find a leader.
 const PAUSE: Duration = Duration::from_millis(100);

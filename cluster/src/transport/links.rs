@@ -14,12 +14,12 @@ use std::{
 use bytes::BytesMut;
 use tabularaft_schema::NodeName;
 use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::sync::watch;
 
 use super::{
     PeerIdentity, TransportConfig,
     clock::{self, Instant},
 };
-use crate::watch;
 
 /// How many bytes a link takes in while it holds them back; the rest stays with the sender, as it would with TCP.
 const HELD_BYTES_MAX: usize = 1 << 20;

@@ -2,11 +2,11 @@
 
 use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
+use tokio::sync::watch;
 use tokio::{sync::Semaphore, task::JoinSet};
 use tracing::{Instrument, debug, debug_span, info_span, warn};
 
 use crate::rpc::fault_log::{FaultLog, Report};
-use crate::watch;
 
 use super::{
     Admission, Closed, HandshakeError, Hello, Service, TransportConfig, TransportError, clock,

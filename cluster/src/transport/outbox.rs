@@ -6,7 +6,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use super::{
     Closed, TransportConfig,
@@ -15,7 +15,6 @@ use super::{
     parts::Outgoing,
     window::Window,
 };
-use crate::watch;
 
 /// Whether a message may overtake those that were sent before it on the same connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,9 +7,10 @@ use std::{
     time::Duration,
 };
 
+use tokio::sync::watch;
 use tracing::debug_span;
 
-use crate::{runtime, watch};
+use crate::runtime;
 
 use super::{
     ConnectError, Connection, Hello, Lane, TransportConfig,

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use tabularaft_store::Incarnation;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use super::rejection::Rejection;
 use super::request::{Committed, Op, Request};
@@ -23,7 +23,7 @@ use crate::raft::Leadership;
 use crate::rpc::client::Peers;
 use crate::rpc::leader::while_unchanged;
 use crate::rpc::message::{Answer, Call, GROUP, RequestOutcome, Sending, WriteBatch};
-use crate::{runtime, watch};
+use crate::runtime;
 
 /// Requests that may wait in the proposer, sent or not. The exactly-once window of an incarnation is larger.
 const WAITING_MAX: usize = 16_384;

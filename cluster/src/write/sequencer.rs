@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use tabularaft_schema::{Schema, Table};
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::decide::Decider;
@@ -23,7 +23,6 @@ use super::send_attempts::Attempts;
 use crate::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
 use crate::rpc::message::{RequestOutcome, Sending, WriteBatch};
 use crate::simulation::{self, Mutation};
-use crate::watch;
 
 /// Work for the sequencer. A caller that gets no answer asks the leader again.
 pub(crate) enum Work {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tabularaft::{Node, NodeBuilder, NodeName, StartError};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
 use super::disk::SimDisk;
@@ -54,6 +54,22 @@ enum Start {
     Failed(String),
 }
 
+/// A runtime with a paused clock, whose random choices come from the seed: the order in which it wakes tasks.
+#[cfg(tokio_unstable)]
+fn seeded_runtime(seed: &str) -> Runtime {
+    let seed = tokio::runtime::RngSeed::from_bytes(seed.as_bytes());
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).rng_seed(seed).build();
+    runtime.expect("a runtime without I/O needs nothing of the system")
+}
+
+#[cfg(not(tokio_unstable))]
+fn seeded_runtime(_seed: &str) -> Runtime {
+    panic!(
+        "the simulation needs `--cfg tokio_unstable`: add it to RUSTFLAGS, which replaces .cargo/config.toml"
+    )
+}
+
 impl Machine {
     pub(super) fn new(number: Host, seed: u64, network: &SimNetwork) -> Self {
         let address = address(number, 0);
@@ -77,8 +93,7 @@ impl Machine {
     pub(super) fn start(&mut self, polls_max: u64, adapt: impl FnOnce(NodeBuilder) -> NodeBuilder) {
         assert!(self.process.is_none(), "{} runs already", self.name);
         self.starts += 1;
-        let runtime = Builder::new_current_thread().enable_time().start_paused(true).build();
-        let runtime = runtime.expect("a runtime without I/O needs nothing of the system");
+        let runtime = seeded_runtime(&format!("{} {} {}", self.seed, self.number, self.starts));
         let alive = Arc::new(AtomicBool::new(true));
         let random = Random::new(self.seed, &format!("threads {} {}", self.number, self.starts));
         let threads = SimThreads::new(random);
