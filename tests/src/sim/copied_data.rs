@@ -118,6 +118,29 @@ fn a_node_whose_data_was_put_back_comes_back_as_a_new_member_and_acknowledges_no
     }
 }
 
+/// Only the leader knows what the node has acknowledged since the backup of its last start.
+#[test]
+fn a_restored_directory_is_detected_although_the_leader_does_not_answer_at_the_start() {
+    for seed in 0..3 {
+        let mut world = formed(seed);
+        let copy = world.machine(COPIED).disc.copy();
+        let written = write(&mut world, COPIED, "after the backup", 20);
+        world.machine(COPIED).kill();
+        world.machine(COPIED).disc.put_back(&copy);
+        assert!(node(&world, 0).is_some_and(Node::is_leader));
+        world.network.wires().block(0, COPIED);
+        restart(&mut world, COPIED);
+        world.wait(1_000, |_| false);
+        assert_eq!(counted(FOUND_PUT_BACK), 0, "seed {seed}: no other member knows");
+
+        world.network.wires().heal();
+        let id = |world: &World| node(world, COPIED).and_then(Node::standing).map(|standing| standing.node);
+        let has_rejoined = world.wait(20_000, |world| id(world) > Some(3) && serves(world, COPIED));
+        assert!(has_rejoined, "seed {seed}: it continues as {:?}", id(&world));
+        assert_eq!((written.len(), missing(&mut world, written).len()), (20, 0), "seed {seed}");
+    }
+}
+
 #[test]
 fn without_a_nonce_a_node_whose_data_was_put_back_acknowledges_what_was_never_written() {
     assert!(!put_back(0, true, Some(Mutation::CopiesTrusted)).is_empty());

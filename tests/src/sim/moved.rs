@@ -132,3 +132,17 @@ fn a_machine_that_lost_power_rejoins_from_another_address() {
     writes(&mut world, 2, "after");
     assert!(world.wait(TOGETHER_MS, all_are_announced));
 }
+
+#[test]
+fn an_advertised_name_that_does_not_resolve_is_tried_for_30_s_and_a_wrong_address_is_not() {
+    // A label of 64 letters is too long for DNS, so no name server is asked.
+    let unresolved = format!("{}.invalid:7100", "a".repeat(64));
+    for (advertised, tried_ms) in [(unresolved, 30_000..40_000), ("127.0.0.2:1".to_owned(), 0..10_000)] {
+        let mut world = form_of(0, 1, 2);
+        let (peer, began_ms) = (world.machine(0).address.to_string(), world.now_ms());
+        world.machine(1).start(u64::MAX, |builder| builder.advertise(&advertised).join(peer));
+        assert!(world.wait(60_000, |world| world.machines()[1].start_error().is_some()));
+        let (why, after_ms) = (world.machines()[1].start_error().unwrap(), world.now_ms() - began_ms);
+        assert!(why.contains(&advertised) && tried_ms.contains(&after_ms), "after {after_ms} ms: {why}");
+    }
+}
