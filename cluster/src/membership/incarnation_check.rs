@@ -130,7 +130,12 @@ impl Reconcile for IncarnationCheck {
     const PAUSE_MS: u64 = ASK_EVERY_MS;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        if !discovery::is_found(replica)
+        if let Some((term, node)) =
+            replica.raft().and_then(|raft| raft.outdated_in()).zip(self.node.upgrade())
+        {
+            let outdated = IncarnationStatus::Outdated { newest: replica.incarnation.start, term };
+            node.accept_later(Arc::downgrade(replica), outdated);
+        } else if !discovery::is_found(replica)
             && !simulation::has(Mutation::CopiesTrusted)
             && let Some(address) = self.asked_next.next_of(other_members(replica))
         {
@@ -145,10 +150,8 @@ impl Reconcile for IncarnationCheck {
 }
 
 async fn ask(peers: &Peers, replica: &Replica, address: &str, within_ms: u64) -> Option<IncarnationStatus> {
-    // After a machine crash the log may be incomplete, which `crash_rejoin` handles. While Raft runs, it changes.
-    let last = replica
-        .last_position()
-        .filter(|_| !replica.crash_state.began_after_crash() && replica.raft().is_none());
+    // While Raft runs, the log changes, and `raft::restored_log` checks it.
+    let last = replica.complete_until().filter(|_| replica.raft().is_none());
     let call = Call::CheckIncarnation { incarnation: replica.incarnation, last };
     match peers.call_until(address, &call, runtime::now() + runtime::ms(within_ms)).await {
         Ok(Answer::Incarnation(status)) => Some(status),

@@ -14,6 +14,7 @@ use tabularaft_store::{LogIndex, Position};
 
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
+use super::restored_log::RestoredLogCheck;
 use super::state_machine::StateMachine;
 use super::types::{Applied, Payload, Peer, TypeConfig, position};
 use crate::error::ReadError;
@@ -44,6 +45,7 @@ pub(crate) struct RaftHandle {
     pub(super) raft: Raft<TypeConfig, StateMachine>,
     pub(super) heard: HeardLeaders,
     pub(super) divergence: Arc<DivergenceCheck>,
+    pub(super) restored_log: Arc<RestoredLogCheck>,
     pub(super) majority: MajorityWatch,
 }
 
@@ -229,9 +231,12 @@ impl RaftHandle {
 
     /// The last log position that the node has acknowledged to this leader.
     pub(crate) fn acknowledged_by(&self, node: NodeId) -> Option<Position> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.replication.as_ref()?.get(&node).copied().flatten().map(|at| position(&at))
+        super::hearing::acknowledged_by(&self.raft.metrics().borrow_watched(), node)
+    }
+
+    /// The term of the leader to which this node has acknowledged more entries than it started with.
+    pub(crate) fn outdated_in(&self) -> Option<u64> {
+        self.restored_log.outdated_in()
     }
 
     pub(crate) async fn hand_over_to(&self, node: NodeId) -> Result<(), RaftError> {

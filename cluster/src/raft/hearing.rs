@@ -10,13 +10,24 @@ use std::time::{Duration, Instant};
 
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
+use serde::{Deserialize, Serialize};
+use tabularaft_store::Position;
 
-use super::types::{TypeConfig, Vote};
+use super::types::{TypeConfig, Vote, position};
 use crate::node::config::NodeConfig;
 use crate::runtime;
 
 type Metrics = openraft::RaftMetrics<TypeConfig>;
 type MetricsReceiver = openraft::type_config::alias::WatchReceiverOf<TypeConfig, Metrics>;
+
+/// What a leader sends with each append and each heartbeat. Wire format.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct LeaderReport {
+    /// Whether a majority has answered the sender within its `election_ms`.
+    pub(super) majority_answers: bool,
+    /// The last entry that the receiver has acknowledged to the sender.
+    pub(super) acknowledged: Option<Position>,
+}
 
 /// Whether a majority answers this leader, and accepts its entries: heartbeats and entries use different
 /// connections.
@@ -44,9 +55,13 @@ impl MajorityWatch {
         let _ = self.metrics.set(metrics);
     }
 
-    pub(super) fn is_answered(&self) -> bool {
-        self.metrics.get().is_some_and(|metrics| majority_answered(&metrics.borrow_watched(), self.within))
-            && self.commits()
+    pub(super) fn report_for(&self, follower: u64) -> LeaderReport {
+        let Some(metrics) = self.metrics.get() else { return LeaderReport::default() };
+        let (is_answered, acknowledged) = {
+            let metrics = metrics.borrow_watched();
+            (majority_answered(&metrics, self.within), acknowledged_by(&metrics, follower))
+        };
+        LeaderReport { majority_answers: is_answered && self.commits(), acknowledged }
     }
 
     /// Whether entries are committed, if there are any to commit.
@@ -90,6 +105,11 @@ pub(super) fn majority_answered(metrics: &Metrics, within: Duration) -> bool {
     }
     let is_alone = metrics.membership_config.membership().voter_ids().eq([metrics.id]);
     is_alone || metrics.last_quorum_acked.as_ref().is_some_and(|at| at.elapsed() < within)
+}
+
+/// The last entry that the follower has acknowledged to this leader.
+pub(super) fn acknowledged_by(metrics: &Metrics, follower: u64) -> Option<Position> {
+    metrics.replication.as_ref()?.get(&follower)?.as_ref().map(position)
 }
 
 /// Which leaders this node last heard from.

@@ -12,6 +12,7 @@ mod log_filter;
 mod log_store;
 mod network;
 mod offline_apply;
+mod restored_log;
 mod runtime;
 mod server;
 mod snapshot;

@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::codec;
-use super::hearing::MajorityWatch;
+use super::hearing::{LeaderReport, MajorityWatch};
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::types::{Peer, TypeConfig, Vote};
@@ -44,11 +44,7 @@ const RECONNECT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(super) enum RaftMessage {
-    Append {
-        request: AppendEntriesRequest<TypeConfig>,
-        /// Whether a majority has answered the sender within its `election_ms`.
-        majority_answers: bool,
-    },
+    Append { request: AppendEntriesRequest<TypeConfig>, report: LeaderReport },
     Vote(VoteRequest<TypeConfig>),
     PreVote(VoteRequest<TypeConfig>),
     TransferLeader(TransferLeaderRequest<TypeConfig>),
@@ -146,8 +142,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
-        let majority_answers = self.majority.is_answered();
-        match self.call(&RaftMessage::Append { request: rpc, majority_answers }, &option).await? {
+        let report = self.majority.report_for(self.target);
+        match self.call(&RaftMessage::Append { request: rpc, report }, &option).await? {
             RaftAnswer::Append(answer) => Ok(answer),
             _ => Err(unexpected()),
         }
@@ -171,12 +167,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
                     return Err(error);
                 }
             };
-            let majority = self.majority.clone();
+            let (majority, target) = (self.majority.clone(), self.target);
             let answers = input
-                .then(move |request| {
-                    let answered = majority.is_answered();
-                    append(connection.clone(), request, answered)
-                })
+                .then(move |request| append(connection.clone(), request, majority.report_for(target)))
                 .buffered(APPENDS_IN_FLIGHT);
             // The pipeline ends at the first request that did not succeed completely; openraft then starts a new
             // one.
@@ -253,11 +246,11 @@ impl RaftNetworkV2<TypeConfig> for Link {
 async fn append(
     connection: Connection,
     request: AppendEntriesRequest<TypeConfig>,
-    majority_answers: bool,
+    report: LeaderReport,
 ) -> BoxFuture<'static, Rpc<StreamAppendResult<TypeConfig>>> {
     let first = request.prev_log_id;
     let last = request.entries.last().map(|entry| entry.log_id).or(first);
-    let sent = match encode(&RaftMessage::Append { request, majority_answers }) {
+    let sent = match encode(&RaftMessage::Append { request, report }) {
         Ok(bytes) => connection.start(bytes, Order::Kept).await.map_err(|error| unreachable(&error)),
         Err(error) => Err(error),
     };

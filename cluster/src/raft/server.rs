@@ -85,9 +85,16 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
 }
 
 async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
-    let RaftHandle { raft, heard, divergence, .. } = handle;
+    let RaftHandle { raft, heard, divergence, restored_log, .. } = handle;
+    if let RaftMessage::Append { request, report } = &message {
+        restored_log.note_leader(request.vote.leader_id.term, report.acknowledged);
+    }
+    if restored_log.outdated_in().is_some() {
+        // The node neither votes nor acknowledges until it has rejoined.
+        return send(reply, &RaftAnswer::Stopped);
+    }
     let answer = match message {
-        RaftMessage::Append { request, majority_answers } => {
+        RaftMessage::Append { request, report } => {
             if divergence.contradicts_entries(&request) {
                 return send(reply, &RaftAnswer::Stopped);
             }
@@ -97,7 +104,7 @@ async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
             if let Ok(taken) = &answer
                 && !matches!(taken, AppendEntriesResponse::HigherVote(_))
             {
-                heard.note(&vote, at, majority_answers);
+                heard.note(&vote, at, report.majority_answers);
             }
             answer.map(RaftAnswer::Append)
         }

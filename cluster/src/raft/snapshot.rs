@@ -152,6 +152,8 @@ impl RaftHandle {
         if self.divergence.contradicts_snapshot(offer.vote.leader_id.voted_for, offer.last_log_id.as_ref()) {
             return Err("this node has applied entries that the voters forgot".to_owned());
         }
+        // A snapshot replaces the log, so the log that this node started with no longer matters.
+        self.restored_log.note_leader(offer.vote.leader_id.term, None);
         let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
         let peers = Arc::clone(&replica.peers);
         let copy = OpenedCopy::offered(peers, offer.address, offer.token, at, offer.image, offer.tables);

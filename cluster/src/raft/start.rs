@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use openraft::{Config, Raft, SnapshotPolicy};
-use tabularaft_store::Store;
 use tabularaft_store::log::RaftLog;
+use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
 use tracing::instrument::WithSubscriber as _;
 
@@ -15,6 +15,7 @@ use super::leadership::{self, Leadership};
 use super::log_filter;
 use super::log_store::LogStore;
 use super::network::Network;
+use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
 use super::state_machine::StateMachine;
 use crate::node::config::NodeConfig;
@@ -32,6 +33,8 @@ pub(crate) struct RaftParts {
     pub(crate) leadership: watch::Sender<Leadership>,
     /// Receives the leader whose entries contradict what this node has applied.
     pub(crate) contradicted_by: watch::Sender<Option<u64>>,
+    /// The end of the log, if the log should have every entry that this node has acknowledged.
+    pub(crate) complete_until: Option<Position>,
     /// Whether this node starts elections; see [`RaftHandle::campaigns`].
     pub(crate) campaigns: bool,
 }
@@ -58,10 +61,9 @@ pub(crate) async fn start(
         .map_err(|error| RaftError::Failed(error.to_string()))?;
     majority.begin(raft.metrics());
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
-    Ok((
-        RaftHandle { raft, heard: HeardLeaders::default(), divergence: Arc::new(divergence), majority },
-        watch,
-    ))
+    let (divergence, restored_log) =
+        (Arc::new(divergence), Arc::new(RestoredLogCheck::new(parts.complete_until)));
+    Ok((RaftHandle { raft, heard: HeardLeaders::default(), divergence, restored_log, majority }, watch))
 }
 
 fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openraft::ConfigError> {

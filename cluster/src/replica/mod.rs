@@ -169,6 +169,11 @@ impl Replica {
         self.log.bounds().last.max(self.store.view().applied())
     }
 
+    /// The end of the log, unless a machine crash may have shortened it, which `crash_rejoin` handles.
+    pub(crate) fn complete_until(&self) -> Option<Position> {
+        self.last_position().filter(|_| !self.crash_state.began_after_crash())
+    }
+
     /// Applies what is known to be committed, for a node that starts without Raft.
     pub(crate) async fn replay(&self) -> Result<(), StartError> {
         let (store, log) = (Arc::clone(&self.store), self.log.clone());
@@ -201,6 +206,7 @@ impl Replica {
             applied: idle.applied,
             leadership: idle.leadership,
             contradicted_by: idle.contradicted_by,
+            complete_until: self.complete_until(),
             campaigns,
         };
         let (raft, watching) =
