@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Fingerprint, NodeId, NodeName};
 
 use crate::error::Mismatch;
-use crate::membership::reachability::{lives, reach};
+use crate::membership::reachability::{NotReached, lives, reach};
 use crate::replica::Replica;
 
 /// How long a joiner's address is tried.
@@ -48,7 +48,7 @@ pub(crate) enum CheckReply {
     NotReady(String),
     /// The peer cannot reach the joiner at its advertised address.
     Unreachable {
-        why: String,
+        why: NotReached,
     },
 }
 

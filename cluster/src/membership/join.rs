@@ -12,6 +12,7 @@ use tabularaft_store::{Incarnation, LogIndex, Retired};
 use super::compatibility::{CheckReply, CheckRequest};
 use super::export_tables::{self, LocalData};
 use super::former_state::{Former, on_disk};
+use super::reachability::NotReached;
 use crate::copy::OpenedCopy;
 use crate::error::JoinError;
 use crate::membership::outcome::{Joined, RemoveOptions};
@@ -170,18 +171,7 @@ async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Opt
         settings: node.config.shared(),
         tables: declared_tables()?,
     };
-    let peers = peers_before_admission(node, None);
-    let answer = peers
-        .call_until(peer, &Call::JoinCheck(Box::new(request)), runtime::now() + runtime::ms(10_000))
-        .await;
-    peers.close().await;
-    let reply = match answer {
-        Ok(Answer::JoinCheck(reply)) => *reply,
-        Ok(Answer::Failed(why)) => return Err(JoinError::NotReady(format!("{peer}: {why}"))),
-        Ok(other) => return Err(JoinError::NotReady(format!("{peer} answered {other:?}"))),
-        Err(error) => return Err(unreachable(peer, error)),
-    };
-    match reply {
+    match ask_for_check(node, peer, request).await? {
         CheckReply::Yourself => Ok(None),
         CheckReply::AlreadyMember { members } => {
             let cluster = cluster.map(|cluster| cluster.name).unwrap_or_default();
@@ -190,9 +180,11 @@ async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Opt
         CheckReply::Incompatible(differences) => Err(JoinError::Incompatible { differences }),
         CheckReply::NameTaken { by } => Err(JoinError::NameTaken { name: node.name.clone(), by }),
         CheckReply::NotReady(why) => Err(JoinError::NotReady(why)),
-        CheckReply::Unreachable { why } => {
-            Err(JoinError::Unreachable { peer: peer.to_owned(), advertise: node.advertise.clone(), why })
-        }
+        CheckReply::Unreachable { why } => Err(JoinError::Unreachable {
+            peer: peer.to_owned(),
+            advertise: node.advertise.clone(),
+            why: why.to_string(),
+        }),
         // If its own cluster welcomes this node, that cluster has removed it.
         CheckReply::Welcome { cluster_id, .. }
             if members > 1 && !rejoins && cluster.as_ref().is_none_or(|own| own.id != cluster_id) =>
@@ -204,6 +196,32 @@ async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Opt
             let leader = leader.map_or_else(|| peer.to_owned(), |(_, address)| address);
             Ok(Some(Welcome { cluster_id, leader }))
         }
+    }
+}
+
+/// The peer's reply. The request is repeated until the deadline of an admission while the peer cannot resolve the
+/// name that this node advertises.
+async fn ask_for_check(
+    node: &NodeShared,
+    peer: &str,
+    request: CheckRequest,
+) -> Result<CheckReply, JoinError> {
+    let (call, deadline) = (Call::JoinCheck(Box::new(request)), runtime::now() + ADMISSION_TIMEOUT);
+    loop {
+        let peers = peers_before_admission(node, None);
+        let answer = peers.call_until(peer, &call, runtime::now() + runtime::ms(10_000)).await;
+        peers.close().await;
+        let reply = match answer {
+            Ok(Answer::JoinCheck(reply)) => *reply,
+            Ok(Answer::Failed(why)) => return Err(JoinError::NotReady(format!("{peer}: {why}"))),
+            Ok(other) => return Err(JoinError::NotReady(format!("{peer} answered {other:?}"))),
+            Err(error) => return Err(unreachable(peer, error)),
+        };
+        let is_unresolved = matches!(reply, CheckReply::Unreachable { why: NotReached::Unresolved(_) });
+        if !is_unresolved || runtime::now() >= deadline || node.is_stopping() {
+            return Ok(reply);
+        }
+        tracing::warn!(peer, advertise = node.advertise, "the peer cannot resolve the name of this node yet");
     }
 }
 

@@ -1,11 +1,12 @@
 //! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
 
+use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 
 use crate::replica::Replica;
 use crate::rpc::message::{self, Answer, Call, Presence};
 use crate::runtime;
-use crate::transport::{Lane, Order};
+use crate::transport::{ConnectError, Lane, Order};
 
 /// Pause between two attempts.
 const PAUSE_MS: u64 = 100;
@@ -13,6 +14,16 @@ const PAUSE_MS: u64 = 100;
 const SIGN_OF_LIFE_MS: u64 = 1_000;
 /// How long a node is dialed before it counts as dead. Longer than the pool's pause after a failed attempt.
 const RETRIES_MS: u64 = 1_200;
+
+/// Why a joiner was not reached. Wire format.
+#[derive(Debug, Clone, Serialize, Deserialize, thiserror::Error)]
+pub(crate) enum NotReached {
+    /// The host name does not resolve. The record of a new host often appears some seconds after its start.
+    #[error("{0}")]
+    Unresolved(String),
+    #[error("{0}")]
+    Other(String),
+}
 
 /// Dials the address that a joiner advertises until the node of this name answers there. A name that does not
 /// resolve yet is looked up again until the time is over.
@@ -25,20 +36,22 @@ pub(super) async fn reach(
     name: &NodeName,
     address: &str,
     within_ms: u64,
-) -> Result<(), String> {
+) -> Result<(), NotReached> {
     // The joiner may have a cluster of its own, which rejects members of other clusters.
     let peers = replica.peers.anonymous(None);
     let deadline = runtime::now() + runtime::ms(within_ms);
-    let mut why = format!("no answer within {within_ms} ms");
+    let mut why = NotReached::Other(format!("no answer within {within_ms} ms"));
     let reached = async {
         loop {
             match peers.connect(address, Lane::Calls, None).await {
                 Ok(connection) => match &connection.peer().name {
                     Some(found) if found == name => return Ok(()),
-                    Some(found) => return Err(format!("the node there is {found}")),
-                    None => why = "the node there does not say its name".to_owned(),
+                    Some(found) => return Err(NotReached::Other(format!("the node there is {found}"))),
+                    None => why = NotReached::Other("the node there does not say its name".to_owned()),
                 },
-                Err(error) => why = error.to_string(),
+                Err(ConnectError::BackingOff { .. }) => {}
+                Err(error @ ConnectError::Resolve { .. }) => why = NotReached::Unresolved(error.to_string()),
+                Err(error) => why = NotReached::Other(error.to_string()),
             }
             runtime::sleep(runtime::ms(PAUSE_MS)).await;
         }
