@@ -7,7 +7,14 @@ use std::time::Duration;
 use tabularaft_tests::chaos::{Plan, UNTRUE, Weakness};
 
 fn plan(seed: u64, seconds: u64) -> Plan {
-    Plan { seed, length: Duration::from_secs(seconds), history: None, weakness: Weakness::None, faults: true }
+    Plan {
+        seed,
+        length: Duration::from_secs(seconds),
+        history: None,
+        weakness: Weakness::None,
+        faults: true,
+        only: Vec::new(),
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use super::fault::Kind;
 use super::node::{self, NodeArgs, Weakness};
 use super::run::{Plan, Report};
 
 const USAGE: &str = "\
-usage: cargo xtask chaos [--minutes M | --seconds S] [--seed N] [--history DIR] [--trace] [--calm] [--weaken WHAT]
+usage: cargo xtask chaos [--minutes M | --seconds S] [--seed N] [--history DIR] [--trace] [--calm] [--only WORD]… [--weaken WHAT]
 Fails when a client was told what is not true, and when nothing is written for 5 s while a majority lives: longer where other
 programs had the processors, which it says.
   --minutes M      lets things go wrong for so long (default 3)
@@ -16,6 +17,7 @@ programs had the processors, which it says.
   --history DIR    keeps what clients asked and were told, as JSON lines, in lists-N.jsonl and records-N.jsonl
   --trace          says what was done to the nodes, also when nothing was found
   --calm           lets nothing go wrong
+  --only WORD      only the faults with this word in their name, such as kill, cut, star or guest
   --weaken WHAT    unchecked-reads or stale-reads: nodes that are wrong on purpose, which the checks must find
 ";
 
@@ -60,7 +62,8 @@ fn said(done: Result<(), String>) -> ExitCode {
 fn parse(arguments: &[String]) -> Option<(Plan, bool)> {
     let seed = std::time::UNIX_EPOCH.elapsed().ok()?.as_secs();
     let length = Duration::from_secs(180);
-    let mut plan = Plan { seed, length, history: None, weakness: Weakness::None, faults: true };
+    let mut plan =
+        Plan { seed, length, history: None, weakness: Weakness::None, faults: true, only: Vec::new() };
     let mut trace = false;
     let mut words = arguments.iter().map(String::as_str);
     while let Some(word) = words.next() {
@@ -72,6 +75,10 @@ fn parse(arguments: &[String]) -> Option<(Plan, bool)> {
             "--seed" => plan.seed = words.next()?.parse().ok()?,
             "--history" => plan.history = Some(PathBuf::from(words.next()?)),
             "--weaken" => plan.weakness = Weakness::of(words.next()?)?,
+            "--only" => {
+                let names_a_fault = |word: &&str| Kind::ALL.iter().any(|kind| kind.name().contains(word));
+                plan.only.push(words.next().filter(names_a_fault)?.to_owned());
+            }
             "--calm" => plan.faults = false,
             "--trace" => trace = true,
             _ => return None,
@@ -110,6 +117,8 @@ mod tests {
         assert_eq!((plan.length, plan.seed, trace), (Duration::from_secs(1_800), 7, true));
         assert_eq!(plan.history, Some("kept".into()));
         assert!(parse(&words("--minutes")).is_none());
+        assert_eq!(parse(&words("--only star --only guest")).unwrap().0.only, ["star", "guest"]);
+        assert!(parse(&words("--only comet")).is_none());
         assert!(parse(&words("--hours 1")).is_none());
     }
 }

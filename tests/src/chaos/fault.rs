@@ -30,8 +30,10 @@ pub(super) enum Kind {
     OneWayCut,
     /// Two nodes do not reach each other; others reach both.
     PartialCut,
-    /// Links are left only from one node to all others.
+    /// Links are left only from one voter to all other nodes.
     StarShapedCut,
+    /// The same around a learner: no voter reaches another one, so there is no majority.
+    StarAroundLearner,
     /// What is sent to it goes over a link of 10 Mbit/s.
     NarrowLink,
     /// Shut down cleanly and started again.
@@ -58,6 +60,7 @@ pub(super) enum Kind {
 const SILENT_CONNECTIONS: usize = 1_500;
 
 impl Kind {
+    /// The kinds that are drawn. [`Kind::StarAroundLearner`] follows from the node that is hit.
     pub(super) const ALL: [Self; 18] = [
         Self::Kill,
         Self::KillOfTwo,
@@ -99,6 +102,7 @@ impl Kind {
             Self::OneWayCut => ("one-way cut", "after one-way cut"),
             Self::PartialCut => ("partial cut", "after partial cut"),
             Self::StarShapedCut => ("star-shaped cut", "after star-shaped cut"),
+            Self::StarAroundLearner => ("star around a learner", "after star around a learner"),
             Self::NarrowLink => ("narrow link", "after narrow link"),
             Self::Restart => ("restart", "after restart"),
             Self::Move => ("move to another port", "after move to another port"),
@@ -116,7 +120,12 @@ impl Kind {
     pub(super) fn is_cut(self) -> bool {
         matches!(
             self,
-            Self::Isolation | Self::OneWayCut | Self::PartialCut | Self::StarShapedCut | Self::NarrowLink
+            Self::Isolation
+                | Self::OneWayCut
+                | Self::PartialCut
+                | Self::StarShapedCut
+                | Self::StarAroundLearner
+                | Self::NarrowLink
         )
     }
 
@@ -126,6 +135,7 @@ impl Kind {
             self,
             Self::KillOfTwo
                 | Self::StarShapedCut
+                | Self::StarAroundLearner
                 | Self::Leave
                 | Self::LeaveWithOneDead
                 | Self::Removal
@@ -162,14 +172,15 @@ impl Fault {
         self.hit().contains(&number)
     }
 
-    /// The nodes without which all others reach each other.
-    pub(super) fn away(self) -> Vec<usize> {
+    /// Whether the node is one of those without which all others reach each other.
+    pub(super) fn takes_away(self, number: usize) -> bool {
         match self.kind {
-            Kind::KillOfTwo => vec![self.one, self.other],
-            Kind::LeaveWithOneDead => vec![self.other],
+            Kind::KillOfTwo => self.hits(number),
+            Kind::LeaveWithOneDead => number == self.other,
             // A leader in the center reaches all nodes.
-            Kind::StarShapedCut | Kind::Leave | Kind::ComeOrGo => Vec::new(),
-            _ => vec![self.one],
+            Kind::StarShapedCut | Kind::Leave | Kind::ComeOrGo => false,
+            Kind::StarAroundLearner => number != self.one,
+            _ => number == self.one,
         }
     }
 
@@ -186,7 +197,9 @@ impl Fault {
             Kind::Isolation => on_machines(fleet, |machines| machines.isolate(one as u8)),
             Kind::OneWayCut => on_machines(fleet, |machines| machines.cut(one as u8, other as u8)),
             Kind::PartialCut => on_machines(fleet, |machines| machines.part(one as u8, other as u8)),
-            Kind::StarShapedCut => on_machines(fleet, |machines| cut_to_star(machines, one as u8)),
+            Kind::StarShapedCut | Kind::StarAroundLearner => {
+                on_machines(fleet, |machines| cut_to_star(machines, one as u8))
+            }
             Kind::NarrowLink => on_machines(fleet, |machines| machines.narrow(one as u8, true)),
             Kind::Restart => fleet.restart(one).await,
             Kind::Move => {

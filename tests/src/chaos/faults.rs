@@ -4,18 +4,23 @@ use std::time::Duration;
 
 use super::fault::{Fault, Kind};
 use super::fleet::Fleet;
+use super::gaps::GAP_MAX;
 use crate::sim::random::Random;
 
 /// Chooses faults at random and injects them.
 pub(super) struct Faults {
     random: Random,
+    kinds: Vec<Kind>,
     /// The kinds that are still to come before any kind is repeated.
     deck: Vec<Kind>,
 }
 
 impl Faults {
-    pub(super) fn new(seed: u64) -> Self {
-        Self { random: Random::new(seed, "faults"), deck: Vec::new() }
+    /// Faults of the kinds whose names contain one of the words of `only`; of all kinds if it is empty.
+    pub(super) fn new(seed: u64, only: &[String]) -> Self {
+        let is_chosen = |kind: &Kind| only.is_empty() || only.iter().any(|word| kind.name().contains(word));
+        let kinds = Kind::ALL.into_iter().filter(is_chosen).collect();
+        Self { random: Random::new(seed, "faults"), kinds, deck: Vec::new() }
     }
 
     /// Injects a fault, perhaps a second one while it lasts, and ends both.
@@ -28,6 +33,10 @@ impl Faults {
             false => None,
         };
         self.last(200, 5_000).await;
+        if first.is_some_and(|fault| fault.kind == Kind::StarShapedCut) {
+            // Writes must return while the cut lasts, not because it ends.
+            tokio::time::sleep(GAP_MAX).await;
+        }
         if second.is_some() {
             self.begin(fleet, second, &mut lasting).await?;
             self.last(200, 3_000).await;
@@ -65,6 +74,7 @@ impl Faults {
             kind if kind.is_cut() && fleet.machines.is_none() => Kind::Pause,
             // A node that leaves or is removed while others are away could take the last majority with it.
             kind if kind.is_alone() && besides.is_some() => Kind::Restart,
+            Kind::StarShapedCut if !fleet.standing(one).await?.votes => Kind::StarAroundLearner,
             kind => kind,
         };
         let one = match kind {
@@ -79,7 +89,7 @@ impl Faults {
     /// Draws every kind once before any is repeated.
     fn draw(&mut self) -> Kind {
         if self.deck.is_empty() {
-            self.deck = Kind::ALL.to_vec();
+            self.deck = self.kinds.clone();
         }
         let at = self.random.below(self.deck.len() as u64) as usize;
         self.deck.swap_remove(at)

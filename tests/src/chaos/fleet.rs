@@ -97,7 +97,7 @@ impl Fleet {
     /// Begins a period: `fault` names it, and `lasting` holds the faults that are active in it.
     pub(super) fn period(&mut self, fault: &'static str, lasting: &[Fault]) {
         let members = self.members();
-        let away = |number: &&usize| lasting.iter().any(|fault| fault.away().contains(number));
+        let away = |number: &&usize| lasting.iter().any(|fault| fault.takes_away(**number));
         let away = members.iter().filter(away).count();
         // The number of voters is odd, except that both of two members vote.
         let can_be_away = if members.len() < 3 { 0 } else { (members.len() - 1) / 2 };

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+/// The longest allowed write gap while a majority is alive, on an otherwise idle machine.
+pub(super) const GAP_MAX: Duration = Duration::from_secs(5);
+
 /// The fault that is active from a moment on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {

@@ -223,6 +223,7 @@ async fn operate(
 fn standing(node: &Node) -> Standing {
     Standing {
         leads: node.is_leader(),
+        votes: node.incarnation().is_some_and(|own| node.voters().contains(&own.node)),
         members: node.members().iter().map(ToString::to_string).collect(),
         applied: node.applied().0,
         term: node.standing().map_or(0, |standing| standing.term),

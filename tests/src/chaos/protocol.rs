@@ -81,6 +81,7 @@ pub(super) enum Answer {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Standing {
     pub(super) leads: bool,
+    pub(super) votes: bool,
     pub(super) members: Vec<String>,
     pub(super) applied: u64,
     pub(super) term: u64,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::clients::{KEYS, Round};
 use super::faults::Faults;
 use super::fleet::{Fleet, PATIENCE};
-use super::gaps::{self, Gap};
+use super::gaps::{self, GAP_MAX, Gap};
 use super::load::MachineLoad;
 use super::node::Weakness;
 use super::protocol::{Answer, Ask};
@@ -25,8 +25,6 @@ const ROUNDS_PER_CLUSTER: u64 = 5;
 /// How many nodes found a cluster, in turn; odd seeds begin with the second number. Only with five can a
 /// star-shaped cut leave the leader without a majority while another node reaches one.
 const CORES: [usize; 2] = [3, 5];
-/// The longest allowed write gap while a majority is alive, on an otherwise idle machine.
-const GAP_MAX: Duration = Duration::from_secs(5);
 /// A round with fewer successful operations proves nothing.
 const OPERATIONS_MIN: usize = 200;
 /// The beginning of the error for a round in which clients received impossible outcomes.
@@ -48,6 +46,8 @@ pub struct Plan {
     pub weakness: Weakness,
     /// Whether faults are injected.
     pub faults: bool,
+    /// Only faults whose names contain one of these words, at least one; all if it is empty.
+    pub only: Vec<String>,
 }
 
 /// The report of a run that passed.
@@ -102,7 +102,7 @@ impl Plan {
     /// What went wrong. The folder of the nodes is kept then.
     pub async fn run(&self) -> Result<Report, Failure> {
         let mut report = Report::default();
-        let mut faults = Faults::new(self.seed);
+        let mut faults = Faults::new(self.seed, &self.only);
         let began = Instant::now();
         for core in CORES.into_iter().cycle().skip(self.seed as usize % CORES.len()) {
             let failure = |round, why, trace, dir| Failure { seed: self.seed, round, why, trace, dir };
