@@ -7,16 +7,20 @@ mod cancel;
 mod circles;
 mod code;
 mod decisions;
+mod fixtures;
 mod folders;
 mod imports;
 mod inheritance;
 mod layers;
 mod length;
 mod links;
+mod loose_files;
 mod names;
 mod queues;
 mod raft_adapter;
+mod retired_names;
 mod retired_words;
+mod root_imports;
 mod tree;
 mod whitespace;
 mod words;
@@ -60,6 +64,7 @@ const RULES: &[Rule] = &[
     whitespace::findings,
     words::findings,
     retired_words::findings,
+    retired_names::findings,
     layers::findings,
     inheritance::findings,
     raft_adapter::findings,
@@ -67,7 +72,10 @@ const RULES: &[Rule] = &[
     queues::findings,
     decisions::findings,
     folders::findings,
+    loose_files::findings,
     circles::findings,
+    root_imports::findings,
+    fixtures::findings,
     links::findings,
 ];
 

@@ -65,22 +65,22 @@ mod tests {
     // Modules are found through the files of their folders.
     const FOLDERS: [(&str, &str); 2] = [("store/src/a/mod.rs", ""), ("store/src/b/mod.rs", "")];
 
-    fn found(files: &[(&str, &str)]) -> Vec<String> {
+    fn violations(files: &[(&str, &str)]) -> Vec<String> {
         let files = [files, &FOLDERS].concat();
         findings(&Tree::of(&files)).into_iter().map(|finding| finding.path).collect()
     }
 
     #[test]
     fn a_circle_over_two_folders_and_one_of_three_files_are_found() {
-        assert_eq!(found(&CIRCLE), ["store/src/a/x.rs", "store/src/b/y.rs"]);
+        assert_eq!(violations(&CIRCLE), ["store/src/a/x.rs", "store/src/b/y.rs"]);
         let three = [
             ("store/src/a/x.rs", "use super::y;\n"),
             ("store/src/a/y.rs", "use super::z;\n"),
             ("store/src/a/z.rs", "use super::x;\n"),
         ];
-        assert_eq!(found(&three).len(), 3);
+        assert_eq!(violations(&three).len(), 3);
         assert_eq!(
-            found(&[three[0], ("store/src/a/y.rs", "use super::x;\n")]).len(),
+            violations(&[three[0], ("store/src/a/y.rs", "use super::x;\n")]).len(),
             0,
             "a pair of one folder"
         );

@@ -1,10 +1,9 @@
 //! `docs/where-is-what.md` has one line for each folder of the libraries, with the first paragraph of its `mod.rs`.
 
 use super::Finding;
-use super::tree::Tree;
+use super::tree::{LIBRARIES, Tree};
 
 const PAGE: &str = "docs/where-is-what.md";
-const LIBRARIES: [&str; 3] = ["schema/src/", "store/src/", "cluster/src/"];
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     let page = tree.get(PAGE).map_or("", |file| file.text.as_str());

@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::code::code_of;
-use super::tree::{SourceFile, Tree};
-
-const LIBRARIES: [&str; 3] = ["schema/src", "store/src", "cluster/src"];
+use super::tree::{LIBRARIES, SourceFile, Tree};
 
 /// The files from which each file imports. Tests and paths in expressions are left out.
 pub(super) type Imports<'t> = BTreeMap<&'t str, BTreeSet<&'t str>>;
@@ -42,7 +40,10 @@ fn of_file<'t>(file: &SourceFile, library: &str, modules: &BTreeMap<&str, &'t st
 /// The paths of a `use` with braces.
 fn expand(before: &str, tree: &str, into: &mut Vec<String>) {
     let Some((prefix, rest)) = tree.split_once('{') else {
-        into.push(format!("{before}{}", tree.trim()));
+        // Nothing follows a trailing comma.
+        if !tree.trim().is_empty() {
+            into.push(format!("{before}{}", tree.trim()));
+        }
         return;
     };
     let (before, inner) = (format!("{before}{}", prefix.trim()), rest.trim_end().trim_end_matches(' '));

@@ -84,7 +84,7 @@ fn tables<'a>(manifest: &'a toml::Table, name: &str) -> impl Iterator<Item = &'a
 mod tests {
     use super::*;
 
-    fn found(path: &str, text: &str) -> Vec<String> {
+    fn violations(path: &str, text: &str) -> Vec<String> {
         findings(&Tree::of(&[(path, text)])).into_iter().map(|finding| finding.message).collect()
     }
 
@@ -98,7 +98,7 @@ mod tests {
             "[target.'cfg(unix)'.dependencies]\ntokio = \"1\"\n",
             "[dependencies]\nrt = { package = \"tokio\", version = \"1\" }\n",
         ] {
-            let messages = found("store/Cargo.toml", text);
+            let messages = violations("store/Cargo.toml", text);
             assert_eq!(messages.len(), 1, "{text}");
             assert!(messages[0].contains("`tokio`"), "{messages:?}");
         }
@@ -106,28 +106,28 @@ mod tests {
 
     #[test]
     fn what_is_allowed_above_is_not_found() {
-        assert_eq!(found("cluster/Cargo.toml", "[dependencies]\ntokio = \"1\"\n"), [] as [String; 0]);
-        assert_eq!(found("store/Cargo.toml", "[dev-dependencies]\ntokio = \"1\"\n"), [] as [String; 0]);
+        assert_eq!(violations("cluster/Cargo.toml", "[dependencies]\ntokio = \"1\"\n"), [] as [String; 0]);
+        assert_eq!(violations("store/Cargo.toml", "[dev-dependencies]\ntokio = \"1\"\n"), [] as [String; 0]);
     }
 
     #[test]
     fn a_layer_does_not_depend_on_the_one_above_it() {
         assert_eq!(
-            found("schema/Cargo.toml", "[dependencies]\ntabularaft-store.workspace = true\n").len(),
+            violations("schema/Cargo.toml", "[dependencies]\ntabularaft-store.workspace = true\n").len(),
             1
         );
-        assert_eq!(found("store/Cargo.toml", "[dependencies]\ntabularaft.workspace = true\n").len(), 1);
+        assert_eq!(violations("store/Cargo.toml", "[dependencies]\ntabularaft.workspace = true\n").len(), 1);
     }
 
     #[test]
     fn the_schema_does_not_open_files_and_the_store_does_not_open_sockets() {
-        assert_eq!(found("schema/src/a.rs", "use std::fs::File;\n").len(), 1);
-        assert_eq!(found("store/src/log/a.rs", "let s = std::net::TcpStream::connect(a)?;\n").len(), 1);
-        assert_eq!(found("store/src/a.rs", "use std::fs::File; // std::net is not for us\n").len(), 0);
+        assert_eq!(violations("schema/src/a.rs", "use std::fs::File;\n").len(), 1);
+        assert_eq!(violations("store/src/log/a.rs", "let s = std::net::TcpStream::connect(a)?;\n").len(), 1);
+        assert_eq!(violations("store/src/a.rs", "use std::fs::File; // std::net is not for us\n").len(), 0);
     }
 
     #[test]
     fn a_manifest_that_is_not_toml_is_a_finding_and_not_a_panic() {
-        assert_eq!(found("store/Cargo.toml", "[dependencies\n").len(), 1);
+        assert_eq!(violations("store/Cargo.toml", "[dependencies\n").len(), 1);
     }
 }

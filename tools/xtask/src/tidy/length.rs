@@ -1,9 +1,9 @@
-//! A Rust file has at most 800 lines: a longer one is hard to navigate, and holds more than one thing.
+//! A Rust file has at most 450 lines: a longer one is hard to navigate, and holds more than one thing.
 
 use super::Finding;
 use super::tree::Tree;
 
-const LINES_MAX: usize = 800;
+const LINES_MAX: usize = 450;
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     let too_long = tree.rust().filter_map(|file| {
@@ -24,15 +24,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_of_801_lines_is_too_long_and_one_of_800_is_not() {
+    fn a_file_of_451_lines_is_too_long_and_one_of_450_is_not() {
         let tree = Tree::of(&[
-            ("a.rs", &"x\n".repeat(801)),
-            ("b.rs", &"x\n".repeat(800)),
+            ("a.rs", &"x\n".repeat(451)),
+            ("b.rs", &"x\n".repeat(450)),
             ("c.md", &"x\n".repeat(900)),
         ]);
         let found = findings(&tree);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].path, "a.rs");
-        assert!(found[0].message.contains("801"));
+        assert!(found[0].message.contains("451"));
     }
 }

@@ -5,21 +5,29 @@ use super::Finding;
 use super::tree::{SourceFile, Tree};
 
 /// Whole words and phrases, in lower case, and what to write instead.
-const RETIRED: &[(&str, &str)] = &[
-    ("door", "interface, trait or source"),
-    ("doors", "interfaces, traits or sources"),
-    ("anew", "again, or a verb with re-"),
-    ("mend", "repair or fix"),
-    ("mended", "repaired or restored"),
-    ("errand", "task or call"),
-    ("errands", "tasks or calls"),
-    ("ailing", "failed"),
-    ("ailment", "failure"),
-    ("put aside", "moved away, or retired"),
-    ("draws lots", "draws random numbers"),
-    ("by chance", "at random"),
-    ("turned away", "rejected"),
-    ("between two lives", "restarting"),
+const RETIRED: &[(&[&str], &str)] = &[
+    (&["door", "doors"], "interface, trait or source"),
+    (&["anew"], "again, or a verb with re-"),
+    (&["mend", "mends", "mended", "mending"], "repair, fix or restore"),
+    (&["errand", "errands"], "task or call"),
+    (&["ailing", "ailment", "ailments"], "failed, or failure"),
+    (&["put aside", "puts aside", "putting aside"], "move away, or retire"),
+    (&["rest on", "rests on", "rested on", "resting on"], "is based on"),
+    (&["unfounded"], "stale base"),
+    (&["draw lots", "draws lots"], "draws random numbers"),
+    (&["by chance"], "at random"),
+    (&["turn away", "turns away", "turned away"], "reject"),
+    (&["between two lives"], "restarting"),
+    (&["tell of", "tells of", "told of"], "notify, or report"),
+    (&["hear of", "hears of"], "learn of, or last contact"),
+    (&["takes no part"], "is excluded"),
+    (&["reap", "reaps", "reaped", "reaper"], "delete expired or orphaned records"),
+    (&["owes", "duties"], "the name of the task"),
+    (&["whoever", "who asks"], "the caller, or the node"),
+    (&["furthest log"], "most up-to-date log"),
+    (&["stands under"], "is stored at"),
+    (&["whereabouts"], "address"),
+    (&["journey", "travelling"], "in flight"),
 ];
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
@@ -34,21 +42,36 @@ fn is_exempt(file: &SourceFile) -> bool {
 fn of_file(file: &SourceFile) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (line, text) in file.numbered() {
-        let text = text.to_lowercase();
-        for (word, instead) in RETIRED.iter().filter(|(word, _)| has_word(&text, word)) {
-            findings.push(Finding::new(&file.path, line, format!("`{word}` is retired: write {instead}")));
+        let text = words_of(text);
+        for (forms, instead) in RETIRED {
+            for word in
+                forms.iter().filter(|word| text.contains(**word) && text.contains(&format!(" {word} ")))
+            {
+                findings.push(Finding::new(
+                    &file.path,
+                    line,
+                    format!("`{word}` is retired: write {instead}"),
+                ));
+            }
         }
     }
     findings
 }
 
-fn has_word(text: &str, word: &str) -> bool {
-    let is_part = |c: char| c.is_alphanumeric() || c == '_';
-    text.match_indices(word).any(|(at, _)| {
-        let before = text.get(..at).and_then(|before| before.chars().next_back());
-        let after = text.get(at + word.len()..).and_then(|after| after.chars().next());
-        !before.is_some_and(is_part) && !after.is_some_and(is_part)
-    })
+/// The line in lower case, with a space on both sides of each word. Identifiers are split into their words.
+fn words_of(line: &str) -> String {
+    let mut words = String::from(" ");
+    let mut after_lower_case = false;
+    for c in line.chars() {
+        match c {
+            '_' | ' ' => words.push(' '),
+            _ if !c.is_alphabetic() => words.extend([' ', c, ' ']),
+            _ if c.is_uppercase() && after_lower_case => words.extend([' ', c.to_ascii_lowercase()]),
+            _ => words.push(c.to_ascii_lowercase()),
+        }
+        after_lower_case = c.is_lowercase();
+    }
+    words + " "
 }
 
 #[cfg(test)]
@@ -61,6 +84,8 @@ mod tests {
         assert_eq!(found("a.rs", "/// The one Door to the disk."), 1);
         assert_eq!(found("docs/a.md", "It is built anew, by chance."), 2);
         assert_eq!(found("a.rs", "let outdoor = amend(doorkeeper);"), 0);
+        assert_eq!(found("a.rs", "fn put_aside(watch: DoorWatch) -> RestsOn { AILMENTS_MAX }"), 4);
+        assert_eq!(found("docs/a.md", "It keeps the rest. On a restart"), 0);
         assert_eq!(found("CHANGELOG.md", "built anew"), 0);
     }
 }

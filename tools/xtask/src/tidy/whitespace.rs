@@ -28,23 +28,23 @@ fn of_file(file: &SourceFile) -> Vec<Finding> {
 mod tests {
     use super::*;
 
-    fn found(text: &str) -> Vec<Option<usize>> {
+    fn violations(text: &str) -> Vec<Option<usize>> {
         findings(&Tree::of(&[("a.rs", text)])).into_iter().map(|finding| finding.line).collect()
     }
 
     #[test]
     fn tabs_trailing_blanks_and_carriage_returns_are_found_with_their_line() {
-        assert_eq!(found("a\n\tb\n"), [Some(2)]);
-        assert_eq!(found("a \nb\n"), [Some(1)]);
-        assert_eq!(found("a\nb\r\n"), [Some(2)]);
-        assert_eq!(found("a\nb\n"), []);
+        assert_eq!(violations("a\n\tb\n"), [Some(2)]);
+        assert_eq!(violations("a \nb\n"), [Some(1)]);
+        assert_eq!(violations("a\nb\r\n"), [Some(2)]);
+        assert_eq!(violations("a\nb\n"), []);
     }
 
     #[test]
     fn a_file_ends_with_one_newline() {
-        assert_eq!(found("a"), [None]);
-        assert_eq!(found("a\n\n"), [None]);
-        assert_eq!(found(""), []);
+        assert_eq!(violations("a"), [None]);
+        assert_eq!(violations("a\n\n"), [None]);
+        assert_eq!(violations(""), []);
     }
 
     #[test]

@@ -59,14 +59,14 @@ fn spells_path(text: &str, folder: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn found(path: &str, text: &str) -> usize {
+    fn violations(path: &str, text: &str) -> usize {
         findings(&Tree::of(&[(path, text)])).len()
     }
 
     #[test]
     fn a_path_of_one_machine_is_found() {
         for text in ["open(\"/tmp/x\")", "see /home/ann/notes", "DIR=/root", "`/work/main`", "cd /tmp"] {
-            assert_eq!(found("docs/a.md", text), 1, "{text}");
+            assert_eq!(violations("docs/a.md", text), 1, "{text}");
         }
     }
 
@@ -74,7 +74,7 @@ mod tests {
     fn a_relative_path_and_a_longer_word_are_fine() {
         for text in ["target/tmp/x", "${HOME}/work/x", "a /tmpfs mount", "home/ann", "/workshop", "../work/a"]
         {
-            assert_eq!(found("docs/a.md", text), 0, "{text}");
+            assert_eq!(violations("docs/a.md", text), 0, "{text}");
         }
     }
 
@@ -82,7 +82,7 @@ mod tests {
     fn a_registry_host_is_found_except_in_the_lock_file() {
         let text =
             format!("source = \"registry+https://github.com/rust-lang/{}{}-index\"", HOSTS[0].0, HOSTS[0].1);
-        assert_eq!(found("README.md", &text), 1);
-        assert_eq!(found("Cargo.lock", &text), 0);
+        assert_eq!(violations("README.md", &text), 1);
+        assert_eq!(violations("Cargo.lock", &text), 0);
     }
 }
