@@ -290,16 +290,7 @@ fn while_loading(options: &TableOptions) -> TableOptions {
 
 /// The changes that turn the options of a filled table into these.
 fn options_to_set(options: &TableOptions) -> Vec<TableOption> {
-    let all = [
-        TableOption::LoadOrder(options.load_order),
-        TableOption::RecordBytesMax(options.record_bytes_max),
-        TableOption::TtlMs(options.ttl_ms),
-        TableOption::RecordsMax(options.records_max),
-        TableOption::BytesMax(options.bytes_max),
-        TableOption::ReadOnly(options.read_only),
-    ];
-    let filled = while_loading(options);
-    all.into_iter().filter(|option| filled.with(*option) != filled).collect()
+    options.changes_from(&while_loading(options))
 }
 
 fn progress(phase: &str, records_done: u64, records_total: Option<u64>, bytes_done: u64) -> Progress {

@@ -121,18 +121,19 @@ impl Table {
         let record_bytes_max = or_none(self.record_bytes_max);
         let (ttl_ms, records_max, bytes_max) =
             (or_none(self.ttl_ms), or_none(self.records_max), or_none(self.bytes_max));
-        quote! {
-            #crate_path::TableOptions {
-                owned: #owned,
-                local_content: #local_content,
-                load_order: #load_order,
-                record_bytes_max: #record_bytes_max,
-                read_only: #read_only,
-                ttl_ms: #ttl_ms,
-                records_max: #records_max,
-                bytes_max: #bytes_max,
-            }
-        }
+        // Options without an attribute keep their defaults.
+        quote!({
+            let mut options = <#crate_path::TableOptions as ::core::default::Default>::default();
+            options.owned = #owned;
+            options.local_content = #local_content;
+            options.load_order = #load_order;
+            options.record_bytes_max = #record_bytes_max;
+            options.read_only = #read_only;
+            options.ttl_ms = #ttl_ms;
+            options.records_max = #records_max;
+            options.bytes_max = #bytes_max;
+            options
+        })
     }
 }
 

@@ -118,17 +118,13 @@ mod tests {
             differing(|def| def.indexes = vec![unique]),
             ["index b is on b here and unique on b there"]
         );
-        let options = TableOptions {
-            owned: true,
-            local_content: true,
-            load_order: 1,
-            record_bytes_max: Some(9),
-            read_only: true,
-            ttl_ms: Some(1),
-            records_max: Some(2),
-            bytes_max: Some(3),
-        };
+        let options = serde_json::json!({
+            "owned": true, "local_content": true, "load_order": 1, "record_bytes_max": 9,
+            "read_only": true, "ttl_ms": 1, "records_max": 2, "bytes_max": 3,
+        });
+        let options: TableOptions = serde_json::from_value(options).unwrap();
         assert_eq!(differing(|def| def.options = options).len(), 8);
+        assert_eq!(differing(|def| def.options.ttl_ms = Some(5)), ["option ttl_ms is none here and 5 there"]);
     }
 
     #[test]

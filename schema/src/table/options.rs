@@ -1,8 +1,7 @@
 //! Options of tables, and changes of them at run time.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
 
 /// Options of a table.
 // Persistent: the order of the fields is their encoding.
@@ -65,28 +64,36 @@ impl TableOptions {
         options
     }
 
-    /// All options with their values, as text. A new option MUST be added.
-    pub(crate) fn properties(&self) -> Vec<(&'static str, String)> {
+    /// The changes that turn the options of `before` into these. `owned` and `local_content` cannot be changed.
+    #[must_use]
+    pub fn changes_from(&self, before: &Self) -> Vec<TableOption> {
+        // All fields are named, so that a new option does not compile until it is listed.
         let Self {
-            owned,
-            local_content,
+            owned: _,
+            local_content: _,
             load_order,
             record_bytes_max,
             read_only,
             ttl_ms,
             records_max,
             bytes_max,
-        } = self;
-        vec![
-            ("owned", owned.to_string()),
-            ("local_content", local_content.to_string()),
-            ("load_order", load_order.to_string()),
-            ("record_bytes_max", or_none(*record_bytes_max)),
-            ("read_only", read_only.to_string()),
-            ("ttl_ms", or_none(*ttl_ms)),
-            ("records_max", or_none(*records_max)),
-            ("bytes_max", or_none(*bytes_max)),
-        ]
+        } = *self;
+        let all = [
+            TableOption::LoadOrder(load_order),
+            TableOption::RecordBytesMax(record_bytes_max),
+            TableOption::TtlMs(ttl_ms),
+            TableOption::RecordsMax(records_max),
+            TableOption::BytesMax(bytes_max),
+            TableOption::ReadOnly(read_only),
+        ];
+        all.into_iter().filter(|option| before.with(*option) != *before).collect()
+    }
+
+    /// All options with their values, as text. They are taken from the serialised form, so none can be left out.
+    pub(crate) fn properties(&self) -> Vec<(String, String)> {
+        let text = |value: &Json| if value.is_null() { "none".to_owned() } else { value.to_string() };
+        let json = serde_json::json!(self);
+        json.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect()
     }
 
     /// The first contradiction between options, if any.
@@ -107,8 +114,4 @@ impl TableOptions {
             _ => None,
         }
     }
-}
-
-fn or_none<T: fmt::Display>(value: Option<T>) -> String {
-    value.map_or("none".to_owned(), |value| value.to_string())
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
-use tabularaft::schema::{CopyMode, FieldType, TableKind, TableName};
+use tabularaft::schema::{CopyMode, FieldType, TableKind, TableName, TableOption};
 
 use super::JsonFlag;
 use super::index::IndexArg;
@@ -100,6 +100,21 @@ pub(crate) struct SetTo {
     /// How all nodes hold it: ram, disc or disc-only
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: Option<CopyMode>,
+}
+
+impl SetTo {
+    /// The table options that were named.
+    pub(crate) fn options(&self) -> Vec<TableOption> {
+        let options = [
+            self.read_only.map(TableOption::ReadOnly),
+            self.ttl.map(|ms| TableOption::TtlMs(ms.0)),
+            self.records_max.map(|records| TableOption::RecordsMax(records.0)),
+            self.bytes_max.map(|bytes| TableOption::BytesMax(bytes.0)),
+            self.record_bytes_max.map(|bytes| TableOption::RecordBytesMax(bytes.0)),
+            self.load_order.map(TableOption::LoadOrder),
+        ];
+        options.into_iter().flatten().collect()
+    }
 }
 
 /// A value, or the word `none`.

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use tabularaft::admin::TableInfo;
-use tabularaft::schema::{FieldDef, RecordShape, TableDef, TableOption, TableOptions, read_json};
+use tabularaft::schema::{FieldDef, RecordShape, TableDef, TableOptions, read_json};
 
 use crate::args::{
-    CreateArgs, Definition, FieldArg, GlobalArgs, OrNone, SetArgs, SetTo, TableCommand, TransformArgs,
+    CreateArgs, Definition, FieldArg, GlobalArgs, OrNone, SetArgs, TableCommand, TransformArgs,
 };
 use crate::failure::{Context, Failure, Outcome};
 use crate::output;
@@ -59,7 +59,7 @@ async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
     {
         check_ttl(&client.table(&args.table).await?, ttl_ms)?;
     }
-    let options = options(&args.to);
+    let options = args.to.options();
     if !options.is_empty() {
         client.set_table_options(&args.table, options).await?;
     }
@@ -112,21 +112,6 @@ fn shape(args: &TransformArgs, present: RecordShape) -> Outcome<RecordShape> {
     }
     let stays = present.fields.into_iter().filter(|field| !args.shape.drop.contains(&field.name));
     Ok(RecordShape { version, fields: stays.chain(named(&args.shape.add)).collect() })
-}
-
-fn options(to: &SetTo) -> Vec<TableOption> {
-    fn value<T>(option: OrNone<T>) -> Option<T> {
-        option.0
-    }
-    let options = [
-        to.read_only.map(TableOption::ReadOnly),
-        to.ttl.map(value).map(TableOption::TtlMs),
-        to.records_max.map(value).map(TableOption::RecordsMax),
-        to.bytes_max.map(value).map(TableOption::BytesMax),
-        to.record_bytes_max.map(value).map(TableOption::RecordBytesMax),
-        to.load_order.map(TableOption::LoadOrder),
-    ];
-    options.into_iter().flatten().collect()
 }
 
 async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
