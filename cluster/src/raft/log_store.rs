@@ -118,6 +118,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         if let Some(committed) = committed {
+            debug_assert!(
+                self.log.bounds().last.is_some_and(|last| committed.index <= last.index),
+                "committing {committed}, which is after the end of the log"
+            );
             self.log.set_committed(position(&committed));
         }
         Ok(())
@@ -147,5 +151,22 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
         written(|done| self.log.purge(position(&upto), done)).await
+    }
+}
+
+#[cfg(debug_assertions)]
+#[cfg(test)]
+mod tests {
+    use tabularaft_store::Position;
+    use tabularaft_store::log::LogOptions;
+
+    use super::*;
+
+    #[tokio::test]
+    #[should_panic(expected = "after the end of the log")]
+    async fn committing_more_than_the_log_has_is_a_bug() {
+        let log = RaftLog::in_memory(LogOptions::default());
+        log.purge(Position::new(1, 4), Box::new(|_| {})).unwrap();
+        let _ = LogStore::new(log).save_committed(Some(log_id(Position::new(1, 5)))).await;
     }
 }

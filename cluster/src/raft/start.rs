@@ -49,8 +49,8 @@ pub(crate) async fn start(
         parts.node,
         Arc::new(config),
         Network { peers: Arc::clone(&parts.peers), offering: parts.offering, majority: majority.clone() },
-        LogStore::new(parts.log),
-        StateMachine::new(parts.store, parts.applied),
+        LogStore::new(parts.log.clone()),
+        StateMachine::new(parts.store, parts.log, parts.applied),
     );
     let raft = starting
         .with_subscriber(log_filter::subscriber())

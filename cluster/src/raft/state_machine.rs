@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Batch, Staging, Store, StoreError, View};
 use tokio::sync::watch;
 
@@ -32,12 +33,14 @@ pub(crate) enum SnapshotData {
 /// The adapter that feeds committed entries to the store.
 pub(crate) struct StateMachine {
     store: Arc<Store>,
+    /// Invariant: `applied <= committed`, once the log has a committed position.
+    log: RaftLog,
     applied: watch::Sender<u64>,
 }
 
 impl StateMachine {
-    pub(crate) fn new(store: Arc<Store>, applied: watch::Sender<u64>) -> Self {
-        Self { store, applied }
+    pub(crate) fn new(store: Arc<Store>, log: RaftLog, applied: watch::Sender<u64>) -> Self {
+        Self { store, log, applied }
     }
 
     /// Waits while the checkpoint is too far behind: this is the backpressure of a slow disk on writers of disc
@@ -56,6 +59,11 @@ impl StateMachine {
         let mut writer = self.store.writer();
         let mut last = None;
         for (entry, responder) in run {
+            debug_assert!(
+                self.log.committed().is_none_or(|committed| entry.log_id.index <= committed.index),
+                "applying {}, which is not committed",
+                entry.log_id
+            );
             last = Some(entry.log_id.index);
             let applied = apply_entry(&mut writer, entry).map_err(io::Error::other)?;
             answers.extend(responder.map(|responder| (responder, applied)));
@@ -194,5 +202,24 @@ impl RaftSnapshotBuilder<TypeConfig> for ViewBuilder {
 
     async fn build_snapshot(&mut self) -> Result<SnapshotOf, io::Error> {
         held_snapshot(Arc::clone(&self.view))
+    }
+}
+
+#[cfg(debug_assertions)]
+#[cfg(test)]
+mod tests {
+    use tabularaft_store::log::LogOptions;
+    use tabularaft_store::{Position, StoreOptions};
+
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "which is not committed")]
+    fn applying_more_than_is_committed_is_a_bug() {
+        let store = Store::open(StoreOptions::new("n@h".parse().unwrap())).unwrap();
+        let log = RaftLog::in_memory(LogOptions::default());
+        log.set_committed(Position::new(1, 4));
+        let entry = Entry { log_id: log_id(Position::new(1, 5)), payload: EntryPayload::Blank };
+        let _ = StateMachine::new(store, log, watch::channel(0).0).apply_run(vec![(entry, None)]);
     }
 }
