@@ -33,6 +33,11 @@ impl View {
         self.cluster.applied_index()
     }
 
+    /// The Raft group whose log the view follows; always 0 so far.
+    pub fn group(&self) -> u32 {
+        self.cluster.group
+    }
+
     /// All table definitions.
     pub fn schema(&self) -> &Arc<Schema> {
         &self.cluster.schema

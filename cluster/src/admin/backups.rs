@@ -44,6 +44,8 @@ pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
     let header = BackupHeader {
         cluster_name: node.config.cluster_name.clone(),
         cluster_id: system.cluster.as_ref().map_or(0, |cluster| cluster.id),
+        recoveries: u16::try_from(system.recoveries.len()).unwrap_or(u16::MAX),
+        group: view.group(),
         node: node.name.to_string(),
         log_index: view.applied_index(),
         schema_version: view.schema().version(),

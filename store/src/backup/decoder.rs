@@ -1,8 +1,5 @@
 //! Reading a backup from bytes as they come.
 
-use std::sync::Arc;
-
-use tabularaft_schema::TableDef;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::error::BackupError;
@@ -10,8 +7,7 @@ use super::form::{
     ChunkHead, EndForm, FRAME_HEAD_BYTES, FrameKind, HeaderForm, PAYLOAD_BYTES_MAX, PREAMBLE, RecordForm,
     TableEndForm, TableForm, checksum,
 };
-use super::item::{BackupHeader, BackupItem, BackupRecord, BackupSummary, BackupTable, TableSummary};
-use crate::entry::position::LogIndex;
+use super::item::{BackupItem, BackupRecord, BackupSummary, BackupTable, TableSummary};
 use crate::os::checksummed::{self, Header, SealError};
 
 /// Decodes the bytes of a backup as they arrive. Every checksum and digest is compared before an item is returned;
@@ -27,8 +23,7 @@ pub struct BackupDecoder {
     hasher: Xxh3,
     stage: Stage,
     definitions: u32,
-    tables: Vec<Arc<TableDef>>,
-    with_records: Vec<bool>,
+    tables: Vec<BackupTable>,
     summary: TableSummary,
     total: BackupSummary,
 }
@@ -56,7 +51,6 @@ impl BackupDecoder {
             stage: Stage::Preamble,
             definitions: 0,
             tables: Vec::new(),
-            with_records: Vec::new(),
             summary: TableSummary::default(),
             total: BackupSummary::default(),
         }
@@ -173,43 +167,23 @@ impl BackupDecoder {
     }
 
     fn header(&mut self, end: usize) -> Result<BackupItem, BackupError> {
-        let HeaderForm::V1 {
-            cluster_name,
-            cluster_id,
-            node,
-            log_index,
-            schema_version,
-            created_unix_ms,
-            written_by,
-            tables,
-        } = self.payload(end)?;
-        let header = BackupHeader {
-            cluster_name: cluster_name.into_owned(),
-            cluster_id,
-            node: node.into_owned(),
-            log_index: LogIndex(log_index),
-            schema_version,
-            created_unix_ms,
-            written_by: written_by.into_owned(),
-        };
+        let HeaderForm::V1 { header, tables } = self.payload(end)?;
         self.definitions = tables;
         self.stage = if tables == 0 { Stage::Records(0) } else { Stage::Tables };
         Ok(BackupItem::Header(header))
     }
 
     fn table(&mut self, end: usize) -> Result<BackupItem, BackupError> {
-        let TableForm::V1 { id, def, has_records } = self.payload(end)?;
-        let def = Arc::new(def.into_owned());
-        self.tables.push(Arc::clone(&def));
-        self.with_records.push(has_records);
+        let TableForm::V1(table) = self.payload(end)?;
+        self.tables.push(table.clone());
         if self.tables.len() as u64 == u64::from(self.definitions) {
             self.stage = Stage::Records(self.next_with_records(0));
         }
-        Ok(BackupItem::Table(BackupTable { id, def, has_records }))
+        Ok(BackupItem::Table(table))
     }
 
     fn records(&mut self, at: usize, end: usize) -> Result<BackupItem, BackupError> {
-        let def = self.tables.get(at).cloned().ok_or_else(|| self.damaged("its parts are not in order"))?;
+        let def = &self.tables.get(at).ok_or_else(|| self.damaged("its parts are not in order"))?.def;
         let payload = self.rest().get(FRAME_HEAD_BYTES..end).unwrap_or_default();
         let unreadable = |error: postcard::Error| self.damaged(error.to_string());
         let (head, mut rest) = postcard::take_from_bytes::<ChunkHead>(payload).map_err(unreadable)?;
@@ -255,7 +229,7 @@ impl BackupDecoder {
 
     /// The first table from this place on whose records are in the backup.
     fn next_with_records(&self, from: usize) -> usize {
-        let found = self.with_records.iter().skip(from).position(|has_records| *has_records);
+        let found = self.tables.iter().skip(from).position(|table| table.has_records);
         found.map_or(self.tables.len(), |after| from + after)
     }
 

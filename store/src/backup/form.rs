@@ -1,10 +1,8 @@
 //! The bytes of a backup. Persistent: add, never change or reuse; `tests/fixtures/backup-v1` is opened by every build.
 
-use std::borrow::Cow;
-
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{TableDef, TableId};
 
+use super::item::{BackupHeader, BackupTable};
 use crate::data_dir::incarnation::Incarnation;
 use crate::os::checksummed::Header;
 use crate::table::content_digest::ContentDigest;
@@ -39,24 +37,15 @@ impl FrameKind {
 
 /// Persistent: the order of the fields is the format. Later versions of the header are further variants.
 #[derive(Serialize, Deserialize)]
-pub(super) enum HeaderForm<'a> {
-    V1 {
-        cluster_name: Cow<'a, str>,
-        cluster_id: u128,
-        node: Cow<'a, str>,
-        log_index: u64,
-        schema_version: u64,
-        created_unix_ms: u64,
-        written_by: Cow<'a, str>,
-        /// The number of definitions that follow.
-        tables: u32,
-    },
+pub(super) enum HeaderForm {
+    /// `tables` definitions follow.
+    V1 { header: BackupHeader, tables: u32 },
 }
 
 /// Persistent: the order of the fields is the format.
 #[derive(Serialize, Deserialize)]
-pub(super) enum TableForm<'a> {
-    V1 { id: TableId, def: Cow<'a, TableDef>, has_records: bool },
+pub(super) enum TableForm {
+    V1(BackupTable),
 }
 
 /// Precedes the records of a chunk.

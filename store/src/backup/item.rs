@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Record, RecordError, TableDef, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
@@ -9,12 +10,17 @@ use crate::entry::position::LogIndex;
 use crate::table::content_digest::ContentDigest;
 
 /// Where and when a backup was taken.
-#[derive(Debug, Clone, PartialEq, Eq)]
+// Persistent: the order of the fields is the format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHeader {
     /// The name of the cluster.
     pub cluster_name: String,
     /// Its identifier; 0 if it had none.
     pub cluster_id: u128,
+    /// How often the cluster had been recovered from the loss of its majority.
+    pub recoveries: u16,
+    /// The Raft group whose log `log_index` refers to; always 0 so far.
+    pub group: u32,
     /// The node whose view was written.
     pub node: String,
     /// The log index of the view: the backup holds everything up to it and nothing after it.
@@ -28,7 +34,8 @@ pub struct BackupHeader {
 }
 
 /// A table of a backup.
-#[derive(Debug, Clone, PartialEq, Eq)]
+// Persistent: the order of the fields is the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupTable {
     /// The number it had in its cluster.
     pub id: TableId,

@@ -17,8 +17,7 @@ use crate::os::checksummed::Header;
 ///
 /// ```
 /// use tabularaft_store::{BackupReader, BackupWriter};
-/// # let header = tabularaft_store::BackupHeader { cluster_name: "c".into(), cluster_id: 0, node: "n@h".into(),
-/// #     log_index: tabularaft_store::LogIndex(1), schema_version: 1, created_unix_ms: 0, written_by: "docs".into() };
+/// # let header = tabularaft_store::BackupHeader { cluster_name: "c".into(), ..Default::default() };
 ///
 /// let (file, summary) = BackupWriter::new("a backup", Vec::new(), &header, Vec::new())?.finish()?;
 /// assert_eq!(summary.bytes, file.len() as u64);
@@ -65,11 +64,10 @@ impl<W: Write> BackupWriter<W> {
         let mut preamble = [0; Header::BYTES];
         PREAMBLE.seal(&mut preamble);
         writer.write(&preamble)?;
-        writer.frame(FrameKind::Header, &encode(&header_form(header, tables.len())))?;
+        let form = HeaderForm::V1 { header: header.clone(), tables: tables.len() as u32 };
+        writer.frame(FrameKind::Header, &encode(&form))?;
         for table in &tables {
-            let def = std::borrow::Cow::Borrowed(table.def.as_ref());
-            let form = TableForm::V1 { id: table.id, def, has_records: table.has_records };
-            writer.frame(FrameKind::Table, &encode(&form))?;
+            writer.frame(FrameKind::Table, &encode(&TableForm::V1(table.clone())))?;
         }
         writer.tables = tables;
         Ok(writer)
@@ -182,18 +180,5 @@ impl<W: Write> BackupWriter<W> {
 
     fn failed(&self, source: std::io::Error) -> BackupError {
         BackupError::Io { doing: "writing", file: self.name.clone(), source }
-    }
-}
-
-fn header_form(header: &BackupHeader, tables: usize) -> HeaderForm<'_> {
-    HeaderForm::V1 {
-        cluster_name: header.cluster_name.as_str().into(),
-        cluster_id: header.cluster_id,
-        node: header.node.as_str().into(),
-        log_index: header.log_index.0,
-        schema_version: header.schema_version,
-        created_unix_ms: header.created_unix_ms,
-        written_by: header.written_by.as_str().into(),
-        tables: tables as u32,
     }
 }

@@ -35,6 +35,8 @@ pub(crate) struct ClusterState {
     pub(crate) clock: VersionClock,
     /// The term and number of the last batch that had one: what the next batch of this term must follow.
     pub(crate) last_batch: (u64, u64),
+    /// The Raft group whose log `applied` refers to; always 0 so far. `system` names the cluster and its recoveries.
+    pub(crate) group: u32,
 }
 
 impl ClusterState {

@@ -11,6 +11,8 @@ pub(crate) fn header() -> BackupHeader {
     BackupHeader {
         cluster_name: "games".to_owned(),
         cluster_id: 1 << 100,
+        recoveries: 2,
+        group: 0,
         node: "n1@host".to_owned(),
         log_index: LogIndex(77),
         schema_version: 3,

@@ -199,12 +199,11 @@ impl Head {
     fn header(&self) -> BackupHeader {
         BackupHeader {
             cluster_name: self.cluster.clone(),
-            cluster_id: 0,
             node: self.node.clone(),
             log_index: LogIndex(self.log_index),
-            schema_version: 0,
             created_unix_ms: self.created_unix_ms,
             written_by: self.written_by.clone(),
+            ..BackupHeader::default()
         }
     }
 }
