@@ -70,7 +70,7 @@ pub type NodeId = u64;
 pub mod __private {
     pub use crate::index::function::{gather as gather_index_values, value_type as index_value_type};
     pub use crate::module::registry::Registration;
-    pub use crate::record::derive_support::{each_index, finish, function_index, index, options, table};
+    pub use crate::record::derive_support::{each_index, finish, function_index, index, table};
     pub use crate::record::migration::migrate_records;
     pub use inventory;
 }

@@ -6,8 +6,7 @@ use std::ops::Deref;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use crate::error::{InvalidName, SchemaError};
 
@@ -28,7 +27,8 @@ use crate::error::{InvalidName, SchemaError};
 /// assert!("emq1".parse::<NodeName>().is_err(), "a node name has a host");
 /// # Ok::<(), tabularaft_schema::InvalidName>(())
 /// ```
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String")]
 pub struct NodeName(Arc<str>);
 
 impl NodeName {
@@ -74,7 +74,8 @@ impl NodeName {
 /// assert!(TableName::new("1st").is_err(), "a table name does not start with a digit");
 /// # Ok::<(), tabularaft_schema::InvalidName>(())
 /// ```
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String")]
 pub struct TableName(Arc<str>);
 
 impl TableName {
@@ -126,7 +127,7 @@ fn is_made_of(text: &str, punctuation: impl Fn(u8) -> bool) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || punctuation(byte))
 }
 
-/// What both names share: they read, print, compare, borrow and serialise as their text.
+/// What both names share: they read, print, compare and borrow as their text.
 macro_rules! impl_text {
     ($name:ident) => {
         impl $name {
@@ -203,19 +204,6 @@ macro_rules! impl_text {
         impl PartialEq<&str> for $name {
             fn eq(&self, other: &&str) -> bool {
                 &*self.0 == *other
-            }
-        }
-
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_str(&self.0)
-            }
-        }
-
-        impl<'de> Deserialize<'de> for $name {
-            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let text = String::deserialize(deserializer)?;
-                Self::new(&text).map_err(D::Error::custom)
             }
         }
     };

@@ -134,7 +134,6 @@ proptest! {
         let bytes = record.encode().unwrap();
         let key = record.key();
         prop_assert_eq!(&def.key_of_record(&bytes).unwrap(), &key);
-        prop_assert_eq!(&def.key_of_values(&def.shape.decode(&bytes).unwrap()).unwrap(), &key);
         prop_assert_eq!(&def.key_of_parts(&def.values_of_key(&key).unwrap()).unwrap(), &key);
         prop_assert_eq!(&def.parse_key(&def.key_to_json(&key).unwrap().to_string()).unwrap(), &key);
         let parts = (record.small, record.int, record.name.as_str(), record.note.clone());

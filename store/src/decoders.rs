@@ -4,7 +4,6 @@
 use crate::copy::WireChunk;
 use crate::os::checksummed;
 use crate::replicated::cluster_state::ClusterState;
-use crate::snapshot::meta;
 use crate::table::digest::TableDigest;
 
 /// A chunk of a table copy, without its seal, which random bytes would not pass.
@@ -17,7 +16,7 @@ pub fn chunk(content: &[u8]) {
 /// Snapshot metadata of the whole store, without its seal.
 pub fn image(content: &[u8]) {
     if let Ok(cluster) = checksummed::decode::<ClusterState>(content) {
-        let again = meta::decode(&meta::encode(&cluster)).expect("an image that was just made can be read");
+        let again = ClusterState::unseal(&cluster.seal()).expect("an image that was just made can be read");
         // Without the exactly-once windows, which cannot be compared.
         let parts = |state: ClusterState| {
             (state.applied, state.membership, state.schema, state.system, state.last_version)

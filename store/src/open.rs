@@ -19,14 +19,12 @@ use crate::table::disc_records::DiscRecords;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::{Body, Saved, TableState};
 
-/// The state as of the last checkpoint, the file it came from, and its position.
-pub(crate) type Opened = (State, Option<Arc<TablesFile>>, Option<Position>);
-
+/// The state as of the last checkpoint.
 pub(crate) fn open(
     options: &StoreOptions,
     failure: &Arc<StoreFailure>,
     retained: Option<RetainedTables>,
-) -> Result<Opened, StoreError> {
+) -> Result<State, StoreError> {
     let file = options.dir.as_deref().map(|dir| open_file(dir, options, failure)).transpose()?;
     let local = LocalTables::new(options, failure);
     let loaded = file.as_ref().map(checkpoint::load).transpose()?.flatten();
@@ -34,7 +32,7 @@ pub(crate) fn open(
     if let (Some(file), Some(purged)) = (&file, options.purged_upto) {
         reaches(file.path(), cluster.applied.map(Position::log_index), purged)?;
     }
-    let mut state = State::new(options.node.clone(), cluster, file.clone(), local, options.load_buffer_bytes);
+    let mut state = State::new(options.node.clone(), cluster, file, local, options.load_buffer_bytes);
     // Tables that are newer than both log and checkpoint are dropped: the log may get other entries up to there.
     let reached = state.applied_index().max(options.replayed_upto.unwrap_or_default());
     state.retained = retained.filter(|retained| retained.upto <= reached);
@@ -47,8 +45,7 @@ pub(crate) fn open(
     }
     state.unsaved = Unsaved::default();
     state.recorder = Recorder::new(options.history_bytes > 0);
-    let checkpointed = state.cluster.applied;
-    Ok((state, file, checkpointed))
+    Ok(state)
 }
 
 fn open_file(

@@ -4,11 +4,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use arc_swap::Guard;
-use tabularaft_schema::TableId;
 
 use crate::apply::applier::Applier;
 use crate::checkpoint::{CheckpointThread, NoCheckpoint, StoreFailure, TablesFile};
-use crate::copy::TableBuilder;
 use crate::entry::position::Position;
 use crate::entry::request::{RequestId, Seen};
 use crate::error::StoreError;
@@ -68,14 +66,9 @@ impl Store {
             DropThread::start(options.threads.as_ref()).map_err(StoreError::from_io)?;
         let failure = Arc::new(StoreFailure::new(options.on_change.clone()));
         let opened = open::open(&options, &failure, retained);
-        let (state, file, checkpointed) = match opened {
-            Ok(opened) => opened,
-            Err(error) => {
-                drop_thread.stop(dropping.as_ref());
-                return Err(error);
-            }
-        };
-        let shared = Arc::new(Shared::new(state, drop_thread, options, file, failure));
+        let state = opened.inspect_err(|_| drop_thread.stop(dropping.as_ref()))?;
+        let checkpointed = state.cluster.applied;
+        let shared = Arc::new(Shared::new(state, drop_thread, options, failure));
         shared.first_term.store(first_term, Ordering::Release);
         shared.set_checkpointed(checkpointed, checkpointed);
         match Self::begin(&shared) {
@@ -191,16 +184,6 @@ impl Store {
             Err(NoCheckpoint::Stopped) => Err(StoreError::Closed),
             Err(NoCheckpoint::Failed) => self.shared.check().and(Err(StoreError::Closed)),
         }
-    }
-
-    /// A builder for a table of this node that is loading.
-    ///
-    /// # Errors
-    /// This node does not hold the table.
-    pub fn table_builder(&self, table: TableId) -> Result<TableBuilder, StoreError> {
-        let view = self.read();
-        let held = view.table(table).ok_or(StoreError::NotHeld { table })?;
-        Ok(TableBuilder::new(table, Arc::clone(held.def()), held.mode(), self))
     }
 
     /// Begins to replace the whole store by the state of which `image` was taken. The caller must not hold the writer.

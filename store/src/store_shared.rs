@@ -42,9 +42,9 @@ impl Shared {
         state: State,
         drop_thread: DropThread,
         options: StoreOptions,
-        file: Option<Arc<TablesFile>>,
         failure: Arc<StoreFailure>,
     ) -> Self {
+        let file = state.file.clone();
         let history = History::new(options.history_bytes, state.cluster.applied);
         Self {
             view: ArcSwap::from_pointee(View::default()),

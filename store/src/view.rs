@@ -11,7 +11,6 @@ use crate::entry::request::{RequestId, Seen};
 use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::membership::SystemState;
 use crate::replicated::version_clock::ClockMark;
-use crate::snapshot::meta;
 use crate::table::view::TableView;
 
 /// An immutable, consistent state of all tables that this node holds. Taking and holding one costs next to nothing;
@@ -107,7 +106,7 @@ impl View {
 
     /// Everything but the records, to be installed on another node together with copies of the tables of this view.
     pub fn image(&self) -> Bytes {
-        meta::encode(&self.cluster)
+        self.cluster.seal().into()
     }
 }
 

@@ -89,7 +89,7 @@ fn table_def(table: &Table, fields: &[Field]) -> TokenStream {
     });
     quote! {
         let table = #builder;
-        let table = #root::__private::options(table, #options);
+        let table = table.options(#options);
         #(#add_fields)*
         #(#add_keys)*
         #(#add_indexes)*

@@ -2,45 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::catalog::change::SchemaChange;
 use crate::catalog::table::Table;
 use crate::error::SchemaError;
 use crate::index::definition::IndexDef;
-use crate::name::TableName;
 use crate::record::shape::RecordShape;
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
 use crate::table::options::TableOption;
 
-/// The table that the change alters; `None` if it is a change of another kind.
-pub(crate) fn table_of(change: &SchemaChange) -> Option<&TableName> {
-    match change {
-        SchemaChange::SetDefaultCopy { table, .. }
-        | SchemaChange::SetOption { table, .. }
-        | SchemaChange::AddIndex { table, .. }
-        | SchemaChange::ActivateIndex { table, .. }
-        | SchemaChange::DropIndex { table, .. }
-        | SchemaChange::Transform { table, .. }
-        | SchemaChange::ForgetFormerShapes { table } => Some(table),
-        _ => None,
-    }
-}
-
-/// The altered table, or `None` if the change alters nothing.
-pub(crate) fn table(table: &Table, change: &SchemaChange) -> Result<Option<Table>, SchemaError> {
-    match change {
-        SchemaChange::SetDefaultCopy { mode, .. } => Ok(set_default_copy(table, *mode)),
-        SchemaChange::SetOption { option, .. } => set_option(table, *option),
-        SchemaChange::AddIndex { index, .. } => add_index(table, index),
-        SchemaChange::ActivateIndex { index, .. } => activate_index(table, index),
-        SchemaChange::DropIndex { index, .. } => drop_index(table, index).map(Some),
-        SchemaChange::Transform { shape, .. } => transform(table, shape),
-        SchemaChange::ForgetFormerShapes { .. } => Ok(forget_former(table)),
-        _ => Ok(None),
-    }
-}
-
-fn set_default_copy(table: &Table, mode: CopyMode) -> Option<Table> {
+pub(super) fn set_default_copy(table: &Table, mode: CopyMode) -> Option<Table> {
     if table.def.copy == mode && table.copies.is_empty() {
         return None;
     }
@@ -50,7 +20,7 @@ fn set_default_copy(table: &Table, mode: CopyMode) -> Option<Table> {
     Some(next)
 }
 
-fn set_option(table: &Table, option: TableOption) -> Result<Option<Table>, SchemaError> {
+pub(super) fn set_option(table: &Table, option: TableOption) -> Result<Option<Table>, SchemaError> {
     let options = table.def.options.with(option);
     if options == table.def.options {
         return Ok(None);
@@ -60,7 +30,7 @@ fn set_option(table: &Table, option: TableOption) -> Result<Option<Table>, Schem
     Ok(Some(next))
 }
 
-fn add_index(table: &Table, index: &IndexDef) -> Result<Option<Table>, SchemaError> {
+pub(super) fn add_index(table: &Table, index: &IndexDef) -> Result<Option<Table>, SchemaError> {
     match table.def.index(&index.name) {
         Some(existing) if existing == index => return Ok(None),
         Some(existing) => {
@@ -78,13 +48,13 @@ fn add_index(table: &Table, index: &IndexDef) -> Result<Option<Table>, SchemaErr
     Ok(Some(next))
 }
 
-fn activate_index(table: &Table, name: &str) -> Result<Option<Table>, SchemaError> {
+pub(super) fn activate_index(table: &Table, name: &str) -> Result<Option<Table>, SchemaError> {
     require_index(table, name)?;
     let mut next = table.clone();
     Ok(next.building.remove(name).then_some(next))
 }
 
-fn drop_index(table: &Table, name: &str) -> Result<Table, SchemaError> {
+pub(super) fn drop_index(table: &Table, name: &str) -> Result<Table, SchemaError> {
     require_index(table, name)?;
     let mut next = with_def(table, |def| def.indexes.retain(|index| index.name != name));
     next.building.remove(name);
@@ -100,7 +70,7 @@ fn require_index(table: &Table, name: &str) -> Result<(), SchemaError> {
     table.def.index(name).map(|_| ()).ok_or_else(missing)
 }
 
-fn transform(table: &Table, shape: &RecordShape) -> Result<Option<Table>, SchemaError> {
+pub(super) fn transform(table: &Table, shape: &RecordShape) -> Result<Option<Table>, SchemaError> {
     let present = &table.def.shape;
     if present == shape {
         return Ok(None);
@@ -115,7 +85,7 @@ fn transform(table: &Table, shape: &RecordShape) -> Result<Option<Table>, Schema
     if table.def.options.local_content {
         return Err(SchemaError::LocalTransform { table: table.def.name.clone() });
     }
-    let next = with_def(table, |def| def.shape = shape.clone());
+    let mut next = with_def(table, |def| def.shape = shape.clone());
     next.def.validate()?;
     for key in table.def.key_fields() {
         if next.def.shape.field(&key.name) != Some(key) {
@@ -126,12 +96,11 @@ fn transform(table: &Table, shape: &RecordShape) -> Result<Option<Table>, Schema
             });
         }
     }
-    let mut former = next.former.clone();
-    former.push(present.clone());
-    Ok(Some(Table { former, ..next }))
+    next.former.push(present.clone());
+    Ok(Some(next))
 }
 
-fn forget_former(table: &Table) -> Option<Table> {
+pub(super) fn forget_former(table: &Table) -> Option<Table> {
     (!table.former.is_empty()).then(|| Table { former: Vec::new(), ..table.clone() })
 }
 
@@ -144,8 +113,10 @@ fn with_def(table: &Table, change: impl FnOnce(&mut TableDef)) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::catalog::change::SchemaChange;
     use crate::catalog::schema::Schema;
     use crate::name::NodeName;
+    use crate::name::TableName;
     use crate::record::field_type::FieldType;
 
     fn schema() -> Schema {

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use crate::catalog::alter_table;
+use crate::catalog::alter_table::{
+    activate_index, add_index, drop_index, forget_former, set_default_copy, set_option, transform,
+};
 use crate::catalog::change::SchemaChange;
 use crate::catalog::table::{Table, TableId};
 use crate::error::SchemaError;
@@ -28,7 +30,7 @@ use crate::table::definition::TableDef;
 /// assert_eq!(without.expect("the node had a copy").mode_on("session", &node), None);
 /// # Ok::<(), tabularaft_schema::Error>(())
 /// ```
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schema {
     version: u64,
     /// Every table's id is less than this.
@@ -43,17 +45,6 @@ impl Default for Schema {
         Self { version: 0, next_table_id: 1, tables: BTreeMap::new(), by_id: HashMap::new() }
     }
 }
-
-impl PartialEq for Schema {
-    fn eq(&self, other: &Self) -> bool {
-        // `by_id` follows from `tables`.
-        self.version == other.version
-            && self.next_table_id == other.next_table_id
-            && self.tables == other.tables
-    }
-}
-
-impl Eq for Schema {}
 
 impl Schema {
     /// The most tables a schema may hold.
@@ -115,11 +106,25 @@ impl Schema {
             SchemaChange::DropTable(name) => self.drop_table(name).map(Some),
             SchemaChange::SetCopy { table, node, mode } => self.set_copy(table, node, Some(*mode)),
             SchemaChange::DeleteCopy { table, node } => self.set_copy(table, node, None),
-            SchemaChange::ForgetNode(node) => Ok(self.forget(node)),
+            SchemaChange::ForgetNode(node) => Ok(self.move_copy_modes(node, None)),
             SchemaChange::RenameNode { from, to } => self.rename(from, to),
             SchemaChange::RenameTable { from, to } => self.rename_table(from, to),
             SchemaChange::ReplaceTable { table, replaces } => self.replace_table(table, replaces).map(Some),
-            _ => self.alter(change),
+            SchemaChange::SetDefaultCopy { table, mode } => {
+                self.alter(table, |table| Ok(set_default_copy(table, *mode)))
+            }
+            SchemaChange::SetOption { table, option } => {
+                self.alter(table, |table| set_option(table, *option))
+            }
+            SchemaChange::AddIndex { table, index } => self.alter(table, |table| add_index(table, index)),
+            SchemaChange::ActivateIndex { table, index } => {
+                self.alter(table, |table| activate_index(table, index))
+            }
+            SchemaChange::DropIndex { table, index } => {
+                self.alter(table, |table| drop_index(table, index).map(Some))
+            }
+            SchemaChange::Transform { table, shape } => self.alter(table, |table| transform(table, shape)),
+            SchemaChange::ForgetFormerShapes { table } => self.alter(table, |table| Ok(forget_former(table))),
         }
     }
 
@@ -182,10 +187,13 @@ impl Schema {
         next
     }
 
-    fn alter(&self, change: &SchemaChange) -> Result<Option<Self>, SchemaError> {
-        let Some(name) = alter_table::table_of(change) else { return Ok(None) };
-        let altered = alter_table::table(self.require(name)?, change)?;
-        Ok(altered.map(|table| self.with_tables([table])))
+    /// `alter` returns the altered table, or `None` if it alters nothing.
+    fn alter(
+        &self,
+        name: &TableName,
+        alter: impl FnOnce(&Table) -> Result<Option<Table>, SchemaError>,
+    ) -> Result<Option<Self>, SchemaError> {
+        Ok(alter(self.require(name)?)?.map(|table| self.with_tables([table])))
     }
 
     fn set_copy(
@@ -201,18 +209,6 @@ impl Schema {
         Ok(table.with_copy(node, mode).map(|table| self.with_tables([table])))
     }
 
-    fn forget(&self, node: &NodeName) -> Option<Self> {
-        let changed: Vec<_> = self
-            .tables_mentioning(node)
-            .map(|table| {
-                let mut table = table.clone();
-                table.copies.remove(node);
-                table
-            })
-            .collect();
-        (!changed.is_empty()).then(|| self.with_tables(changed))
-    }
-
     fn rename(&self, from: &NodeName, to: &NodeName) -> Result<Option<Self>, SchemaError> {
         if from == to {
             return Ok(None);
@@ -220,17 +216,17 @@ impl Schema {
         if self.tables_mentioning(to).next().is_some() {
             return Err(SchemaError::NodeNameTaken { from: from.clone(), to: to.clone() });
         }
-        let changed: Vec<_> = self
-            .tables_mentioning(from)
-            .map(|table| {
-                let mut table = table.clone();
-                if let Some(mode) = table.copies.remove(from) {
-                    table.copies.insert(to.clone(), mode);
-                }
-                table
-            })
-            .collect();
-        Ok((!changed.is_empty()).then(|| self.with_tables(changed)))
+        Ok(self.move_copy_modes(from, Some(to)))
+    }
+
+    /// Removes the copy modes that are set for a node, and sets them for `to`, if there is one.
+    fn move_copy_modes(&self, from: &NodeName, to: Option<&NodeName>) -> Option<Self> {
+        let mut changed: Vec<Table> = self.tables_mentioning(from).cloned().collect();
+        for table in &mut changed {
+            let mode = table.copies.remove(from);
+            table.copies.extend(to.cloned().zip(mode));
+        }
+        (!changed.is_empty()).then(|| self.with_tables(changed))
     }
 
     fn tables_mentioning(&self, node: &NodeName) -> impl Iterator<Item = &Table> {

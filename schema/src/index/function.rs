@@ -9,6 +9,7 @@ use crate::record::typed::Record;
 
 /// A function for an index over [`IndexOn::Function`](crate::index::definition::IndexOn::Function); made by
 /// [`register_index_function!`](crate::register_index_function).
+#[derive(Debug)]
 pub struct IndexFunction {
     name: &'static str,
     value_type: fn() -> FieldType,

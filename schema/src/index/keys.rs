@@ -33,13 +33,13 @@ use crate::table::definition::TableDef;
 /// assert_eq!(values.iter().collect::<Vec<_>>(), [b"a\x00\x01", b"b\x00\x01"]);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct IndexKeys {
     source: Source,
     value_type: FieldType,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 enum Source {
     /// The value of the field at this place.
     Field(usize),
@@ -159,12 +159,6 @@ impl IndexKeys {
             values.try_push(|key| codec::put_field(key, &self.value_type, &mut reader))?;
         }
         Ok(())
-    }
-}
-
-impl std::fmt::Debug for IndexKeys {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("IndexKeys").field("value_type", &self.value_type).finish_non_exhaustive()
     }
 }
 

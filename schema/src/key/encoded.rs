@@ -4,8 +4,7 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::ops::Deref;
 
-use serde::de::Visitor;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 /// The encoded key of a record.
 ///
@@ -33,8 +32,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 /// assert!(room <= key && key < end);
 /// ```
 // Persistent: keys are stored and sent. Add encodings for new field types, never change one.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Key(Vec<u8>);
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Key(#[serde(with = "serde_bytes")] Vec<u8>);
 
 impl Key {
     /// A key of bytes that were encoded before.
@@ -53,13 +53,6 @@ impl Key {
     #[must_use]
     pub fn into_bytes(self) -> Vec<u8> {
         self.0
-    }
-
-    /// The key followed by another: the compound key of both.
-    #[must_use]
-    pub fn joined(mut self, rest: &[u8]) -> Self {
-        self.0.extend_from_slice(rest);
-        self
     }
 
     /// The least bytes that are greater than all bytes starting with `prefix`, or `None` if there are none such
@@ -120,45 +113,6 @@ impl From<Key> for Vec<u8> {
 impl fmt::Debug for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Key({})", self.0.escape_ascii())
-    }
-}
-
-impl Serialize for Key {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Key {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_byte_buf(KeyVisitor).map(Self)
-    }
-}
-
-struct KeyVisitor;
-
-impl<'de> Visitor<'de> for KeyVisitor {
-    type Value = Vec<u8>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the bytes of a key")
-    }
-
-    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Vec<u8>, E> {
-        Ok(bytes.to_vec())
-    }
-
-    fn visit_byte_buf<E>(self, bytes: Vec<u8>) -> Result<Vec<u8>, E> {
-        Ok(bytes)
-    }
-
-    // Self-describing formats such as JSON know bytes only as a list of numbers.
-    fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut items: A) -> Result<Vec<u8>, A::Error> {
-        let mut bytes = Vec::new();
-        while let Some(byte) = items.next_element()? {
-            bytes.push(byte);
-        }
-        Ok(bytes)
     }
 }
 

@@ -124,7 +124,7 @@ mod tests {
         ) {
             for (field_type, value) in types.iter().zip(&values) {
                 let key = field_type.key_of_value(value).unwrap();
-                let joined = key.clone().joined(&rest);
+                let joined = [key.as_bytes(), &rest].concat();
                 prop_assert_eq!(field_type.split_key(&joined), Some((key.as_bytes(), rest.as_slice())));
                 prop_assert_eq!(field_type.value_of_key(&key), Some(value.clone()));
             }

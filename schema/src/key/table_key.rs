@@ -52,22 +52,6 @@ impl TableDef {
         Ok(Key::from_bytes(key))
     }
 
-    /// The key of a record given as values, one for each field of the record, in order.
-    ///
-    /// # Errors
-    /// [`RecordError`] if the values are not those of a record of this table.
-    pub fn key_of_values(&self, values: &[Value]) -> Result<Key, RecordError> {
-        self.shape.check_count(values)?;
-        let mut key = Vec::new();
-        for name in &self.key {
-            let field = self.key_field(name)?;
-            let value =
-                self.shape.position(name).and_then(|at| values.get(at)).ok_or_else(|| missing(field))?;
-            codec::put_value(&mut key, &field.field_type, value).map_err(|error| error.within(name))?;
-        }
-        Ok(Key::from_bytes(key))
-    }
-
     /// The key made of these values, one for each key field, in key order. With fewer values it is the common prefix
     /// of all keys that start with them.
     ///
@@ -75,11 +59,7 @@ impl TableDef {
     /// [`KeyError`] if there are more values than key fields, or one is of another type.
     pub fn key_of_parts(&self, parts: &[Value]) -> Result<Key, KeyError> {
         if parts.len() > self.key.len() {
-            return Err(self.invalid_key(format!(
-                "the number of values is {} and not {}",
-                parts.len(),
-                self.key.len()
-            )));
+            return Err(self.wrong_count(parts.len()));
         }
         let mut key = Vec::new();
         for (field, value) in self.key_fields().zip(parts) {
@@ -112,13 +92,7 @@ impl TableDef {
             value.to_json().map_err(|error| self.invalid_key(error.within(&field.name).to_string()))
         });
         let mut json = json.collect::<Result<Vec<_>, _>>()?;
-        match json.pop() {
-            Some(only) if json.is_empty() => Ok(only),
-            last => {
-                json.extend(last);
-                Ok(Json::Array(json))
-            }
-        }
+        Ok(if json.len() == 1 { json.remove(0) } else { Json::Array(json) })
     }
 
     /// The key given as JSON: a bare value (or an array of one) for a key of one field, an array with a value for
@@ -132,11 +106,7 @@ impl TableDef {
             single => std::slice::from_ref(single),
         };
         if parts.len() != self.key.len() {
-            return Err(self.invalid_key(format!(
-                "the number of values is {} and not {}",
-                parts.len(),
-                self.key.len()
-            )));
+            return Err(self.wrong_count(parts.len()));
         }
         self.key_of_parts(&self.parts_from_json(parts)?)
     }
@@ -215,11 +185,7 @@ impl TableDef {
 
     fn parts_from_json(&self, parts: &[Json]) -> Result<Vec<Value>, KeyError> {
         if parts.len() > self.key.len() {
-            return Err(self.invalid_key(format!(
-                "the number of values is {} and not {}",
-                parts.len(),
-                self.key.len()
-            )));
+            return Err(self.wrong_count(parts.len()));
         }
         let read = |(field, json): (&FieldDef, &Json)| {
             let value = field.field_type.from_json(json);
@@ -233,6 +199,10 @@ impl TableDef {
             field: name.to_owned(),
             known: self.shape.field_names(),
         })
+    }
+
+    fn wrong_count(&self, values: usize) -> KeyError {
+        self.invalid_key(format!("the number of values is {values} and not {}", self.key.len()))
     }
 
     fn invalid_key(&self, problem: String) -> KeyError {
@@ -276,10 +246,9 @@ mod tests {
         let record = table.shape.encode(&values).unwrap();
         let key = table.key_of_record(&record).unwrap();
         assert_eq!(key, KeyFor::<(u64, Option<String>, String)>::to_key(&(9, Some("n".to_owned()), "r")));
-        assert_eq!(table.key_of_values(&values).unwrap(), key);
         assert_eq!(table.values_of_key(&key).unwrap(), [Value::U64(9), "n".into(), "r".into()]);
         assert!(table.values_of_key(&key[1..]).is_err());
-        assert!(table.values_of_key(&key.clone().joined(&[0])).is_err());
+        assert!(table.values_of_key(&[key.as_bytes(), &[0]].concat()).is_err());
         assert!(
             table.key_of_record(&record[..record.len() - 1]).is_err(),
             "what follows the key is checked too"

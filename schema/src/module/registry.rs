@@ -71,15 +71,7 @@ pub trait Module: Sync {
 }
 
 /// An entry in the program's list of modules; made by [`register_module!`](crate::register_module).
-pub struct Registration(&'static dyn Module);
-
-impl Registration {
-    /// Wraps a module for the list.
-    #[must_use]
-    pub const fn new(module: &'static dyn Module) -> Self {
-        Self(module)
-    }
-}
+pub struct Registration(pub &'static dyn Module);
 
 inventory::collect!(Registration);
 
@@ -109,7 +101,7 @@ macro_rules! register_module {
     ($module:expr $(,)?) => {
         const _: () = {
             static MODULE: &'static dyn $crate::Module = &$module;
-            $crate::__private::inventory::submit! { $crate::__private::Registration::new(MODULE) }
+            $crate::__private::inventory::submit! { $crate::__private::Registration(MODULE) }
         };
     };
 }

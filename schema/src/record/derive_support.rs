@@ -5,11 +5,10 @@ use crate::key::field_types::KeyField;
 use crate::table::builder::TableDefBuilder;
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
-use crate::table::options::TableOptions;
 use crate::table::table_kind::TableKind;
 
 /// Starts the definition of a table whose name the macro has checked.
-pub fn table(name: &'static str, kind: TableKind, copy: CopyMode, version: u32) -> TableDefBuilder {
+pub fn table(name: &str, kind: TableKind, copy: CopyMode, version: u32) -> TableDefBuilder {
     let builder = TableDef::builder(name).expect("the derive macro accepts only valid table names");
     builder.kind(kind).copy(copy).record_version(version)
 }
@@ -17,8 +16,8 @@ pub fn table(name: &'static str, kind: TableKind, copy: CopyMode, version: u32) 
 /// Adds a secondary index over a field of a type that can be indexed.
 pub fn index<T: KeyField>(
     builder: TableDefBuilder,
-    name: &'static str,
-    field: &'static str,
+    name: &str,
+    field: &str,
     unique: bool,
 ) -> TableDefBuilder {
     add_index(builder, name, IndexOn::Field(field.to_owned()), unique)
@@ -27,24 +26,19 @@ pub fn index<T: KeyField>(
 /// Adds a secondary index over the items of a list.
 pub fn each_index<T: ListOfKeys>(
     builder: TableDefBuilder,
-    name: &'static str,
-    field: &'static str,
+    name: &str,
+    field: &str,
     unique: bool,
 ) -> TableDefBuilder {
     add_index(builder, name, IndexOn::Each(field.to_owned()), unique)
 }
 
 /// Adds a secondary index over what a registered function makes of a record.
-pub fn function_index(
-    builder: TableDefBuilder,
-    name: &'static str,
-    function: &'static str,
-    unique: bool,
-) -> TableDefBuilder {
+pub fn function_index(builder: TableDefBuilder, name: &str, function: &str, unique: bool) -> TableDefBuilder {
     add_index(builder, name, IndexOn::Function(function.to_owned()), unique)
 }
 
-fn add_index(builder: TableDefBuilder, name: &'static str, on: IndexOn, unique: bool) -> TableDefBuilder {
+fn add_index(builder: TableDefBuilder, name: &str, on: IndexOn, unique: bool) -> TableDefBuilder {
     builder.add_index(IndexDef { name: name.to_owned(), on, unique })
 }
 
@@ -58,12 +52,7 @@ pub trait ListOfKeys {}
 
 impl<T: KeyField> ListOfKeys for Vec<T> {}
 
-/// Sets the options.
-pub fn options(builder: TableDefBuilder, options: TableOptions) -> TableDefBuilder {
-    builder.options(options)
-}
-
-/// The definition. It is validated when the table is created.
+/// The definition. What the macro cannot see (the nesting of types) is checked when the table is created.
 pub fn finish(builder: TableDefBuilder) -> TableDef {
-    builder.build_unchecked()
+    builder.0
 }

@@ -6,8 +6,7 @@ use std::str::FromStr;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::error::{InvalidFieldType, InvalidName};
-use crate::name::check_identifier;
+use crate::error::InvalidFieldType;
 
 /// The type of one field, written as on the command line: `string`, `u64?`, `list<string>`, `map<u64>`.
 ///
@@ -192,10 +191,6 @@ impl FieldDef {
     #[must_use]
     pub fn new(name: impl Into<String>, field_type: FieldType) -> Self {
         Self { name: name.into(), field_type }
-    }
-
-    pub(crate) fn check_name(&self) -> Result<(), InvalidName> {
-        check_identifier("field name", &self.name)
     }
 }
 

@@ -13,6 +13,7 @@ use crate::record::field_type::FieldType;
 use crate::record::json_text::read_json;
 use crate::record::shape::RecordShape;
 use crate::record::value::Value;
+use crate::record::value_codec::finite;
 
 impl RecordShape {
     /// The record as a JSON object, its fields in order.
@@ -68,12 +69,7 @@ impl Value {
             Self::Bool(value) => Json::from(*value),
             Self::U64(value) => Json::from(*value),
             Self::I64(value) => Json::from(*value),
-            Self::F64(value) => match serde_json::Number::from_f64(*value) {
-                Some(number) => Json::Number(number),
-                None => {
-                    return Err(RecordError::NotFinite { field: String::new(), found: value.to_string() });
-                }
-            },
+            Self::F64(value) => Json::from(finite(*value)?),
             Self::String(value) => Json::from(value.as_str()),
             Self::Bytes(value) => Json::from(BASE64.encode(value)),
             Self::List(values) => {

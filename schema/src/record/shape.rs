@@ -57,7 +57,9 @@ impl RecordShape {
     /// # Errors
     /// [`RecordError`] names the field whose value is of another type, or says that there are too many or too few.
     pub fn encode(&self, values: &[Value]) -> Result<Vec<u8>, RecordError> {
-        self.check_count(values)?;
+        if values.len() != self.fields.len() {
+            return Err(RecordError::ValueCount { expected: self.fields.len(), found: values.len() });
+        }
         let mut record = Vec::new();
         for (field, value) in self.fields.iter().zip(values) {
             value_codec::encode(&mut record, &field.field_type, value)
@@ -138,11 +140,6 @@ impl RecordShape {
     #[must_use]
     pub fn field_names(&self) -> String {
         self.fields.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")
-    }
-
-    pub(crate) fn check_count(&self, values: &[Value]) -> Result<(), RecordError> {
-        let (expected, found) = (self.fields.len(), values.len());
-        if expected == found { Ok(()) } else { Err(RecordError::ValueCount { expected, found }) }
     }
 
     fn decode_from(&self, mut reader: Reader<'_>) -> Result<Vec<Value>, RecordError> {

@@ -15,14 +15,14 @@ use crate::table::table_kind::TableKind;
 /// | property | default |
 /// |---|---|
 /// | kind | set |
-/// | copy | disk |
+/// | copy | disc |
 /// | record version | 1 |
 /// | options | [`TableOptions::default`] |
 ///
 /// The defaults are those of `#[derive(Record)]`. Fields and at least one key field must be given.
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct TableDefBuilder(TableDef);
+pub struct TableDefBuilder(pub(crate) TableDef);
 
 impl TableDef {
     /// Starts a definition of the table `name`.
@@ -114,11 +114,5 @@ impl TableDefBuilder {
     pub fn build(self) -> Result<TableDef, TableDefError> {
         self.0.validate()?;
         Ok(self.0)
-    }
-
-    /// The definition as the derive macro makes it: what the macro cannot see (the nesting of types) is checked when
-    /// the table is created.
-    pub(crate) fn build_unchecked(self) -> TableDef {
-        self.0
     }
 }

@@ -108,7 +108,7 @@ impl TableDef {
     fn check_fields(&self) -> Result<(), TableDefError> {
         self.check_unique("field", self.shape.fields.iter().map(|field| &field.name))?;
         for field in &self.shape.fields {
-            field.check_name()?;
+            check_identifier("field name", &field.name)?;
             field.field_type.validate().map_err(|error| TableDefError::FieldType {
                 table: self.name.clone(),
                 field: field.name.clone(),

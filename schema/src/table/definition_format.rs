@@ -1,8 +1,6 @@
 //! The serialised form of table definitions. In binary formats it starts with a tag, so that a later version can read
 //! what an earlier one wrote, and an earlier one refuses what it does not know.
 
-use std::borrow::Cow;
-
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -16,72 +14,43 @@ use crate::table::table_kind::TableKind;
 
 // Persistent: the order of the variants is their tag.
 #[derive(Serialize, Deserialize)]
-enum Format<'a> {
-    V1(Fields<'a>),
+enum Format {
+    V1(#[serde(with = "Fields")] TableDef),
 }
 
 // Persistent: the order of the fields is their encoding, including those of the types within.
 #[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Fields<'a> {
-    name: Cow<'a, TableName>,
+#[serde(remote = "TableDef", deny_unknown_fields)]
+struct Fields {
+    name: TableName,
     kind: TableKind,
     copy: CopyMode,
-    shape: Cow<'a, RecordShape>,
-    key: Cow<'a, [String]>,
+    shape: RecordShape,
+    key: Vec<String>,
     #[serde(default)]
-    indexes: Cow<'a, [IndexDef]>,
+    indexes: Vec<IndexDef>,
     #[serde(default)]
-    options: Cow<'a, TableOptions>,
-}
-
-impl<'a> From<&'a TableDef> for Fields<'a> {
-    fn from(def: &'a TableDef) -> Self {
-        Self {
-            name: Cow::Borrowed(&def.name),
-            kind: def.kind,
-            copy: def.copy,
-            shape: Cow::Borrowed(&def.shape),
-            key: Cow::Borrowed(&def.key),
-            indexes: Cow::Borrowed(&def.indexes),
-            options: Cow::Borrowed(&def.options),
-        }
-    }
-}
-
-impl From<Fields<'_>> for TableDef {
-    fn from(fields: Fields<'_>) -> Self {
-        Self {
-            name: fields.name.into_owned(),
-            kind: fields.kind,
-            copy: fields.copy,
-            shape: fields.shape.into_owned(),
-            key: fields.key.into_owned(),
-            indexes: fields.indexes.into_owned(),
-            options: fields.options.into_owned(),
-        }
-    }
+    options: TableOptions,
 }
 
 impl Serialize for TableDef {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            Fields::from(self).serialize(serializer)
+            Fields::serialize(self, serializer)
         } else {
-            Format::V1(self.into()).serialize(serializer)
+            Format::V1(self.clone()).serialize(serializer)
         }
     }
 }
 
 impl<'de> Deserialize<'de> for TableDef {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields = if deserializer.is_human_readable() {
+        let def = if deserializer.is_human_readable() {
             Fields::deserialize(deserializer)?
         } else {
-            let Format::V1(fields) = Format::deserialize(deserializer)?;
-            fields
+            let Format::V1(def) = Format::deserialize(deserializer)?;
+            def
         };
-        let def = Self::from(fields);
         def.validate().map_err(D::Error::custom)?;
         Ok(def)
     }

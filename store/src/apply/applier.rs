@@ -133,11 +133,6 @@ impl<'a> Applier<'a> {
         self.state.cluster.applied
     }
 
-    /// Whether so many changes are waiting for the next checkpoint that the caller should pause applying.
-    pub fn overloaded(&self) -> bool {
-        self.shared.is_overloaded()
-    }
-
     /// Installs a copied table as of log index `at`, and applies the changes that this node has applied since. A
     /// table that is newer than this node's applied index can be read once the node has caught up.
     ///

@@ -19,6 +19,13 @@ impl State {
         self.signal_checkpoint(shared);
     }
 
+    /// Publishes what a background thread has changed, unless that would publish unfinished changes of a writer.
+    pub(crate) fn publish_own(&mut self, shared: &Shared, was_staged: bool) {
+        if self.staged && !was_staged && shared.check().is_ok() {
+            self.publish(shared);
+        }
+    }
+
     fn signal_checkpoint(&mut self, shared: &Shared) {
         let limit = shared.options.checkpoint_bytes;
         shared

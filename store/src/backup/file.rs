@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::error::BackupError;
-use crate::os::atomic_file::rename_durably;
+use crate::os::atomic_file::{rename_durably, unfinished};
 use crate::os::files::{DiskFile, FileSystem, Opening, OsFiles};
 
 const WRITE_BYTES: usize = 64 * 1024;
@@ -39,9 +39,7 @@ impl BackupFile {
     /// # Errors
     /// It cannot be created.
     pub fn create_on(path: &Path, files: Arc<dyn FileSystem>) -> Result<Self, BackupError> {
-        let mut part = path.as_os_str().to_owned();
-        part.push(".part");
-        let part = PathBuf::from(part);
+        let part = unfinished(path, ".part");
         let file = files.open(&part, Opening::Emptied);
         let file = file.map_err(|error| BackupError::io("creating", &part, error))?;
         let part = Part { file, path: part, bytes: 0, files };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tabularaft_schema::TableName;
 
 use super::error::BackupError;
-use super::item::{BackupHeader, BackupSummary, BackupTable, TableSummary};
+use super::item::{BackupHeader, BackupSummary, BackupTable};
 use super::writer::BackupWriter;
 use crate::error::StoreError;
 use crate::view::View;
@@ -60,16 +60,6 @@ impl BackupSource {
     /// How many records the tables hold.
     pub fn records_total(&self) -> u64 {
         self.records_total
-    }
-
-    /// The tables, in the order of the backup.
-    pub fn tables(&self) -> &[BackupTable] {
-        &self.tables
-    }
-
-    /// The totals of the completed tables, in the order of the backup.
-    pub fn summaries(&self) -> &[TableSummary] {
-        self.writer.summaries()
     }
 
     /// The next bytes, about `bytes_wanted` and at most one chunk of records more; `None` after the end.

@@ -35,7 +35,6 @@ pub struct BackupWriter<W> {
     chunk_records: u32,
     summary: TableSummary,
     total: BackupSummary,
-    summaries: Vec<TableSummary>,
 }
 
 impl<W: Write> BackupWriter<W> {
@@ -59,7 +58,6 @@ impl<W: Write> BackupWriter<W> {
             chunk_records: 0,
             summary: TableSummary::default(),
             total: BackupSummary::default(),
-            summaries: Vec::new(),
         };
         let mut preamble = [0; Header::BYTES];
         PREAMBLE.seal(&mut preamble);
@@ -104,11 +102,6 @@ impl<W: Write> BackupWriter<W> {
         if self.chunk.len() >= CHUNK_BYTES { self.end_chunk() } else { Ok(()) }
     }
 
-    /// The totals of the completed tables.
-    pub fn summaries(&self) -> &[TableSummary] {
-        &self.summaries
-    }
-
     /// Ends the backup. Tables without any record are written as empty ones.
     ///
     /// # Errors
@@ -151,7 +144,6 @@ impl<W: Write> BackupWriter<W> {
             self.frame(FrameKind::TableEnd, &encode(&form))?;
         }
         self.total.records += summary.content.records;
-        self.summaries.push(summary);
         self.at += 1;
         Ok(())
     }

@@ -10,7 +10,7 @@ use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 use super::failure::StoreFailure;
 use super::{integrity, layout};
 use crate::error::StoreError;
-use crate::os::atomic_file::rename_durably;
+use crate::os::atomic_file::{rename_durably, unfinished};
 use crate::os::files::{FileSystem, Opening};
 
 /// One open database file. It has one writer at a time; readers see the last commit.
@@ -122,9 +122,7 @@ fn create(
     cache_bytes: usize,
     failure: &Arc<StoreFailure>,
 ) -> Result<(), StoreError> {
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(".new");
-    let unfinished = PathBuf::from(unfinished);
+    let unfinished = unfinished(path, ".new");
     let failed = |error| StoreError::io("creating", path, error);
     let file = files.open(&unfinished, Opening::Emptied).map_err(failed)?;
     // redb syncs what it has written when it closes the file.

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::disc_table::DiscTable;
 use crate::error::StoreError;
-use crate::memory::{HashedBuilder, HashedMap};
+use crate::memory::{HashedBuilder, HashedMap, leading_number};
 use crate::os::threads::{self, Threads};
 use crate::table::range::KeyBounds;
 
@@ -21,7 +21,7 @@ const RANGES: u64 = 64;
 /// Reads all records.
 pub(super) fn load(disc: &Arc<DiscTable>, threads: &dyn Threads) -> Result<HashedMap, StoreError> {
     if disc.len()? < RECORDS_MIN {
-        return Ok(Ranges::whole().load(disc)?.finish());
+        return Ok(Ranges::default().load(disc)?.finish());
     }
     let ranges = Arc::new(Ranges::of(disc)?);
     let there = {
@@ -34,7 +34,8 @@ pub(super) fn load(disc: &Arc<DiscTable>, threads: &dyn Threads) -> Result<Hashe
     builder.finish_on(threads)
 }
 
-/// Ranges of keys, handed out one by one.
+/// Ranges of keys, handed out one by one. By default there is one, of all keys.
+#[derive(Default)]
 struct Ranges {
     /// Range `n` ends before bound `n`, the last one at the end of the table. Ascending.
     bounds: Vec<Vec<u8>>,
@@ -46,11 +47,6 @@ impl Ranges {
         let keys = disc.outermost_keys()?;
         let bounds = keys.map_or_else(Vec::new, |keys| between(keys.start(), keys.end()));
         Ok(Self { bounds, next: AtomicUsize::new(0) })
-    }
-
-    /// One range, of all keys.
-    fn whole() -> Self {
-        Self { bounds: Vec::new(), next: AtomicUsize::new(0) }
     }
 
     /// Reads ranges until none is left.
@@ -82,13 +78,6 @@ fn between(first: &[u8], last: &[u8]) -> Vec<Vec<u8>> {
     let width = high.saturating_sub(low) / RANGES;
     let numbers = (1..RANGES).filter(|_| width > 0).map(|number| low + number * width);
     numbers.map(|number| [shared, &number.to_be_bytes()].concat()).collect()
-}
-
-/// The first eight bytes as a number that sorts as they do.
-fn leading_number(bytes: &[u8]) -> u64 {
-    let mut leading = [0; 8];
-    leading.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
-    u64::from_be_bytes(leading)
 }
 
 #[cfg(test)]

@@ -116,11 +116,7 @@ fn write_table(file: &TablesFile, transaction: &WriteTransaction, job: &TableJob
     match &job.work {
         TableWork::Nothing => {}
         TableWork::Whole(records) => {
-            let mut sorted: Vec<_> = records.iter().collect();
-            if records.as_ordered().is_none() {
-                sorted.sort_unstable_by_key(|(key, _)| *key);
-            }
-            for (key, row) in sorted {
+            for (key, row) in records.sorted() {
                 writer.put(key, Some(row))?;
             }
         }
@@ -136,7 +132,7 @@ fn write_table(file: &TablesFile, transaction: &WriteTransaction, job: &TableJob
             for key in changes.deleted_keys() {
                 writer.put(key, None)?;
             }
-            for (key, row) in changes.puts() {
+            for (key, row) in changes.puts().iter() {
                 writer.put(key, Some(row))?;
             }
         }

@@ -50,7 +50,6 @@ enum Target {
 /// A complete copy, ready to be installed.
 pub struct LoadedTable {
     pub(crate) id: TableId,
-    pub(crate) mode: CopyMode,
     pub(crate) records: LoadedRecords,
     pub(crate) digest: TableDigest,
     /// Keys and values together.
@@ -150,19 +149,6 @@ impl TableBuilder {
         if !self.progress.complete {
             return Err(self.refused(ChunkError::Completeness { complete: false }));
         }
-        let name = self.def.name.clone();
-        Ok(UncheckedTable { name, table: self.finish_unchecked()? })
-    }
-
-    /// An empty copy, for a table in memory of which no node has a copy any more.
-    pub fn finish_empty(self) -> Result<LoadedTable, StoreError> {
-        if self.progress != Progress::default() {
-            return Err(self.refused(ChunkError::Completeness { complete: false }));
-        }
-        self.finish_unchecked()
-    }
-
-    fn finish_unchecked(self) -> Result<LoadedTable, StoreError> {
         let (records, generation) = match self.target {
             Target::Disc(writer) => {
                 let (generation, table) = writer.finish()?;
@@ -176,7 +162,8 @@ impl TableBuilder {
             }
         };
         let (digest, bytes) = (self.digest, self.progress.bytes);
-        Ok(LoadedTable { id: self.id, mode: self.mode, records, digest, bytes, generation })
+        let table = LoadedTable { id: self.id, records, digest, bytes, generation };
+        Ok(UncheckedTable { name: self.def.name.clone(), table })
     }
 
     fn take(&mut self, chunk: &WireChunk<'_>) -> Result<(), StoreError> {
@@ -239,15 +226,5 @@ impl LoadedTable {
     /// The table this is a copy of.
     pub fn table(&self) -> TableId {
         self.id
-    }
-
-    /// The mode it was built for.
-    pub fn mode(&self) -> CopyMode {
-        self.mode
-    }
-
-    /// The digest of its records.
-    pub fn digest(&self) -> TableDigest {
-        self.digest
     }
 }

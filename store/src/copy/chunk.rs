@@ -111,9 +111,7 @@ impl CopyChunk {
         let bytes = wire.seal().into();
         Ok(Self { records: taken.len() as u64, bytes, next })
     }
-}
 
-impl CopyChunk {
     /// The same without its last record, and sealed again: what a source with damaged memory would send. Only the
     /// digest of the whole table reveals it.
     #[cfg(feature = "test-hooks")]

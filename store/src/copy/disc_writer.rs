@@ -43,10 +43,7 @@ impl DiscWriter {
 
     /// Takes all records of a table in memory; in key order, which costs a tenth of any other.
     pub(super) fn push_all(&mut self, records: &MemoryTable) -> Result<(), StoreError> {
-        let mut sorted: Vec<(&[u8], RowRef<'_>)> = records.iter().collect();
-        if records.as_ordered().is_none() {
-            sorted.sort_unstable_by_key(|(key, _)| *key);
-        }
+        let sorted = records.sorted();
         let mut rest = sorted.as_slice();
         while !rest.is_empty() {
             let (bulk, after) = rest.split_at(bulk_len(rest));

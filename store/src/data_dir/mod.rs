@@ -88,12 +88,6 @@ impl DataDir {
         self.path.join(LOG)
     }
 
-    /// Where the checkpoint of the disc tables is. May not exist.
-    #[must_use]
-    pub fn tables_file(&self) -> PathBuf {
-        self.path.join(TABLES)
-    }
-
     /// Where the identity is. May not exist.
     #[must_use]
     pub fn identity_file(&self) -> PathBuf {

@@ -136,18 +136,14 @@ impl Recorder {
 
     /// The entry at `position` is applied; its payload stays in memory with its changes.
     pub(crate) fn end_entry(&mut self, position: Position, payload_bytes: usize) {
-        let loaded: Vec<TableId> = self
-            .loaded
-            .iter()
-            .filter(|(_, (next, _))| *next <= position.index)
-            .map(|(table, _)| *table)
-            .collect();
-        let told = loaded.into_iter().filter_map(|table| {
-            let (_, def) = self.loaded.remove(&table)?;
-            Some(Change::Table { table, def, event: TableEvent::CopyLoaded })
+        let mut completed = Vec::new();
+        self.loaded.retain(|&table, (next, def)| {
+            if *next <= position.index {
+                completed.push(Change::Table { table, def: Arc::clone(def), event: TableEvent::CopyLoaded });
+            }
+            *next > position.index
         });
-        let told: Vec<Change> = told.collect();
-        self.entry.splice(..0, told);
+        self.entry.splice(..0, completed);
         if self.entry.is_empty() {
             return;
         }

@@ -8,7 +8,7 @@ use super::entries::values_of;
 use super::table_indexes::Begun;
 use crate::apply::writer_state::State;
 use crate::error::StoreError;
-use crate::memory::{OrderedBuilder, OrderedMap};
+use crate::memory::{OrderedBuilder, OrderedMap, leading_number};
 use crate::os::drop_thread::Garbage;
 use crate::os::threads::{Turn, Worker};
 use crate::store_shared::Shared;
@@ -106,15 +106,8 @@ fn next(shared: &Shared) -> Option<Job> {
     let id = wanting(&state).first().copied();
     let job = id.filter(|_| !shared.control.is_stopped()).and_then(|id| begin(&mut state, id));
     state.indexing = job.is_some();
-    publish(shared, &mut state, was_staged);
+    state.publish_own(shared, was_staged);
     job
-}
-
-/// Publishes what this thread has changed, unless that would publish unfinished changes of a writer.
-fn publish(shared: &Shared, state: &mut State, was_staged: bool) {
-    if state.is_staged() && !was_staged && shared.check().is_ok() {
-        state.publish(shared);
-    }
 }
 
 /// The entries of all records; `None` if reading was stopped.
@@ -145,7 +138,7 @@ fn hand_over(shared: &Shared, job: &Job, mut entries: OrderedMap) {
         if waiting <= CHANGES_AT_ONCE || round == ROUNDS_MAX {
             let was_staged = state.is_staged();
             finish(&mut state, job, entries);
-            publish(shared, &mut state, was_staged);
+            state.publish_own(shared, was_staged);
             return;
         }
         let changes = table.indexes.take_changes(job.begun.ticket).unwrap_or_default();
@@ -207,7 +200,7 @@ impl Unsorted {
             self.places.iter().fold(at(first).len(), |shared, place| common(at(place), shared))
         });
         for place in &mut self.places {
-            place.head = head(bytes.get(place.start + shared..place.end).unwrap_or_default());
+            place.head = leading_number(bytes.get(place.start + shared..place.end).unwrap_or_default());
         }
         self.places.sort_unstable_by(|a, b| a.head.cmp(&b.head).then_with(|| at(a).cmp(at(b))));
         let mut builder = OrderedBuilder::new();
@@ -218,11 +211,4 @@ impl Unsorted {
         }
         builder.finish()
     }
-}
-
-/// The first bytes as a number that sorts as they do; what ends early is filled up with zeros.
-fn head(bytes: &[u8]) -> u64 {
-    let mut head = [0; 8];
-    head.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
-    u64::from_be_bytes(head)
 }

@@ -1,6 +1,5 @@
 //! Entries of an index, in order.
 
-use std::iter::Rev;
 use std::ops::{Bound, RangeBounds};
 
 use tabularaft_schema::{FieldType, Key};
@@ -112,27 +111,9 @@ fn end_of(prefix: &[u8]) -> Bound<Vec<u8>> {
 /// The entries of a range of an index, in the order of their values, those of one value in that of their storage keys.
 #[derive(Clone)]
 pub struct IndexEntries<'a> {
-    entries: Direction<'a>,
-    value_type: &'a FieldType,
-}
-
-#[derive(Clone)]
-enum Direction<'a> {
-    Forward(OrderedRange<'a>),
-    Backward(Rev<OrderedRange<'a>>),
-    /// Of an index without content.
-    Nothing,
-}
-
-impl<'a> IndexEntries<'a> {
-    pub(crate) fn new(entries: OrderedRange<'a>, reverse: bool, value_type: &'a FieldType) -> Self {
-        let entries = if reverse { Direction::Backward(entries.rev()) } else { Direction::Forward(entries) };
-        Self { entries, value_type }
-    }
-
-    pub(crate) fn nothing() -> Self {
-        Self { entries: Direction::Nothing, value_type: &FieldType::Bool }
-    }
+    /// With the type of their values; `None` if the index has no content.
+    pub(super) entries: Option<(OrderedRange<'a>, &'a FieldType)>,
+    pub(super) reverse: bool,
 }
 
 impl<'a> Iterator for IndexEntries<'a> {
@@ -140,12 +121,9 @@ impl<'a> Iterator for IndexEntries<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<IndexEntry<'a>> {
-        let (bytes, _) = match &mut self.entries {
-            Direction::Forward(entries) => entries.next()?,
-            Direction::Backward(entries) => entries.next()?,
-            Direction::Nothing => return None,
-        };
-        let value_bytes = self.value_type.split_key(bytes).map_or(bytes.len(), |(value, _)| value.len());
+        let (entries, value_type) = self.entries.as_mut()?;
+        let (bytes, _) = if self.reverse { entries.next_back() } else { entries.next() }?;
+        let value_bytes = value_type.split_key(bytes).map_or(bytes.len(), |(value, _)| value.len());
         Some(IndexEntry { bytes, value_bytes })
     }
 }

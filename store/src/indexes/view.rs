@@ -9,7 +9,7 @@ use super::secondary_index::BuildProgress;
 use crate::memory::OrderedMap;
 
 /// A secondary index of a [`TableView`](crate::table::view::TableView), at the same log index as the records.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct IndexView {
     pub(crate) def: Arc<IndexDef>,
     pub(crate) active: bool,
@@ -17,7 +17,7 @@ pub struct IndexView {
     pub(crate) entries: ViewedEntries,
 }
 
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) enum ViewedEntries {
     Ready(OrderedMap),
     Building(Arc<BuildProgress>),
@@ -162,12 +162,8 @@ impl IndexView {
     /// [`TableView::index`](crate::table::view::TableView::index) gives only ready ones.
     #[must_use]
     pub fn entries(&self, bounds: &IndexBounds, reverse: bool) -> IndexEntries<'_> {
-        match (self.ready(), self.value_type()) {
-            (Some(entries), Some(value_type)) => {
-                IndexEntries::new(entries.range(bounds.as_bytes()), reverse, value_type)
-            }
-            _ => IndexEntries::nothing(),
-        }
+        let range = self.ready().map(|entries| entries.range(bounds.as_bytes()));
+        IndexEntries { entries: range.zip(self.value_type()), reverse }
     }
 
     /// The values that occur more than once, of which the first `limit` are listed. Looks at all entries.
@@ -183,16 +179,5 @@ impl IndexView {
             ViewedEntries::Ready(entries) => Some(entries),
             ViewedEntries::Building(_) => None,
         }
-    }
-}
-
-impl std::fmt::Debug for IndexView {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("IndexView")
-            .field("def", &self.def)
-            .field("active", &self.active)
-            .field("state", &self.state())
-            .field("entries", &self.len())
-            .finish_non_exhaustive()
     }
 }

@@ -40,10 +40,6 @@ impl Bounds {
             self.next = Some(self.next.unwrap_or(0).max(upto.index.saturating_add(1)));
         }
     }
-
-    pub(super) fn reset(&mut self, purged: Position) {
-        *self = Self { next: Some(purged.index.saturating_add(1)), purged: Some(purged) };
-    }
 }
 
 #[cfg(all(test, debug_assertions))]

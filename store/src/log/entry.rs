@@ -69,23 +69,10 @@ pub struct TornTail {
 }
 
 /// A place in a log, as the end of what was synced: all segments before `segment`, and that one up to `offset`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct SyncedMark {
     /// The number of the segment that is being written.
     pub segment: u64,
     /// The first byte of it that may be lost.
     pub offset: u64,
-}
-
-/// What a log has done since it was opened.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct LogStats {
-    /// Syncs of a segment.
-    pub syncs: u64,
-    /// Groups of operations, each one write call.
-    pub groups: u64,
-    /// Bytes written in those groups.
-    pub bytes: u64,
-    /// Entries written.
-    pub entries: u64,
 }

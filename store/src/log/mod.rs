@@ -51,7 +51,7 @@ mod table;
 mod tail_marker;
 mod writer;
 
-pub use entry::{Durability, LogBounds, LogEntry, LogStats, OnDone, Recovered, SyncedMark, TornTail};
+pub use entry::{Durability, LogBounds, LogEntry, OnDone, Recovered, SyncedMark, TornTail};
 pub use error::LogError;
 pub use options::LogOptions;
 #[cfg(feature = "test-hooks")]

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
-use super::entry::{LogBounds, LogStats, Recovered, SyncedMark};
+use super::entry::{LogBounds, Recovered, SyncedMark};
 use super::purge_limit::PurgeLimit;
 use super::recovery::{self, Replayed, SegmentSpan};
 use super::segment::{self, Marks, SegmentHeader};
@@ -160,16 +160,6 @@ impl RaftLog {
         self.owner.purge_limit.clone()
     }
 
-    /// Removes all entries and continues after `purged`: for a snapshot that is ahead of the log, or that
-    /// contradicts it. Unlike [`purge`](Self::purge) it also removes entries after `purged`. `done` is called when
-    /// that is synced.
-    ///
-    /// # Errors
-    /// See the type.
-    pub fn reset(&self, purged: Position, done: OnDone) -> Result<(), LogError> {
-        self.submit(Change::Reset(purged), done)
-    }
-
     /// Calls `done` when everything that was handed in before is synced, whatever its class.
     ///
     /// # Errors
@@ -225,12 +215,6 @@ impl RaftLog {
     /// Calls `notify` once when an error has stopped the log. It must not use the log.
     pub fn on_failure(&self, notify: impl FnOnce() + Send + 'static) {
         self.lock().on_failure = Some(Box::new(notify));
-    }
-
-    /// What the log has done since it was opened.
-    #[must_use]
-    pub fn stats(&self) -> LogStats {
-        self.lock().stats
     }
 
     /// Up to where the files are synced. For crash tests, with

@@ -29,7 +29,6 @@ const KIND_ENTRY: u8 = 1;
 const KIND_VOTE: u8 = 2;
 const KIND_TRUNCATE_AFTER: u8 = 3;
 const KIND_PURGED: u8 = 4;
-const KIND_RESET: u8 = 5;
 
 /// One fact of the log; replaying all of them in order gives the log's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,8 +42,6 @@ pub(super) enum Record<'a> {
     TruncateAfter(Option<u64>),
     /// All entries up to here are purged.
     Purged(Position),
-    /// All entries are removed, and the log continues after this position.
-    Reset(Position),
 }
 
 impl<'a> Record<'a> {
@@ -55,7 +52,6 @@ impl<'a> Record<'a> {
             Self::TruncateAfter(Some(index)) => (KIND_TRUNCATE_AFTER, Position { term: 1, index }),
             Self::TruncateAfter(None) => (KIND_TRUNCATE_AFTER, Position::default()),
             Self::Purged(position) => (KIND_PURGED, position),
-            Self::Reset(position) => (KIND_RESET, position),
         };
         let payload = self.payload();
         let start = out.len();
@@ -85,7 +81,6 @@ impl<'a> Record<'a> {
             Some(KIND_VOTE) => Self::Vote(payload),
             Some(KIND_TRUNCATE_AFTER) => Self::TruncateAfter((place.term != 0).then_some(place.index)),
             Some(KIND_PURGED) => Self::Purged(place),
-            Some(KIND_RESET) => Self::Reset(place),
             _ => return Err("a record has an unknown kind"),
         };
         Ok((record, RECORD_HEADER_BYTES + payload_bytes))
@@ -94,7 +89,7 @@ impl<'a> Record<'a> {
     fn payload(&self) -> &'a [u8] {
         match *self {
             Self::Entry { payload, .. } | Self::Vote(payload) => payload,
-            Self::TruncateAfter(_) | Self::Purged(_) | Self::Reset(_) => &[],
+            Self::TruncateAfter(_) | Self::Purged(_) => &[],
         }
     }
 }
@@ -107,14 +102,13 @@ fn crc(header: &[u8], payload: &[u8]) -> u32 {
 mod tests {
     use super::*;
 
-    const ALL: [Record<'static>; 7] = [
+    const ALL: [Record<'static>; 6] = [
         Record::Entry { position: Position::new(3, 17), payload: b"hello" },
         Record::Entry { position: Position::new(0, 0), payload: b"" },
         Record::Vote(b"vote"),
         Record::TruncateAfter(Some(0)),
         Record::TruncateAfter(None),
         Record::Purged(Position::new(1, u64::MAX)),
-        Record::Reset(Position::new(2, 5)),
     ];
 
     #[test]

@@ -177,7 +177,6 @@ impl Replayed {
                 Record::Vote(vote) => self.vote = Some(Bytes::copy_from_slice(vote)),
                 Record::TruncateAfter(kept) => self.table.truncate_after(kept),
                 Record::Purged(upto) => self.table.purge(upto),
-                Record::Reset(purged) => self.table.reset(purged),
             }
         }
         self.table.evict(options.cache_bytes);

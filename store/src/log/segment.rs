@@ -154,11 +154,6 @@ pub(super) fn list(dir: &Path, files: &dyn FileSystem) -> Result<Vec<u64>, LogEr
     Ok(numbers)
 }
 
-/// Deletes a segment's file. The caller syncs the directory afterwards.
-pub(super) fn remove(segment: &Segment, files: &dyn FileSystem) -> Result<(), LogError> {
-    files.remove_file(&segment.path).map_err(|error| LogError::io(&segment.path, "remove", 0, error))
-}
-
 pub(super) fn sync_dir(dir: &Path, files: &dyn FileSystem) -> Result<(), LogError> {
     files.sync_dir(dir).map_err(|error| LogError::io(dir, "sync", 0, error))
 }

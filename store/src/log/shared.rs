@@ -7,7 +7,7 @@ use std::thread::{self, ThreadId};
 
 use bytes::Bytes;
 
-use super::entry::{LogStats, SyncedMark};
+use super::entry::SyncedMark;
 use super::record::{PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES};
 use super::segment::Segment;
 use super::table::{EntryTable, PayloadLocation};
@@ -32,7 +32,6 @@ pub(super) enum Change {
     Vote(Bytes),
     TruncateAfter(Option<u64>),
     Purge(Position),
-    Reset(Position),
     /// No change: everything before it is to be synced.
     Sync,
     Close,
@@ -43,12 +42,7 @@ impl Change {
     fn needs_sync(&self) -> bool {
         match self {
             Self::Append(entries) => entries.iter().any(|(_, durability)| *durability == Durability::Synced),
-            Self::Vote(_)
-            | Self::TruncateAfter(_)
-            | Self::Purge(_)
-            | Self::Reset(_)
-            | Self::Sync
-            | Self::Close => true,
+            Self::Vote(_) | Self::TruncateAfter(_) | Self::Purge(_) | Self::Sync | Self::Close => true,
         }
     }
 
@@ -90,8 +84,9 @@ pub(super) enum Taken {
 }
 
 /// The phase of a log's life cycle. Only ever moves downwards.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(super) enum Phase {
+    #[default]
     Open,
     /// `close` was called; what waits is still written.
     Closing,
@@ -99,6 +94,7 @@ pub(super) enum Phase {
     Abandoned,
 }
 
+#[derive(Default)]
 pub(super) struct State {
     pub(super) table: EntryTable,
     pub(super) vote: Option<Bytes>,
@@ -108,7 +104,6 @@ pub(super) struct State {
     pub(super) failure: Option<Arc<LogError>>,
     /// Called once, when there is a failure.
     pub(super) on_failure: Option<Box<dyn FnOnce() + Send>>,
-    pub(super) stats: LogStats,
     pub(super) synced: SyncedMark,
     /// By number, for readers.
     pub(super) segments: BTreeMap<u64, Arc<Segment>>,
@@ -144,25 +139,7 @@ impl Shared {
         committed: Option<Position>,
         queue_bytes_max: usize,
     ) -> Self {
-        let state = State {
-            table,
-            vote,
-            committed,
-            phase: Phase::Open,
-            failure: None,
-            on_failure: None,
-            stats: LogStats::default(),
-            synced: SyncedMark { segment: 0, offset: 0 },
-            segments: BTreeMap::new(),
-            segment_bytes: 0,
-            queue: VecDeque::new(),
-            queue_bytes: 0,
-            operations: 0,
-            running_callbacks: false,
-            writing: None,
-            segment_room: 0,
-            slow_groups: 0,
-        };
+        let state = State { table, vote, committed, ..State::default() };
         Self { state: Mutex::new(state), work: Condvar::new(), room: Condvar::new(), queue_bytes_max }
     }
 
@@ -403,7 +380,7 @@ impl State {
                 }
                 _ => Ok(()),
             },
-            Change::Purge(_) | Change::Reset(_) | Change::Sync | Change::Close => Ok(()),
+            Change::Purge(_) | Change::Sync | Change::Close => Ok(()),
         }
     }
 
@@ -417,7 +394,6 @@ impl State {
             Change::Vote(vote) => self.vote = Some(vote.clone()),
             Change::TruncateAfter(kept) => self.table.truncate_after(*kept),
             Change::Purge(upto) => self.table.purge(*upto),
-            Change::Reset(purged) => self.table.reset(*purged),
             Change::Sync => {}
             Change::Close => self.phase = Phase::Closing,
         }

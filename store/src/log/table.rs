@@ -138,11 +138,6 @@ impl EntryTable {
         }
     }
 
-    pub(super) fn reset(&mut self, purged: Position) {
-        *self = Self::default();
-        self.bounds.reset(purged);
-    }
-
     /// Records where an entry was written. Ignored if the entry has been removed or replaced since it was queued.
     pub(super) fn stored(&mut self, operation: u64, index: u64, segment: u64, offset: u64) {
         let at = self.first_index().and_then(|first| usize::try_from(index.checked_sub(first)?).ok());

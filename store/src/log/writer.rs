@@ -112,8 +112,7 @@ impl Writer {
     /// Writes a group and runs its callbacks in order. Returns an error only after all callbacks concerned have
     /// received it.
     fn write(&mut self, group: Group) -> Result<(), LogError> {
-        let purges =
-            group.operations.iter().any(|op| matches!(op.change, Change::Purge(_) | Change::Reset(_)));
+        let purges = group.operations.iter().any(|op| matches!(op.change, Change::Purge(_)));
         let Group { mut operations, committed } = group;
         let written = self.write_frame(&operations, committed);
         self.report(&written, &mut operations, |operation| operation.needs_sync)?;
@@ -180,7 +179,6 @@ impl Writer {
             state.table.stored(entry.operation, entry.index, self.current.segment.number, offset + entry.at);
         }
         state.table.evict(self.options.cache_bytes);
-        state.stats.entries += placed.len() as u64;
         Ok(())
     }
 
@@ -200,7 +198,6 @@ impl Writer {
                 Change::Vote(vote) => _ = self.frame.push(&Record::Vote(vote)),
                 Change::TruncateAfter(kept) => _ = self.frame.push(&Record::TruncateAfter(*kept)),
                 Change::Purge(upto) => _ = self.frame.push(&Record::Purged(*upto)),
-                Change::Reset(purged) => _ = self.frame.push(&Record::Reset(*purged)),
                 Change::Sync | Change::Close => {}
             }
         }
@@ -229,8 +226,6 @@ impl Writer {
         self.zeroed_to = self.zeroed_to.max(self.current.end);
         let mut state = self.shared.lock();
         state.segment_room = self.capacity.saturating_sub(self.current.end);
-        state.stats.groups += 1;
-        state.stats.bytes += frame_bytes;
         state.segment_bytes += frame_bytes;
         Ok(offset)
     }
@@ -265,7 +260,6 @@ impl Writer {
 
     fn publish_synced(&self) {
         let mut state = self.shared.lock();
-        state.stats.syncs += 1;
         state.synced = SyncedMark { segment: self.current.segment.number, offset: self.synced_to };
     }
 
@@ -335,7 +329,8 @@ impl Writer {
         }
         for number in unneeded {
             let Some(span) = self.finished.remove(&number) else { continue };
-            segment::remove(&span.segment, self.options.files.as_ref())?;
+            let path = &span.segment.path;
+            self.options.files.remove_file(path).map_err(|error| LogError::io(path, "remove", 0, error))?;
             let mut state = self.shared.lock();
             state.segments.remove(&number);
             state.segment_bytes -= span.end;
@@ -411,7 +406,6 @@ fn follow(marks: &mut Marks, change: &Change) {
         Change::Vote(vote) => marks.vote = Some(vote.clone()),
         Change::TruncateAfter(kept) => bounds.truncate_after(*kept),
         Change::Purge(upto) => bounds.purge(*upto),
-        Change::Reset(purged) => bounds.reset(*purged),
         Change::Sync | Change::Close => {}
     }
 }

@@ -22,4 +22,5 @@ mod tests;
 pub use hashed::{HashedBuilder, HashedIter, HashedMap};
 pub(crate) use heap::allocation_bytes;
 pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange};
+pub(crate) use ordered::{excludes_all, leading_number};
 pub use table::{MemoryTable, TableIter};

@@ -78,12 +78,6 @@ impl MemoryTable {
         }
     }
 
-    /// Whether there is a record under `key`.
-    #[must_use]
-    pub fn contains_key(&self, key: &[u8]) -> bool {
-        self.get(key).is_some()
-    }
-
     /// Puts `row` under `key` and returns the row it replaces.
     pub fn insert(&mut self, key: &[u8], row: RowRef<'_>) -> Option<Row> {
         match self {
@@ -107,6 +101,15 @@ impl MemoryTable {
             Self::Hashed(map) => TableIter::Hashed(map.iter()),
             Self::Ordered(map) => TableIter::Ordered(map.iter()),
         }
+    }
+
+    /// All records in key order.
+    pub(crate) fn sorted(&self) -> Vec<(&[u8], RowRef<'_>)> {
+        let mut records: Vec<_> = self.iter().collect();
+        if let Self::Hashed(_) = self {
+            records.sort_unstable_by_key(|(key, _)| *key);
+        }
+        records
     }
 
     /// The records that follow `key` in the table's own order, or all of them.
@@ -149,14 +152,5 @@ impl<'a> Iterator for TableIter<'a> {
             Self::Hashed(iter) => iter.next(),
             Self::Ordered(iter) => iter.next(),
         }
-    }
-}
-
-impl<'a> IntoIterator for &'a MemoryTable {
-    type Item = (&'a [u8], RowRef<'a>);
-    type IntoIter = TableIter<'a>;
-
-    fn into_iter(self) -> TableIter<'a> {
-        self.iter()
     }
 }

@@ -370,8 +370,8 @@ fn a_builder_refuses_a_key_that_is_not_above_the_last() {
 #[test]
 fn ends_of_an_empty_map_are_none() {
     let map = OrderedMap::new();
-    assert_eq!(map.first(), None);
-    assert_eq!(map.last(), None);
+    assert_eq!(map.iter().next(), None);
+    assert_eq!(map.iter().next_back(), None);
     assert_eq!(map.get(b""), None);
     assert_eq!(map.range((Bound::Excluded(b"a"), Bound::Excluded(b"a"))).next(), None);
 }

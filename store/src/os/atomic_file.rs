@@ -124,7 +124,7 @@ impl SmallFile {
     fn replace(self, path: &Path, content: &impl Serialize, files: &dyn FileSystem) -> io::Result<()> {
         let body = serde_json::to_string_pretty(content)? + "\n";
         let text = self.first_line(self.version, &body) + "\n" + &body;
-        let unfinished = unfinished(path);
+        let unfinished = unfinished(path, ".new");
         let file = files.open(&unfinished, Opening::Emptied)?;
         file.write_all_at(text.as_bytes(), 0)?;
         file.sync_all()?;
@@ -139,8 +139,9 @@ pub(crate) fn rename_durably(from: &Path, to: &Path, files: &dyn FileSystem) -> 
     files.sync_dir(dir.unwrap_or(Path::new(".")))
 }
 
-fn unfinished(path: &Path) -> PathBuf {
+/// The name of a file while it is being written.
+pub(crate) fn unfinished(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(".new");
+    name.push(suffix);
     PathBuf::from(name)
 }

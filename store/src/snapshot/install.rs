@@ -55,7 +55,7 @@ pub(crate) fn install(shared: &Arc<Shared>, mut staging: Staging) -> Result<(), 
 }
 
 fn write(file: &Arc<TablesFile>, staging: &Staging) -> Result<(), StoreError> {
-    let from = staging.applied().map_or(0, |applied| applied.index + 1);
+    let from = staging.cluster.next_index();
     let saved = staging.loaded.values().filter_map(|loaded| {
         let generation = loaded.generation.as_ref()?.number();
         Some((loaded.table(), SavedTable { generation, from, bytes: loaded.bytes }))
@@ -71,7 +71,7 @@ fn replace(state: &mut State, staging: Staging, shared: &Arc<Shared>) -> Result<
     state.clear_tables();
     state.retained = None;
     state.node = node;
-    let from = cluster.applied.map_or(0, |applied| applied.index + 1);
+    let from = cluster.next_index();
     state.cluster = cluster;
     let schema = Arc::clone(&state.cluster.schema);
     for table in schema.tables() {

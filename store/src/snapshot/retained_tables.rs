@@ -17,7 +17,7 @@ use crate::table::view::{CopyState, Records, TableView};
 use crate::view::View;
 
 /// The tables of a store that no checkpoint has, as they were when it was closed. Cloning shares the records.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct RetainedTables {
     /// Entries up to here are in the records, or were logged before the process had any.
     pub(crate) upto: LogIndex,
@@ -27,7 +27,7 @@ pub struct RetainedTables {
 }
 
 /// The records of one table.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) struct RetainedTable {
     pub(crate) records: MemoryTable,
     /// Effects of entries before this log index are in the records.
@@ -71,12 +71,5 @@ impl TableView {
             CopyState::Loading { floor, .. } if floor > applied => Some(floor.0 + 1),
             CopyState::Loading { .. } => None,
         }
-    }
-}
-
-impl std::fmt::Debug for RetainedTables {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let tables = self.tables.len();
-        f.debug_struct("RetainedTables").field("upto", &self.upto).field("tables", &tables).finish()
     }
 }

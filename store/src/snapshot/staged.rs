@@ -9,10 +9,9 @@ use tabularaft_schema::{CopyMode, NodeName, TableDef, TableId};
 
 use crate::checkpoint::TablesFile;
 use crate::copy::{LoadedTable, TableBuilder};
-use crate::entry::position::{LogIndex, Position};
+use crate::entry::position::Position;
 use crate::error::StoreError;
 use crate::replicated::cluster_state::ClusterState;
-use crate::snapshot::meta;
 
 /// The image of another node's view, and the copies of its tables that have arrived. Nothing of it is visible, and
 /// on disk nothing refers to it, until it is [installed](crate::store::Store::install).
@@ -41,7 +40,7 @@ impl Staging {
         node: NodeName,
         file: Option<Arc<TablesFile>>,
     ) -> Result<Self, StoreError> {
-        let cluster = meta::decode(bytes).map_err(|source| StoreError::Image { source })?;
+        let cluster = ClusterState::unseal(bytes).map_err(|source| StoreError::Image { source })?;
         let tables = cluster.schema.tables().filter(|table| !table.def.options.local_content);
         let held = tables.filter_map(|table| {
             let mode = table.mode_on(&node)?;
@@ -53,11 +52,6 @@ impl Staging {
     /// The position of the image.
     pub fn applied(&self) -> Option<Position> {
         self.cluster.applied
-    }
-
-    /// The log index of the image, which all tables must have too.
-    pub fn at(&self) -> LogIndex {
-        self.cluster.applied_index()
     }
 
     /// The tables that this node holds according to the image, those of the highest `load_order` first.
@@ -76,7 +70,8 @@ impl Staging {
         Ok(TableBuilder::with_file(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref()))
     }
 
-    /// Adds a table that was copied from the view of which the image was taken.
+    /// Adds a table that was copied from the view of which the image was taken. Tables that are not added are
+    /// loading after the install.
     ///
     /// # Errors
     /// This node does not hold the table.
@@ -87,10 +82,5 @@ impl Staging {
         }
         self.loaded.insert(table, loaded);
         Ok(())
-    }
-
-    /// The tables that have not been added. They are loading after the install.
-    pub fn missing(&self) -> Vec<TableId> {
-        self.held.keys().filter(|table| !self.loaded.contains_key(table)).copied().collect()
     }
 }

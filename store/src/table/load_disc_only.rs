@@ -82,7 +82,5 @@ fn hand_over(shared: &Shared, request: &RefillRequest, memory: MemoryTable) {
     state.garbage.push(Box::new(before));
     state.unsaved.anything = true;
     state.note_changed(request.table);
-    if !was_staged && shared.check().is_ok() {
-        state.publish(shared);
-    }
+    state.publish_own(shared, was_staged);
 }

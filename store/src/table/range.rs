@@ -1,11 +1,10 @@
 //! Iterating over the records of a table, wherever they lie.
 
-use std::cmp::Ordering;
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 
 use crate::checkpoint::DiscTable;
 use crate::error::StoreError;
-use crate::memory::{OrderedRange, TableIter};
+use crate::memory::{OrderedRange, TableIter, excludes_all};
 use crate::table::disc_overlay::Changes;
 use crate::table::row::RowRef;
 use crate::table::stored_record::StoredRecord;
@@ -103,17 +102,7 @@ fn as_slices(bounds: &(Bound<Vec<u8>>, Bound<Vec<u8>>)) -> KeyBounds<'_> {
 
 /// Whether a key lies between the bounds.
 pub(crate) fn contains(bounds: KeyBounds<'_>, key: &[u8]) -> bool {
-    let above = match bounds.0 {
-        Bound::Included(low) => key >= low,
-        Bound::Excluded(low) => key > low,
-        Bound::Unbounded => true,
-    };
-    let below = match bounds.1 {
-        Bound::Included(high) => key <= high,
-        Bound::Excluded(high) => key < high,
-        Bound::Unbounded => true,
-    };
-    above && below
+    RangeBounds::<[u8]>::contains(&bounds, key)
 }
 
 /// Records on disk under up to two overlays of younger changes, in key order.
@@ -193,6 +182,7 @@ impl<'a> Level<'a> {
     }
 
     fn of_disc(disc: &DiscTable, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+        // The database rejects such bounds.
         if excludes_all(bounds) {
             return Self::new(None, Box::new(std::iter::empty()));
         }
@@ -223,15 +213,4 @@ fn as_short_lived<'a>(
     record: Result<StoredRecord<'static>, StoreError>,
 ) -> Result<StoredRecord<'a>, StoreError> {
     record
-}
-
-/// Whether no key can lie between the bounds; the database rejects such bounds.
-fn excludes_all(bounds: KeyBounds<'_>) -> bool {
-    let (Bound::Included(low) | Bound::Excluded(low)) = bounds.0 else { return false };
-    let (Bound::Included(high) | Bound::Excluded(high)) = bounds.1 else { return false };
-    match low.cmp(high) {
-        Ordering::Less => false,
-        Ordering::Equal => !matches!(bounds, (Bound::Included(_), Bound::Included(_))),
-        Ordering::Greater => true,
-    }
 }

@@ -44,13 +44,6 @@ impl Row {
         RowRef::new(version, owner, value).to_row()
     }
 
-    /// Reads a row from the bytes that [`Row::as_bytes`] gave; `None` if they are no row.
-    #[must_use]
-    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        RowRef::from_bytes(bytes)?;
-        Some(Self::from_encoded(bytes))
-    }
-
     /// Copies bytes that are known to be an encoded row.
     pub(crate) fn from_encoded(bytes: &[u8]) -> Self {
         Self { bytes: bytes.into() }
@@ -90,12 +83,6 @@ impl Row {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.bytes
-    }
-
-    /// A copy of the row in its stored form.
-    #[must_use]
-    pub fn to_bytes(&self) -> Vec<u8> {
-        self.bytes.to_vec()
     }
 
     /// Bytes of heap the row's allocation takes, as an estimate.
@@ -250,12 +237,6 @@ fn split_u64(bytes: &[u8]) -> Option<(u64, &[u8])> {
     Some((u64::from_le_bytes(*number), rest))
 }
 
-impl<'a> From<&'a Row> for RowRef<'a> {
-    fn from(row: &'a Row) -> Self {
-        row.as_row_ref()
-    }
-}
-
 impl fmt::Debug for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.as_row_ref().fmt(f)
@@ -294,7 +275,7 @@ mod tests {
             prop_assert_eq!(row.owner(), owner);
             prop_assert_eq!(row.value(), &value[..]);
             prop_assert_eq!(row.as_bytes().len(), row.as_row_ref().encoded_bytes());
-            prop_assert_eq!(Row::from_bytes(&row.to_bytes()), Some(row));
+            prop_assert_eq!(RowRef::from_bytes(row.as_bytes()).map(|read| read.to_row()), Some(row));
             let reshaped = RowRef::new(version, owner, &value).with_record_version(record_version);
             let row = reshaped.to_row();
             prop_assert_eq!(row.as_row_ref(), reshaped);
@@ -304,13 +285,13 @@ mod tests {
 
     #[test]
     fn bytes_that_are_no_row_are_refused() {
-        assert_eq!(Row::from_bytes(&[]), None);
-        assert_eq!(Row::from_bytes(&[PLAIN, 1, 2]), None);
-        assert_eq!(Row::from_bytes(&[OWNED; 20]), None);
-        assert_eq!(Row::from_bytes(&[7; 40]), None);
+        assert_eq!(RowRef::from_bytes(&[]), None);
+        assert_eq!(RowRef::from_bytes(&[PLAIN, 1, 2]), None);
+        assert_eq!(RowRef::from_bytes(&[OWNED; 20]), None);
+        assert_eq!(RowRef::from_bytes(&[7; 40]), None);
         let first_version_said = [RESHAPED, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0];
-        assert_eq!(Row::from_bytes(&first_version_said), None, "there is another encoding for this");
-        assert_eq!(Row::from_bytes(&[OWNED_RESHAPED; 28]), None);
+        assert_eq!(RowRef::from_bytes(&first_version_said), None, "there is another encoding for this");
+        assert_eq!(RowRef::from_bytes(&[OWNED_RESHAPED; 28]), None);
     }
 
     #[test]

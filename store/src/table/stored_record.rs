@@ -57,18 +57,6 @@ impl<'a> StoredRecord<'a> {
 
     /// The bytes of the record as they are stored, in the shape of its own record version.
     pub fn value(&self) -> &[u8] {
-        match &self.row {
-            StoredRow::Borrowed(row) => row.value(),
-            StoredRow::Owned(row) => row.value(),
-        }
-    }
-
-    /// The same record, independent of the view it came from.
-    pub fn into_owned(self) -> StoredRecord<'static> {
-        let row = match self.row {
-            StoredRow::Borrowed(row) => row.to_row(),
-            StoredRow::Owned(row) => row,
-        };
-        StoredRecord::owned(self.key.into_owned(), row)
+        self.row().value()
     }
 }

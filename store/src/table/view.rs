@@ -166,7 +166,10 @@ impl TableView {
     /// The table is still loading, or the disk cannot be read.
     pub fn get(&self, key: &[u8]) -> Result<Option<Row>, StoreError> {
         self.readable()?;
-        self.records.get(key)
+        match &self.records {
+            Records::Memory(records) => Ok(records.get(key).map(|row| row.to_row())),
+            Records::Disc(records) => records.get(key),
+        }
     }
 
     /// Calls `read` with the row under a storage key; the row of a table in memory is not copied.
@@ -331,13 +334,6 @@ impl Records {
         match self {
             Records::Memory(records) => records.len() as u64,
             Records::Disc(records) => records.len,
-        }
-    }
-
-    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Row>, StoreError> {
-        match self {
-            Records::Memory(records) => Ok(records.get(key).map(|row| row.to_row())),
-            Records::Disc(records) => records.get(key),
         }
     }
 

@@ -26,10 +26,8 @@ fn many_appends_share_few_syncs_on_a_slow_disc() {
     for waiter in waiters {
         waiter.wait().unwrap();
     }
-    let stats = log.stats();
-    assert_eq!(stats.entries, 2000);
-    assert!(stats.syncs < 500, "{} syncs for 2000 appends", stats.syncs);
-    assert!(stats.groups <= stats.syncs, "each group is one write and needed one sync: {stats:?}");
+    assert_eq!(read_all(&log).len(), 2000);
+    assert!(disc.syncs() < 500, "{} syncs for 2000 appends", disc.syncs());
 }
 
 #[test]

@@ -21,7 +21,6 @@ enum Step {
     TruncateAfter(u8),
     Purge(u8),
     PurgeBeyond(u8),
-    Reset(u8),
     Commit(u8),
     /// Checks a part of the log.
     Read(u8, u8),
@@ -39,7 +38,6 @@ fn step() -> impl Strategy<Value = Step> {
         2 => any::<u8>().prop_map(Step::TruncateAfter),
         2 => any::<u8>().prop_map(Step::Purge),
         1 => any::<u8>().prop_map(Step::PurgeBeyond),
-        1 => any::<u8>().prop_map(Step::Reset),
         2 => any::<u8>().prop_map(Step::Commit),
         3 => any::<(u8, u8)>().prop_map(|(from, count)| Step::Read(from, count)),
         2 => Just(Step::Kill),
@@ -136,12 +134,6 @@ impl<'a> Run<'a> {
                 let upto = Position::new(self.term, self.model.next() + u64::from(dice % 4));
                 done(|tell| self.log.purge(upto, tell)).unwrap();
                 self.model.purge(upto);
-                self.changed(true);
-            }
-            Step::Reset(dice) => {
-                let to = Position::new(self.term, self.model.next() + u64::from(dice));
-                done(|tell| self.log.reset(to, tell)).unwrap();
-                self.model.purge(to);
                 self.changed(true);
             }
             Step::Commit(dice) => {

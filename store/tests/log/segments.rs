@@ -80,34 +80,19 @@ fn purging_deletes_whole_segments_and_keeps_vote_and_position() {
 }
 
 #[test]
-fn a_purge_beyond_the_end_and_a_reset_leave_an_empty_log_that_goes_on_there() {
-    for reset in [false, true] {
-        let dir = temp_dir();
-        let (log, _) = open(dir.path());
-        append_each(&log, 1, 0..100);
-        let target = Position::new(3, 500);
-        done(|tell| if reset { log.reset(target, tell) } else { log.purge(target, tell) }).unwrap();
-        assert!(log.append(vec![(entry(3, 100, b""), Durability::Synced)], Box::new(|_| {})).is_err());
-        append_each(&log, 3, 501..510);
-        drop(log);
-        let (log, recovered) = open(dir.path());
-        assert_eq!((recovered.purged, recovered.entries), (Some(target), 9));
-        assert_eq!(segments(dir.path()).len(), 1);
-        assert_eq!(log.position_at(500), Some(target));
-    }
-}
-
-#[test]
-fn a_reset_may_also_go_back() {
+fn a_purge_beyond_the_end_leaves_an_empty_log_that_continues_there() {
     let dir = temp_dir();
     let (log, _) = open(dir.path());
     append_each(&log, 1, 0..100);
-    done(|tell| log.reset(Position::new(2, 50), tell)).unwrap();
-    append_each(&log, 2, 51..60);
+    let target = Position::new(3, 500);
+    done(|tell| log.purge(target, tell)).unwrap();
+    assert!(log.append(vec![(entry(3, 100, b""), Durability::Synced)], Box::new(|_| {})).is_err());
+    append_each(&log, 3, 501..510);
     drop(log);
     let (log, recovered) = open(dir.path());
-    assert_eq!(recovered.first, Some(Position::new(2, 51)));
-    assert_eq!(log.bounds().last, Some(Position::new(2, 59)));
+    assert_eq!((recovered.purged, recovered.entries), (Some(target), 9));
+    assert_eq!(segments(dir.path()).len(), 1);
+    assert_eq!(log.position_at(500), Some(target));
 }
 
 #[test]

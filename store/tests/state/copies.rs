@@ -40,8 +40,7 @@ fn a_copy_resumes_from_its_cursor_and_takes_no_chunk_twice() {
         let progress = builder.progress().clone();
         assert_eq!((progress.records, progress.complete), (499, true));
         assert!(builder.push(&first.bytes).is_err(), "nothing follows the last chunk");
-        let loaded = builder.finish(held.digest().unwrap()).unwrap();
-        assert_eq!(loaded.digest(), held.digest().unwrap());
+        assert_eq!(builder.build().unwrap().digest(), held.digest().unwrap());
     }
 }
 

@@ -105,7 +105,7 @@ fn a_disc_that_fails_while_a_copy_is_written_stops_the_store_at_once() {
     log.feed(&store);
     log.feed(&peer);
     store.checkpoint_now(true).unwrap();
-    let mut builder = store.table_builder(id).unwrap();
+    let mut builder = table_builder(&store, id);
     copy_into(&mut builder, &table(&peer, id), 500);
 
     let before = changes.load(Ordering::Relaxed);

@@ -9,7 +9,8 @@ use tabularaft_schema::{
     CopyMode, FieldType, NodeName, SchemaChange, TableDef, TableId, TableKind, TableName,
 };
 use tabularaft_store::{
-    Applied, Batch, Decided, Effect, LogIndex, Position, Store, StoreOptions, TableDigest, TableView,
+    Applied, Batch, Decided, Effect, LogIndex, Position, Store, StoreOptions, TableBuilder, TableDigest,
+    TableView,
 };
 
 pub(crate) const TERM: u64 = 3;
@@ -186,7 +187,7 @@ pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
 }
 
 /// Copies a table of one view into a builder, in chunks of at most `bytes_max`.
-pub(crate) fn copy_into(builder: &mut tabularaft_store::TableBuilder, source: &TableView, bytes_max: usize) {
+pub(crate) fn copy_into(builder: &mut TableBuilder, source: &TableView, bytes_max: usize) {
     loop {
         let cursor = builder.progress().cursor.clone();
         let chunk = source.chunk_after(cursor.as_deref(), bytes_max).unwrap();
@@ -194,4 +195,10 @@ pub(crate) fn copy_into(builder: &mut tabularaft_store::TableBuilder, source: &T
             return;
         }
     }
+}
+
+/// A builder for a table that the store holds, in the mode in which it holds it.
+pub(crate) fn table_builder(store: &Store, id: TableId) -> TableBuilder {
+    let held = table(store, id);
+    TableBuilder::new(id, Arc::clone(held.def()), held.mode(), store)
 }

@@ -229,7 +229,7 @@ fn the_history_of_a_copied_table_begins_when_the_copy_is_complete() {
     log.feed(&peer);
     let began = after(&store.view());
     let (source, at) = (table(&peer, copied), peer.view().applied_index());
-    let mut builder = store.table_builder(copied).unwrap();
+    let mut builder = table_builder(&store, copied);
     copy_into(&mut builder, &source, 500);
     log.put(copied, "k00001", "while it is copied");
     log.put(other, "k", "v");

@@ -169,7 +169,7 @@ impl Pair {
         self.feed();
         if table(&self.store, self.id).is_loading() {
             let source = table(&self.peer, self.id);
-            let mut builder = self.store.table_builder(self.id).unwrap();
+            let mut builder = table_builder(&self.store, self.id);
             copy_into(&mut builder, &source, 300);
             let loaded = builder.finish(source.digest().unwrap()).unwrap();
             let mut writer = self.store.writer();

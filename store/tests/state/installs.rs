@@ -31,7 +31,6 @@ fn stage(store: &Store, source: &View) -> Staging {
         copy_into(&mut builder, copy, 700);
         staging.add(builder.finish(copy.digest().unwrap()).unwrap()).unwrap();
     }
-    assert!(staging.missing().is_empty());
     staging
 }
 
@@ -143,14 +142,14 @@ fn tables_that_were_not_staged_are_loading_from_the_image_on() {
     let (mut log, peer) = peer();
     let store = diskless();
     let staging = store.begin_install(&peer.view().image()).unwrap();
-    assert_eq!(staging.missing().len(), 3);
+    assert_eq!(staging.tables().len(), 3);
     store.install(staging).unwrap();
     let id = tabularaft_schema::TableId(1);
     assert!(table(&store, id).is_loading());
     log.put(id, "later", "x");
     log.feed(&store);
     log.feed(&peer);
-    let mut builder = store.table_builder(id).unwrap();
+    let mut builder = table_builder(&store, id);
     copy_into(&mut builder, &table(&peer, id), 1 << 20);
     let loaded = builder.finish(table(&peer, id).digest().unwrap()).unwrap();
     store.writer().install_table(loaded, peer.view().applied_index()).unwrap();

@@ -1,5 +1,5 @@
 use tabularaft_schema::{CopyMode, TableKind};
-use tabularaft_store::{CopyState, LogIndex, Store, StoreError, StoreOptions};
+use tabularaft_store::{CopyState, Store, StoreError, StoreOptions};
 
 use crate::harness::*;
 
@@ -29,7 +29,7 @@ fn a_table_appears_with_what_was_written_while_it_was_loaded() {
         log.feed(&store);
         log.feed(&peer);
         let (source, at) = (table(&peer, T), peer.view().applied_index());
-        let mut builder = store.table_builder(T).unwrap();
+        let mut builder = table_builder(&store, T);
         copy_into(&mut builder, &source, 500);
         log.put(T, "k00001", "after the copy");
         log.delete(T, "k00002");
@@ -64,7 +64,7 @@ fn a_table_from_a_peer_that_is_ahead_is_ready_when_this_node_has_caught_up() {
     log.put(T, "x", "1");
     log.put(T, "x", "2");
     log.feed(&peer);
-    let mut builder = store.table_builder(T).unwrap();
+    let mut builder = table_builder(&store, T);
     copy_into(&mut builder, &table(&peer, T), 1 << 20);
     let loaded = builder.finish(table(&peer, T).digest().unwrap()).unwrap();
     let mut writer = store.writer();
@@ -90,7 +90,7 @@ fn a_copy_older_than_what_is_kept_of_the_log_is_refused() {
     let options = StoreOptions { load_buffer_bytes: 2000, ..options() };
     let (mut log, store, peer) = waiting(CopyMode::Ram, options);
     let (old, at) = (table(&peer, T), peer.view().applied_index());
-    let mut builder = store.table_builder(T).unwrap();
+    let mut builder = table_builder(&store, T);
     copy_into(&mut builder, &old, 1 << 20);
     let loaded = builder.finish(old.digest().unwrap()).unwrap();
     log.put(T, "a", &"x".repeat(1500));
@@ -109,7 +109,7 @@ fn a_copy_older_than_what_is_kept_of_the_log_is_refused() {
 
     log.put(T, "c", "after");
     log.feed(&store);
-    let mut builder = store.table_builder(T).unwrap();
+    let mut builder = table_builder(&store, T);
     copy_into(&mut builder, &table(&peer, T), 1 << 20);
     let loaded = builder.finish(table(&peer, T).digest().unwrap()).unwrap();
     store.writer().install_table(loaded, peer.view().applied_index()).unwrap();
@@ -133,15 +133,15 @@ fn clearing_a_table_ends_the_waiting_for_its_records() {
 }
 
 #[test]
-fn a_table_that_nobody_has_any_more_may_start_empty() {
-    let (mut log, store, _peer) = waiting(CopyMode::Ram, options());
-    let loaded = store.table_builder(T).unwrap().finish_empty().unwrap();
-    let at = store.view().applied_index();
-    store.writer().install_table(loaded, at).unwrap();
-    log.put(T, "a", "1");
-    log.feed(&store);
-    assert_eq!(keys(&table(&store, T)), ["a"]);
-    let loaded = store.table_builder(T).unwrap().finish_empty().unwrap();
-    let error = store.writer().install_table(loaded, LogIndex(99)).unwrap_err();
+fn a_copy_is_installed_only_while_its_table_is_loading() {
+    let (_log, store, peer) = waiting(CopyMode::Ram, options());
+    let install = || {
+        let (source, mut builder) = (table(&peer, T), table_builder(&store, T));
+        copy_into(&mut builder, &source, 700);
+        let loaded = builder.finish(source.digest().unwrap()).unwrap();
+        store.writer().install_table(loaded, store.view().applied_index())
+    };
+    install().unwrap();
+    let error = install().unwrap_err();
     assert!(matches!(error, StoreError::NotLoading { .. }), "{error}");
 }

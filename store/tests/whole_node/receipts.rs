@@ -229,7 +229,8 @@ fn copy_table(run: &Run, id: TableId, source: &View) -> Result<(), String> {
     if !run.store.view().table(id).unwrap().is_loading() {
         return Ok(());
     }
-    let mut builder = run.store.table_builder(id).map_err(said)?;
+    let held = run.store.view().table(id).cloned().unwrap();
+    let mut builder = TableBuilder::new(id, held.def().clone(), held.mode(), &run.store);
     fill(&mut builder, source)?;
     let loaded = builder.finish(source.table(id).unwrap().digest().unwrap()).map_err(said)?;
     let mut writer = run.store.writer();

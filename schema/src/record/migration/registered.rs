@@ -15,7 +15,7 @@ pub struct Migration {
 }
 
 /// What is migrated.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum MigrationStep {
     /// Encoded records of Rust types.
     Records(fn(&[u8]) -> Result<Vec<u8>, String>),

@@ -47,18 +47,10 @@ struct Step {
     how: How,
 }
 
+#[derive(Debug)]
 enum How {
     Registered(MigrationStep),
     Automatic(Automatic),
-}
-
-impl std::fmt::Debug for How {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Registered(_) => "registered",
-            Self::Automatic(_) => "automatic",
-        })
-    }
 }
 
 impl Upgrade {

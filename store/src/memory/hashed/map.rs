@@ -92,12 +92,6 @@ impl HashedMap {
         self.root.get(self.hashing.hash(key), key)
     }
 
-    /// Whether there is a record under `key`.
-    #[must_use]
-    pub fn contains_key(&self, key: &[u8]) -> bool {
-        self.get(key).is_some()
-    }
-
     /// Puts `row` under `key` and returns the row it replaces.
     pub fn insert(&mut self, key: &[u8], row: RowRef<'_>) -> Option<Row> {
         let put = Put { hash: self.hashing.hash(key), key, row };
@@ -152,14 +146,5 @@ impl std::fmt::Debug for HashedMap {
             .field("len", &self.len)
             .field("heap_bytes", &self.heap_bytes())
             .finish_non_exhaustive()
-    }
-}
-
-impl<'a> IntoIterator for &'a HashedMap {
-    type Item = (&'a [u8], RowRef<'a>);
-    type IntoIter = HashedIter<'a>;
-
-    fn into_iter(self) -> HashedIter<'a> {
-        self.iter()
     }
 }

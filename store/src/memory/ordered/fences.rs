@@ -93,6 +93,13 @@ pub(super) fn head(key: &[u8], shared_bytes: u32) -> u32 {
     u32::from_be_bytes(head)
 }
 
+/// The first eight bytes as a number that sorts as they do.
+pub(crate) fn leading_number(bytes: &[u8]) -> u64 {
+    let mut leading = [0; 8];
+    leading.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
+    u64::from_be_bytes(leading)
+}
+
 /// The shortest key that is above `left` and not above `right`, given `left < right`.
 pub(super) fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
     let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();

@@ -66,12 +66,6 @@ impl OrderedMap {
         node.find(key).ok().map(|position| node.page().row(position))
     }
 
-    /// Whether there is a record under `key`.
-    #[must_use]
-    pub fn contains_key(&self, key: &[u8]) -> bool {
-        self.get(key).is_some()
-    }
-
     /// Puts `row` under `key` and returns the row it replaces.
     pub fn insert(&mut self, key: &[u8], row: RowRef<'_>) -> Option<Row> {
         let (replaced, siblings) = self.root.insert(key, row, Fences::default(), &mut self.tally);
@@ -117,18 +111,6 @@ impl OrderedMap {
         OrderedRange::new(&self.root, bounds)
     }
 
-    /// The record with the lowest key.
-    #[must_use]
-    pub fn first(&self) -> Option<(&[u8], RowRef<'_>)> {
-        self.iter().next()
-    }
-
-    /// The record with the highest key.
-    #[must_use]
-    pub fn last(&self) -> Option<(&[u8], RowRef<'_>)> {
-        self.iter().next_back()
-    }
-
     /// Checks the invariants of the tree and counts its heap again.
     #[cfg(test)]
     pub(in crate::memory) fn check_and_recount_heap_bytes(&self) -> usize {
@@ -152,14 +134,5 @@ impl std::fmt::Debug for OrderedMap {
             .field("len", &self.len)
             .field("heap_bytes", &self.heap_bytes())
             .finish_non_exhaustive()
-    }
-}
-
-impl<'a> IntoIterator for &'a OrderedMap {
-    type Item = (&'a [u8], RowRef<'a>);
-    type IntoIter = OrderedRange<'a>;
-
-    fn into_iter(self) -> OrderedRange<'a> {
-        self.iter()
     }
 }

@@ -7,5 +7,7 @@ mod node;
 mod range;
 
 pub use build::{NotAscending, OrderedBuilder};
+pub(crate) use fences::leading_number;
 pub use map::OrderedMap;
 pub use range::OrderedRange;
+pub(crate) use range::excludes_all;

@@ -48,7 +48,7 @@ impl Node {
         fences: Fences<'_>,
     ) -> Self {
         let mut page = PageBuilder::default();
-        separators.for_each(|separator| page.push(separator, NO_ROW));
+        separators.for_each(|separator| page.push(separator, RowRef::EMPTY));
         Self { page: finish(&mut page, fences), children: Some(children.into()) }
     }
 
@@ -152,7 +152,7 @@ impl Node {
         let appends = fences.is_last() && position + 1 == children.len();
         for (offset, Sibling { separator, node }) in siblings.into_iter().enumerate() {
             let position = position + offset;
-            self.page.insert(position, head(&separator, self.page.note()), &separator, NO_ROW);
+            self.page.insert(position, head(&separator, self.page.note()), &separator, RowRef::EMPTY);
             children.insert(position + 1, node);
         }
         let mut grown = Vec::new();
@@ -221,7 +221,7 @@ impl Node {
         tally.add(joined.heap_bytes());
         children.insert(left_position, joined);
         if let Some(Sibling { separator, node }) = sibling {
-            self.page.insert(left_position, head(&separator, self.page.note()), &separator, NO_ROW);
+            self.page.insert(left_position, head(&separator, self.page.note()), &separator, RowRef::EMPTY);
             tally.add(node.heap_bytes());
             children.insert(left_position + 1, node);
         }
@@ -260,9 +260,6 @@ impl Node {
 
     /// A new root above this one, which has split.
     pub(super) fn grow(self, siblings: Vec<Sibling>, tally: &mut HeapTally) -> Self {
-        if siblings.is_empty() {
-            return self;
-        }
         let mut children = vec![self];
         let (separators, nodes): (Vec<_>, Vec<_>) =
             siblings.into_iter().map(|sibling| (sibling.separator, sibling.node)).unzip();
@@ -283,9 +280,6 @@ impl Node {
         }
     }
 }
-
-/// Separators are records without a row: only the key is used.
-const NO_ROW: RowRef<'static> = RowRef::EMPTY;
 
 /// The child for writing; copies the array of children first if another version shares it.
 fn child_mut(children: &mut Option<Arc<[Node]>>, position: usize) -> &mut Node {
@@ -334,7 +328,7 @@ fn join(left: &Node, separator: &[u8], right: &Node, fences: Fences<'_>) -> (Nod
         page.extend(&right.page, 0..right.page.len());
         return (Node::leaf(finish(&mut page, fences)), None);
     };
-    page.push(separator, NO_ROW);
+    page.push(separator, RowRef::EMPTY);
     page.extend(&right.page, 0..right.page.len());
     let mut page = finish(&mut page, fences);
     let mut children = [left_children, right_children].concat();

@@ -51,7 +51,8 @@ impl<'a> OrderedRange<'a> {
     }
 }
 
-fn excludes_all(bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
+/// Whether no key can lie between the bounds.
+pub(crate) fn excludes_all(bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
     match bounds {
         (Bound::Unbounded, _) | (_, Bound::Unbounded) => false,
         (Bound::Included(low), Bound::Included(high)) => low > high,
