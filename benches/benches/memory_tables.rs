@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 use tabularaft_store::RowRef;
-use tabularaft_store::memory::{MemoryTable, OrderedBuilder};
+use tabularaft_store::maps::{MemoryTable, OrderedBuilder};
 
 const VALUE: [u8; 100] = [7; 100];
 const BATCH: usize = 64;

@@ -14,14 +14,14 @@ pub fn chunk(content: &[u8]) {
 }
 
 /// Snapshot metadata of the whole store, without its seal.
-pub fn image(content: &[u8]) {
+pub fn snapshot_meta(content: &[u8]) {
     if let Ok(cluster) = checksummed::decode::<ClusterState>(content) {
-        let again = ClusterState::unseal(&cluster.seal()).expect("an image that was just made can be read");
+        let again = ClusterState::unseal(&cluster.seal()).expect("a snapshot that was just made can be read");
         // Without the exactly-once windows, which cannot be compared.
         let parts = |state: ClusterState| {
             (state.applied, state.membership, state.schema, state.system, state.last_version)
         };
-        assert_eq!(parts(cluster), parts(again), "an image says the same once it is written again");
+        assert_eq!(parts(cluster), parts(again), "a snapshot says the same once it is written again");
     }
 }
 

@@ -26,7 +26,7 @@ pub enum StoreError {
     },
     /// The disk is full.
     #[error("no space is left for {}: free some and start the node again ({source})", file.display())]
-    DiscFull {
+    DiskFull {
         /// The file that could not grow.
         file: PathBuf,
         /// What the system said.
@@ -140,16 +140,16 @@ pub enum StoreError {
         source: ChunkError,
     },
     /// A snapshot of the whole store cannot be used.
-    #[error("the image of the store cannot be used: {source}")]
-    Image {
+    #[error("the snapshot of the store cannot be used: {source}")]
+    Snapshot {
         /// What is wrong with it.
         source: SealError,
     },
     /// The snapshot is older than what this store has applied.
-    #[error("the image was taken at {image:?}, but this store has already applied up to {applied:?}")]
-    ImageTooOld {
+    #[error("the snapshot was taken at {snapshot:?}, but this store has already applied up to {applied:?}")]
+    SnapshotTooOld {
         /// The position of the snapshot.
-        image: Option<Position>,
+        snapshot: Option<Position>,
         /// What the store has applied.
         applied: Option<Position>,
     },
@@ -180,10 +180,10 @@ impl StoreError {
     }
 
     /// Whether the cause is a full disk, now or when the store was poisoned.
-    pub fn is_disc_full(&self) -> bool {
+    pub fn is_disk_full(&self) -> bool {
         match self {
-            StoreError::DiscFull { .. } => true,
-            StoreError::Poisoned { cause } => cause.is_disc_full(),
+            StoreError::DiskFull { .. } => true,
+            StoreError::Poisoned { cause } => cause.is_disk_full(),
             _ => false,
         }
     }
@@ -192,7 +192,7 @@ impl StoreError {
         let file = file.to_owned();
         match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-                StoreError::DiscFull { file, source }
+                StoreError::DiskFull { file, source }
             }
             _ => StoreError::Io { doing, file, source },
         }

@@ -12,7 +12,7 @@ pub mod data_dir;
 #[doc(hidden)]
 pub mod decoders;
 pub mod log;
-pub mod memory;
+pub mod maps;
 pub mod os;
 
 mod apply;
@@ -38,7 +38,7 @@ pub use backup::{
     BackupRecord, BackupSource, BackupSummary, BackupTable, BackupWriter, RESTORING_PREFIX, TableSummary,
 };
 pub use checkpoint::OnChange;
-pub use copy::{ChunkError, CopyChunk, LoadedTable, Progress, TableBuilder, UncheckedTable};
+pub use copy::{ChunkError, CopyChunk, LoadedTable, Received, TableBuilder, UncheckedTable};
 pub use data_dir::identity::{Identity, IdentityError, KnownPeer, Removal, current_boot_id};
 pub use data_dir::incarnation::Incarnation;
 pub use data_dir::{DataDir, DataDirError, Retired};

@@ -7,7 +7,7 @@ use tabularaft_schema::{CopyMode, Table};
 
 use crate::apply::writer_state::{State, Unsaved};
 use crate::checkpoint::layout::{self, SavedTable};
-use crate::checkpoint::{self, DiscTable, LoadedCheckpoint, StoreFailure, TablesFile};
+use crate::checkpoint::{self, DiskTable, LoadedCheckpoint, StoreFailure, TablesFile};
 use crate::entry::position::{LogIndex, Position};
 use crate::error::StoreError;
 use crate::history::Recorder;
@@ -15,7 +15,7 @@ use crate::options::StoreOptions;
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::snapshot::retained_tables::RetainedTables;
-use crate::table::disc_records::DiscRecords;
+use crate::table::disk_records::DiskRecords;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::{Body, Saved, TableState};
 
@@ -82,10 +82,10 @@ fn load_tables(
         let Some(mode) = table.mode_on(&state.node) else { continue };
         match (loaded.saved.get(&table.id), loaded.tables.get(&table.id)) {
             _ if table.def.options.local_content => state.create_table(table, mode, applied)?,
-            (Some(saved), Some(disc)) => {
+            (Some(saved), Some(disk)) => {
                 // Its memory is free before the records are read again.
                 drop(state.retained.as_mut().and_then(|retained| retained.take(table.id)));
-                state.insert_table(loaded_table(table, mode, saved, disc, threads)?);
+                state.insert_table(loaded_table(table, mode, saved, disk, threads)?);
             }
             _ => state.await_records(table, mode, applied),
         }
@@ -97,18 +97,18 @@ fn loaded_table(
     table: &Table,
     mode: CopyMode,
     saved: &SavedTable,
-    disc: &Arc<DiscTable>,
+    disk: &Arc<DiskTable>,
     threads: &dyn Threads,
 ) -> Result<TableState, StoreError> {
     let body = match mode {
-        CopyMode::DiscOnly => Body::Disc(DiscRecords::of(Arc::clone(disc), disc.len()?, saved.bytes)),
-        _ => Body::memory(checkpoint::load_memory(&table.def, disc, threads)?, false),
+        CopyMode::DiscOnly => Body::Disk(DiskRecords::of(Arc::clone(disk), disk.len()?, saved.bytes)),
+        _ => Body::in_memory(checkpoint::load_memory(&table.def, disk, threads)?, false),
     };
-    let on_disc = Saved { generation: Some(saved.generation), unreferred: None, in_checkpoint: true };
+    let on_disk = Saved { generation: Some(saved.generation), unreferred: None, in_checkpoint: true };
     let mut state = TableState {
         body,
         from: saved.from,
-        saved: mode.is_on_disc().then_some(on_disc),
+        saved: mode.is_on_disk().then_some(on_disk),
         ..TableState::empty(table.id, Arc::clone(&table.def), mode, saved.from, None)
     };
     state.indexes.want_all();

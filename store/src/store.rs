@@ -186,20 +186,20 @@ impl Store {
         }
     }
 
-    /// Begins to replace the whole store by the state of which `image` was taken. The caller must not hold the writer.
+    /// Begins to replace the whole store by the state of which `snapshot` was taken. The caller must not hold the writer.
     ///
     /// # Errors
-    /// The bytes are no image that this build reads.
-    pub fn begin_install(&self, image: &[u8]) -> Result<Staging, StoreError> {
+    /// The bytes are no snapshot that this build reads.
+    pub fn begin_install(&self, snapshot: &[u8]) -> Result<Staging, StoreError> {
         let node = self.shared.lock().node.clone();
-        Staging::new(image, node, self.shared.file.clone())
+        Staging::new(snapshot, node, self.shared.file.clone())
     }
 
     /// Replaces the whole store, except for tables with local content, by what was staged. The caller must not hold
     /// the writer.
     ///
     /// # Errors
-    /// The image is older than this store, or the disk failed. A crash or an error before the end leaves the state as
+    /// The snapshot is older than this store, or the disk failed. A crash or an error before the end leaves the state as
     /// it was on disk.
     ///
     /// # Durability

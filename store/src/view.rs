@@ -105,7 +105,7 @@ impl View {
     }
 
     /// Everything but the records, to be installed on another node together with copies of the tables of this view.
-    pub fn image(&self) -> Bytes {
+    pub fn snapshot_meta(&self) -> Bytes {
         self.cluster.seal().into()
     }
 }

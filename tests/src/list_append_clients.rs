@@ -228,13 +228,13 @@ pub(crate) async fn transact(node: &Node, mops: &[Mop]) -> (Outcome, Vec<Mop>) {
     }
 }
 
-fn is_on_disc(key: &str) -> bool {
+fn is_on_disk(key: &str) -> bool {
     key.bytes().next().is_some_and(|digit| digit % 2 == 0)
 }
 
 fn act(tx: &Tx, mop: &Mop) -> Result<Mop, TxError> {
     match mop {
-        Mop::Append(key, _) | Mop::Read(key, _) if is_on_disc(key) => act_on::<DiscList>(tx, mop),
+        Mop::Append(key, _) | Mop::Read(key, _) if is_on_disk(key) => act_on::<DiscList>(tx, mop),
         _ => act_on::<RamList>(tx, mop),
     }
 }

@@ -139,7 +139,7 @@ async fn a_data_directory_of_a_newer_format_is_refused_and_left_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_port_in_use_is_named_before_anything_on_disc_is_touched() {
+async fn a_port_in_use_is_named_before_anything_on_disk_is_touched() {
     let mut cluster = TestCluster::builder(0).idle();
     let at = cluster.add("n1@localhost");
     let holder = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -160,7 +160,7 @@ async fn outside_of_loopback_a_node_without_a_secret_does_not_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disc_stops_its_node_which_says_so_and_the_others_go_on() {
+async fn a_full_disk_stops_its_node_which_says_so_and_the_others_go_on() {
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<DiscEvent>().await;
     cluster.create::<DiscCount>().await;
@@ -192,7 +192,7 @@ async fn a_full_disc_stops_its_node_which_says_so_and_the_others_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_a_full_disc_stops_says_so() {
+async fn a_write_that_a_full_disk_stops_says_so() {
     let cluster = TestCluster::start(1).await;
     cluster.create::<DiscEvent>().await;
     let events = cluster[0].node().table::<DiscEvent>().unwrap();
@@ -230,7 +230,7 @@ async fn a_sync_that_fails_stops_the_node_and_nothing_acknowledged_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_disc_of_one_follower_slows_nobody_else() {
+async fn a_slow_disk_of_one_follower_slows_nobody_else() {
     let cluster = TestCluster::start(3).await;
     cluster.create::<DiscEvent>().await;
     cluster.create::<DiscCount>().await;

@@ -50,7 +50,7 @@ async fn until_it_says(cluster: &TestCluster, at: usize, part: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_whose_disc_is_full_says_so_makes_room_for_another_and_comes_back_by_itself() {
+async fn a_leader_whose_disk_is_full_says_so_makes_room_for_another_and_comes_back_by_itself() {
     let cluster = TestCluster::start(3).await;
     cluster.create::<DiscWord>().await;
     let leader = cluster.wait_leader().await;
@@ -176,7 +176,7 @@ async fn a_returning_node_whose_disk_fails_once_more_runs_again_without_a_restar
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_whose_sync_failed_goes_on_with_what_is_on_its_disc() {
+async fn a_node_alone_whose_sync_failed_goes_on_with_what_is_on_its_disk() {
     let cluster = TestCluster::start(1).await;
     cluster.create::<DiscWord>().await;
     write(&cluster, 0, "before").await;
@@ -189,9 +189,9 @@ async fn a_node_alone_whose_sync_failed_goes_on_with_what_is_on_its_disc() {
 }
 
 /// A file system of 200 MB in memory; unmounted when dropped.
-struct SmallDisc(tempfile::TempDir);
+struct SmallDisk(tempfile::TempDir);
 
-impl SmallDisc {
+impl SmallDisk {
     /// `None` where this process may not mount anything.
     fn mount() -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
@@ -205,7 +205,7 @@ impl SmallDisc {
     }
 }
 
-impl Drop for SmallDisc {
+impl Drop for SmallDisk {
     fn drop(&mut self) {
         // A process that still has a file open keeps its memory allocated, and nothing else.
         let _ = Command::new("umount").arg("-l").arg(self.path()).output();
@@ -213,8 +213,8 @@ impl Drop for SmallDisc {
 }
 
 #[test]
-fn a_process_on_a_disc_that_is_really_full_says_so_and_comes_back_when_there_is_space() {
-    let Some(disc) = SmallDisc::mount() else {
+fn a_process_on_a_disk_that_is_really_full_says_so_and_comes_back_when_there_is_space() {
+    let Some(disc) = SmallDisk::mount() else {
         return skipped_without("right to mount a file system (root has it)");
     };
     let settings = disc.path().join("node.toml");

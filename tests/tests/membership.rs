@@ -266,7 +266,7 @@ async fn a_joiner_at_an_address_that_nobody_reaches_is_refused_and_nothing_has_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_a_disc_that_is_stopped_and_started_again_takes_no_vote_with_it() {
+async fn a_node_without_a_disk_that_is_stopped_and_started_again_takes_no_vote_with_it() {
     let mut cluster = TestCluster::start(1).await;
     cluster.create::<DiscWord>().await;
     let guest = cluster.add("n2@localhost");

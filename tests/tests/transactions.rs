@@ -285,7 +285,7 @@ async fn a_record_that_comes_into_a_range_that_was_read_is_a_conflict_and_one_ou
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cleared_table_is_a_conflict_for_whoever_has_read_a_range_of_it() {
+async fn a_cleared_table_is_a_conflict_for_a_transaction_that_has_read_a_range_of_it() {
     let (cluster, node) = one_node().await;
     cluster.create::<DiscCount>().await;
     let counts = node.table::<DiscCount>().unwrap();

@@ -149,7 +149,7 @@ impl NodeStorage {
     pub(crate) fn end_founding(&self) -> Result<(), StartError> {
         let ended = self.try_change(|identity| {
             identity.founding = false;
-            identity.crash_unsettled = false;
+            identity.crash_pending = false;
         });
         Ok(ended?)
     }
@@ -253,7 +253,7 @@ impl NodeStorage {
 
     /// Notes that the node may vote again after a crash of its machine.
     pub(crate) fn settle_crash(&self) {
-        self.change_on_disk(Identity::settle_crash);
+        self.change_on_disk(Identity::clear_crash);
     }
 
     /// Notes that this node continues alone, as a new cluster. Entries that it may have lost no longer matter,
@@ -261,7 +261,7 @@ impl NodeStorage {
     pub(crate) fn recovered(&self, cluster_id: u128) -> Result<(), StartError> {
         let recovered = self.try_change(|identity| {
             identity.cluster_id = cluster_id;
-            identity.crash_unsettled = false;
+            identity.crash_pending = false;
             identity.clean_shutdown = true;
             identity.peers.clear();
         });
@@ -289,7 +289,7 @@ impl NodeStorage {
 
     /// Notes that the disk may have lost acknowledged entries: the node must rejoin as after a machine crash.
     pub(crate) fn note_possible_loss(&self) -> std::io::Result<()> {
-        self.try_change(|identity| identity.crash_unsettled = true).map_err(std::io::Error::other)
+        self.try_change(|identity| identity.crash_pending = true).map_err(std::io::Error::other)
     }
 
     /// Notes that the data of this node is an older copy, which lacks entries that the node acknowledged. The next
@@ -297,7 +297,7 @@ impl NodeStorage {
     pub(crate) fn note_outdated(&self, newest_start: u64, term: u64) {
         self.change(|identity| {
             identity.start = identity.start.max(newest_start);
-            identity.crash_unsettled = true;
+            identity.crash_pending = true;
             identity.outdated = identity.outdated.max(Some(term));
         });
     }

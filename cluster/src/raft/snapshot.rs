@@ -72,7 +72,7 @@ pub(super) async fn offer(
         last_membership: snapshot.meta.last_membership,
         address: offering.address,
         token,
-        image: view.image(),
+        image: view.snapshot_meta(),
         tables: OfferedTable::of(&view),
     };
     drop(view);

@@ -424,7 +424,7 @@ fn needs_sync(schema: &Schema, effects: &[Effect]) -> bool {
 }
 
 fn has_disc_copy(table: &Table) -> bool {
-    table.def.copy.is_on_disc() || table.copies.values().flatten().any(|mode| mode.is_on_disc())
+    table.def.copy.is_on_disk() || table.copies.values().flatten().any(|mode| mode.is_on_disk())
 }
 
 /// Resolves when the next lock expires.

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_explained() {
+    fn mistakes_of_the_struct_are_explained() {
         assert!(
             message(&parse_quote!(
                 struct T {
@@ -191,6 +191,10 @@ mod tests {
             ))
             .starts_with("only a struct")
         );
+    }
+
+    #[test]
+    fn mistakes_of_fields_are_explained() {
         assert!(
             message(&parse_quote!(
                 struct T {

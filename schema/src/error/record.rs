@@ -129,7 +129,7 @@ impl RecordError {
     }
 
     /// The error of a list's item.
-    pub(crate) fn within_place(self, place: impl std::fmt::Display) -> Self {
+    pub(crate) fn within_item(self, place: impl std::fmt::Display) -> Self {
         self.within(&format!("[{place}]"))
     }
 

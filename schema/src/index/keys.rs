@@ -111,7 +111,7 @@ impl IndexKeys {
         values.clear();
         let gathered = self.gather(shape, record, values);
         match gathered {
-            Ok(()) => values.settle(),
+            Ok(()) => values.sort_and_dedup(),
             Err(_) => values.clear(),
         }
         gathered

@@ -57,7 +57,7 @@ impl IndexValues {
     }
 
     /// Sorts the values and removes duplicates.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn sort_and_dedup(&mut self) {
         if self.places.len() > 1 {
             let bytes = &self.bytes;
             let at = |place: &(usize, usize)| bytes.get(place.0..place.1).unwrap_or_default();

@@ -74,7 +74,7 @@ impl Value {
             Self::Bytes(value) => Json::from(BASE64.encode(value)),
             Self::List(values) => {
                 let item = |(place, value): (usize, &Self)| {
-                    value.to_json().map_err(|error| error.within_place(place))
+                    value.to_json().map_err(|error| error.within_item(place))
                 };
                 Json::Array(values.iter().enumerate().map(item).collect::<Result<_, _>>()?)
             }
@@ -105,7 +105,7 @@ impl FieldType {
             (Self::Optional(_), Json::Null) => Some(Value::Null),
             (Self::Optional(inner), json) => Some(inner.from_json(json)?),
             (Self::List(item), Json::Array(items)) => {
-                let item = |(place, json)| item.from_json(json).map_err(|error| error.within_place(place));
+                let item = |(place, json)| item.from_json(json).map_err(|error| error.within_item(place));
                 Some(Value::List(items.iter().enumerate().map(item).collect::<Result<_, _>>()?))
             }
             (Self::Map(item), Json::Object(items)) => {
@@ -120,7 +120,7 @@ impl FieldType {
         value.ok_or_else(|| RecordError::Mistyped {
             field: String::new(),
             expected: self.in_json(),
-            found: found(json),
+            found: describe(json),
         })
     }
 
@@ -186,7 +186,7 @@ const fn kind_name(json: &Json) -> &'static str {
 }
 
 /// Numbers are shown, since it is their range that is most often wrong; other content is not.
-fn found(json: &Json) -> String {
+fn describe(json: &Json) -> String {
     match json {
         Json::Number(number) => format!("the number {number}"),
         _ => kind_name(json).to_owned(),

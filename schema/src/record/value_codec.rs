@@ -30,7 +30,7 @@ pub(crate) fn encode(out: &mut Vec<u8>, field_type: &FieldType, value: &Value) -
         (FieldType::List(item), Value::List(values)) => {
             put_varint(out, values.len() as u64);
             for (place, value) in values.iter().enumerate() {
-                encode(out, item, value).map_err(|error| error.within_place(place))?;
+                encode(out, item, value).map_err(|error| error.within_item(place))?;
             }
         }
         (FieldType::Map(item), Value::Map(values)) => {
@@ -64,7 +64,7 @@ pub(crate) fn decode(reader: &mut Reader<'_>, field_type: &FieldType) -> Result<
         FieldType::List(item) => {
             let mut values = Vec::new();
             for place in 0..reader.count(field_type)? {
-                values.push(decode(reader, item).map_err(|error| error.within_place(place))?);
+                values.push(decode(reader, item).map_err(|error| error.within_item(place))?);
             }
             Value::List(values)
         }
@@ -106,7 +106,7 @@ pub(crate) fn skip(reader: &mut Reader<'_>, field_type: &FieldType) -> Result<()
         }
         FieldType::List(item) => {
             for place in 0..reader.count(field_type)? {
-                skip(reader, item).map_err(|error| error.within_place(place))?;
+                skip(reader, item).map_err(|error| error.within_item(place))?;
             }
             Ok(())
         }

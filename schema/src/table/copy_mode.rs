@@ -39,7 +39,7 @@ impl CopyMode {
 
     /// Whether the records of this copy outlive the process.
     #[must_use]
-    pub const fn is_on_disc(self) -> bool {
+    pub const fn is_on_disk(self) -> bool {
         matches!(self, Self::Disc | Self::DiscOnly)
     }
 }

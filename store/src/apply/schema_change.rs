@@ -9,7 +9,7 @@ use crate::entry::position::LogIndex;
 use crate::error::StoreError;
 use crate::os::drop_thread::Garbage;
 use crate::store_shared::Shared;
-use crate::table::catch_up_buffer::LoadBuffer;
+use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::load_disc_only::{self, RefillRequest};
 use crate::table::state::TableState;
 
@@ -85,7 +85,7 @@ impl State {
         at: LogIndex,
     ) -> Result<(), StoreError> {
         let def = Arc::clone(&table.def);
-        if self.is_replaying && !mode.is_on_disc() && !def.options.local_content {
+        if self.is_replaying && !mode.is_on_disk() && !def.options.local_content {
             self.await_records(table, mode, at);
             return Ok(());
         }
@@ -106,7 +106,7 @@ impl State {
         self.insert_table(match retained {
             Some(retained) => TableState::retained(table.id, def, mode, retained, self.file.as_ref()),
             None => {
-                let buffer = LoadBuffer::new(at, self.load_buffer_bytes);
+                let buffer = CatchUpBuffer::new(at, self.load_buffer_bytes);
                 TableState::loading(table.id, def, mode, buffer)
             }
         });

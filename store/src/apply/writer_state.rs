@@ -211,9 +211,9 @@ impl State {
         if checkpointed.epoch != self.epoch {
             return false;
         }
-        for (id, (generation, disc)) in checkpointed.tables {
+        for (id, (generation, disk)) in checkpointed.tables {
             let Some(table) = self.tables.get_mut(&id) else { continue };
-            if let Some(before) = table.checkpointed(generation, disc) {
+            if let Some(before) = table.checkpointed(generation, disk) {
                 self.garbage.push(Box::new(before));
             }
             if table.view.is_none() {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use tabularaft_schema::{TableDef, TableId, TableKind};
 
 use super::database::TablesFile;
-use super::disc_table::DiscTable;
+use super::disk_table::DiskTable;
 use super::layout::{self, SavedTables};
 use super::parallel_load;
 use crate::error::StoreError;
-use crate::memory::{MemoryTable, OrderedBuilder};
+use crate::maps::{MemoryTable, OrderedBuilder};
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::table::range::ALL_KEYS;
@@ -19,7 +19,7 @@ use crate::table::range::ALL_KEYS;
 pub(crate) struct LoadedCheckpoint {
     pub(crate) cluster: ClusterState,
     pub(crate) saved: SavedTables,
-    pub(crate) tables: BTreeMap<TableId, Arc<DiscTable>>,
+    pub(crate) tables: BTreeMap<TableId, Arc<DiskTable>>,
 }
 
 /// Reads everything but the records; `None` if there has been no checkpoint yet.
@@ -29,12 +29,12 @@ pub(crate) fn load(file: &Arc<TablesFile>) -> Result<Option<LoadedCheckpoint>, S
     let mut tables = BTreeMap::new();
     for (id, table) in &saved {
         let name = layout::table_name(*id, table.generation);
-        let disc = file.disc_table(&transaction, &name)?.ok_or_else(|| StoreError::Damaged {
+        let disk = file.disk_table(&transaction, &name)?.ok_or_else(|| StoreError::Damaged {
             file: file.path().to_owned(),
             what: format!("table {name}"),
             why: "the checkpoint refers to it, but it is not there".to_owned(),
         })?;
-        tables.insert(*id, Arc::new(disc));
+        tables.insert(*id, Arc::new(disk));
     }
     Ok(Some(LoadedCheckpoint { cluster, saved, tables }))
 }
@@ -42,14 +42,14 @@ pub(crate) fn load(file: &Arc<TablesFile>) -> Result<Option<LoadedCheckpoint>, S
 /// Reads a table into memory.
 pub(crate) fn load_memory(
     def: &TableDef,
-    disc: &Arc<DiscTable>,
+    disk: &Arc<DiskTable>,
     threads: &dyn Threads,
 ) -> Result<MemoryTable, StoreError> {
     if def.kind == TableKind::Set {
-        return Ok(MemoryTable::Hashed(parallel_load::load(disc, threads)?));
+        return Ok(MemoryTable::Hashed(parallel_load::load(disk, threads)?));
     }
     let mut builder = OrderedBuilder::new();
-    disc.for_each(ALL_KEYS, |key, row| {
+    disk.for_each(ALL_KEYS, |key, row| {
         builder.push(key, row).expect("the database gives its records in key order");
     })?;
     Ok(MemoryTable::Ordered(builder.finish()))

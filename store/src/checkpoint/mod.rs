@@ -6,7 +6,7 @@
 
 mod backend;
 mod database;
-mod disc_table;
+mod disk_table;
 mod failure;
 mod integrity;
 pub(crate) mod layout;
@@ -18,7 +18,7 @@ mod trial;
 mod write_job;
 
 pub(crate) use database::{Generation, TablesFile};
-pub(crate) use disc_table::DiscTable;
+pub(crate) use disk_table::DiskTable;
 pub use failure::OnChange;
 pub(crate) use failure::StoreFailure;
 pub(crate) use load::{LoadedCheckpoint, load, load_memory};

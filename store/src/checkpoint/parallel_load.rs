@@ -7,9 +7,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::disc_table::DiscTable;
+use super::disk_table::DiskTable;
 use crate::error::StoreError;
-use crate::memory::{HashedBuilder, HashedMap, leading_number};
+use crate::maps::{HashedBuilder, HashedMap, leading_number};
 use crate::os::threads::{self, Threads};
 use crate::table::range::KeyBounds;
 
@@ -19,16 +19,16 @@ const RECORDS_MIN: u64 = 32 * 1024;
 const RANGES: u64 = 64;
 
 /// Reads all records.
-pub(super) fn load(disc: &Arc<DiscTable>, threads: &dyn Threads) -> Result<HashedMap, StoreError> {
-    if disc.len()? < RECORDS_MIN {
-        return Ok(Ranges::default().load(disc)?.finish());
+pub(super) fn load(disk: &Arc<DiskTable>, threads: &dyn Threads) -> Result<HashedMap, StoreError> {
+    if disk.len()? < RECORDS_MIN {
+        return Ok(Ranges::default().load(disk)?.finish());
     }
-    let ranges = Arc::new(Ranges::of(disc)?);
+    let ranges = Arc::new(Ranges::of(disk)?);
     let there = {
-        let (disc, ranges) = (Arc::clone(disc), Arc::clone(&ranges));
-        move || ranges.load(&disc)
+        let (disk, ranges) = (Arc::clone(disk), Arc::clone(&ranges));
+        move || ranges.load(&disk)
     };
-    let (here, there) = threads::both(threads, "tabularaft-load", || ranges.load(disc), there)?;
+    let (here, there) = threads::both(threads, "tabularaft-load", || ranges.load(disk), there)?;
     let mut builder = here?;
     builder.append(there?);
     builder.finish_on(threads)
@@ -43,17 +43,17 @@ struct Ranges {
 }
 
 impl Ranges {
-    fn of(disc: &DiscTable) -> Result<Self, StoreError> {
-        let keys = disc.outermost_keys()?;
+    fn of(disk: &DiskTable) -> Result<Self, StoreError> {
+        let keys = disk.outermost_keys()?;
         let bounds = keys.map_or_else(Vec::new, |keys| between(keys.start(), keys.end()));
         Ok(Self { bounds, next: AtomicUsize::new(0) })
     }
 
     /// Reads ranges until none is left.
-    fn load(&self, disc: &DiscTable) -> Result<HashedBuilder, StoreError> {
+    fn load(&self, disk: &DiskTable) -> Result<HashedBuilder, StoreError> {
         let mut builder = HashedBuilder::new();
         while let Some(range) = self.take() {
-            disc.for_each(range, |key, row| builder.push(key, row))?;
+            disk.for_each(range, |key, row| builder.push(key, row))?;
         }
         Ok(builder)
     }

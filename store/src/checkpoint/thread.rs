@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::database::TablesFile;
 use super::schedule::Signal;
 use crate::error::StoreError;
-use crate::os::threads::{Running, Turn, Worker};
+use crate::os::threads::{Running, Step, Worker};
 use crate::store_shared::Shared;
 
 pub(crate) struct CheckpointThread {
@@ -33,13 +33,13 @@ impl CheckpointThread {
 }
 
 impl Worker for CheckpointThread {
-    fn turn(&mut self, waits: bool) -> Turn {
+    fn step(&mut self, waits: bool) -> Step {
         let shared = self.shared.as_ref();
         let _on_panic = FailOnPanic(shared);
         let ticket = match shared.control.next(shared.options.checkpoint_interval, waits) {
             Signal::Checkpoint { ticket } => ticket,
-            Signal::Nothing => return Turn::Idle,
-            Signal::Stop => return Turn::Ended,
+            Signal::Nothing => return Step::Idle,
+            Signal::Stop => return Step::Ended,
         };
         match checkpoint(shared, &self.file) {
             Ok(Outcome::Done) => shared.control.completed(ticket),
@@ -48,10 +48,10 @@ impl Worker for CheckpointThread {
                 tracing::error!(%error, "the checkpoint failed, the store stops writing");
                 shared.poison(error);
                 shared.control.failed();
-                return Turn::Ended;
+                return Step::Ended;
             }
         }
-        Turn::Worked
+        Step::Worked
     }
 }
 

@@ -7,13 +7,13 @@ use redb::WriteTransaction;
 use tabularaft_schema::TableId;
 
 use super::database::{Generation, TablesFile};
-use super::disc_table::DiscTable;
+use super::disk_table::DiskTable;
 use super::layout::{self, SavedTable, SavedTables};
 use crate::error::StoreError;
-use crate::memory::MemoryTable;
+use crate::maps::MemoryTable;
 use crate::replicated::cluster_state::ClusterState;
-use crate::table::dirty_keys::ChangedKeys;
-use crate::table::disc_overlay::Changes;
+use crate::table::dirty_keys::DirtyKeys;
+use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
 
 /// Everything that one checkpoint writes. It shares its records with the tables and takes none of their locks.
@@ -44,15 +44,15 @@ pub(crate) enum TableWork {
     /// All records go into a new generation.
     Whole(MemoryTable),
     /// The records under these keys, or their absence.
-    Keys { changed: ChangedKeys, records: MemoryTable },
+    Keys { changed: DirtyKeys, records: MemoryTable },
     /// The changes of a disc-only table; if they replace all of its records, they go into a new generation.
-    Overlay(Changes),
+    Overlay(Overlay),
 }
 
 /// A checkpoint that is on disk.
 pub(crate) struct Checkpointed {
     pub(crate) epoch: u64,
-    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiscTable>>)>,
+    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>,
 }
 
 impl CheckpointJob {
@@ -99,8 +99,8 @@ impl CheckpointJob {
                 generation.refer();
             }
             let name = layout::table_name(table.id, table.generation);
-            let disc = if table.reopen { file.disc_table(&transaction, &name)?.map(Arc::new) } else { None };
-            tables.insert(table.id, (table.generation, disc));
+            let disk = if table.reopen { file.disk_table(&transaction, &name)?.map(Arc::new) } else { None };
+            tables.insert(table.id, (table.generation, disk));
         }
         Ok(Checkpointed { epoch: self.epoch, tables })
     }

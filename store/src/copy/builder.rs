@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, TableName};
 
 use super::chunk::{ChunkError, WireChunk};
-use super::disc_writer::DiscWriter;
-use crate::checkpoint::{DiscTable, Generation, TablesFile};
+use super::disk_writer::DiskWriter;
+use crate::checkpoint::{DiskTable, Generation, TablesFile};
 use crate::error::StoreError;
-use crate::memory::{HashedBuilder, MemoryTable, OrderedBuilder};
+use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
 use crate::store::Store;
 use crate::table::digest::TableDigest;
 
@@ -20,13 +20,13 @@ pub struct TableBuilder {
     mode: CopyMode,
     file: Option<Arc<TablesFile>>,
     target: Target,
-    progress: Progress,
+    progress: Received,
     digest: TableDigest,
 }
 
 /// How far a copy has come.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct Received {
     /// How many records have arrived.
     pub records: u64,
     /// Their keys and values together.
@@ -44,7 +44,7 @@ enum Target {
     /// A set in memory; they come in any order.
     Hashed(HashedBuilder),
     /// The disk alone.
-    Disc(DiscWriter),
+    Disk(DiskWriter),
 }
 
 /// A complete copy, ready to be installed.
@@ -66,7 +66,7 @@ pub struct UncheckedTable {
 
 pub(crate) enum LoadedRecords {
     Memory(MemoryTable),
-    Disc(Arc<DiscTable>),
+    Disk(Arc<DiskTable>),
 }
 
 impl TableBuilder {
@@ -86,11 +86,11 @@ impl TableBuilder {
         file: Option<&Arc<TablesFile>>,
     ) -> Self {
         let target = match (mode, file) {
-            (CopyMode::DiscOnly, Some(file)) => Target::Disc(DiscWriter::new(file, id)),
+            (CopyMode::DiscOnly, Some(file)) => Target::Disk(DiskWriter::new(file, id)),
             _ if def.kind == TableKind::Set => Target::Hashed(HashedBuilder::new()),
             _ => Target::Ordered(OrderedBuilder::new()),
         };
-        let (progress, digest) = (Progress::default(), TableDigest::default());
+        let (progress, digest) = (Received::default(), TableDigest::default());
         Self { id, def, mode, file: file.cloned(), target, progress, digest }
     }
 
@@ -100,7 +100,7 @@ impl TableBuilder {
     }
 
     /// How far the copy has come, and where it resumes.
-    pub fn progress(&self) -> &Progress {
+    pub fn progress(&self) -> &Received {
         &self.progress
     }
 
@@ -109,7 +109,7 @@ impl TableBuilder {
     /// # Errors
     /// A chunk that is damaged, of another table or out of order is rejected, and the builder is unchanged. After
     /// any other error the builder cannot be used any more.
-    pub fn push(&mut self, chunk: &[u8]) -> Result<&Progress, StoreError> {
+    pub fn push(&mut self, chunk: &[u8]) -> Result<&Received, StoreError> {
         let chunk = WireChunk::read(chunk).map_err(|error| self.refused(error))?;
         if chunk.table != self.id {
             return Err(self.refused(ChunkError::OtherTable { found: chunk.table }));
@@ -150,9 +150,9 @@ impl TableBuilder {
             return Err(self.refused(ChunkError::Completeness { complete: false }));
         }
         let (records, generation) = match self.target {
-            Target::Disc(writer) => {
+            Target::Disk(writer) => {
                 let (generation, table) = writer.finish()?;
-                (LoadedRecords::Disc(table), Some(generation))
+                (LoadedRecords::Disk(table), Some(generation))
             }
             Target::Ordered(builder) => {
                 saved(MemoryTable::Ordered(builder.finish()), self.mode, self.id, self.file)?
@@ -170,7 +170,7 @@ impl TableBuilder {
         for record in &chunk.records {
             self.progress.bytes += record.bytes();
             match &mut self.target {
-                Target::Disc(writer) => writer.push(record.key, record.row())?,
+                Target::Disk(writer) => writer.push(record.key, record.row())?,
                 Target::Hashed(builder) => builder.push(record.key, record.row()),
                 Target::Ordered(builder) => {
                     if builder.push(record.key, record.row()).is_err() {
@@ -193,10 +193,10 @@ fn saved(
     id: TableId,
     file: Option<Arc<TablesFile>>,
 ) -> Result<(LoadedRecords, Option<Generation>), StoreError> {
-    let Some(file) = file.filter(|_| mode.is_on_disc()) else {
+    let Some(file) = file.filter(|_| mode.is_on_disk()) else {
         return Ok((LoadedRecords::Memory(records), None));
     };
-    let mut writer = DiscWriter::new(&file, id);
+    let mut writer = DiskWriter::new(&file, id);
     writer.push_all(&records)?;
     let (generation, _) = writer.finish()?;
     Ok((LoadedRecords::Memory(records), Some(generation)))

@@ -2,10 +2,10 @@
 
 mod builder;
 mod chunk;
-mod disc_writer;
+mod disk_writer;
 
 pub(crate) use builder::LoadedRecords;
-pub use builder::{LoadedTable, Progress, TableBuilder, UncheckedTable};
+pub use builder::{LoadedTable, Received, TableBuilder, UncheckedTable};
 #[cfg(feature = "test-hooks")]
 pub(crate) use chunk::WireChunk;
 pub use chunk::{ChunkError, CopyChunk};

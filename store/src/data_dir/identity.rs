@@ -43,7 +43,7 @@ pub struct Identity {
     pub clean_shutdown: bool,
     /// The machine crashed in some earlier incarnation, and the node has not recovered from that yet.
     #[serde(default)]
-    pub crash_unsettled: bool,
+    pub crash_pending: bool,
     /// Set while this data is known to be an older copy of the node's data: the newest term of the member that
     /// detected it. The node may have voted in terms up to this one, and has lost those votes.
     #[serde(default)]
@@ -134,7 +134,7 @@ impl Identity {
             start: 0,
             boot_id: String::new(),
             clean_shutdown: true,
-            crash_unsettled: false,
+            crash_pending: false,
             outdated: None,
             founding: false,
             removed: None,
@@ -204,7 +204,7 @@ impl Identity {
     #[must_use]
     pub fn machine_crashed(&self, current_boot_id: &str) -> bool {
         let other_boot = self.boot_id != current_boot_id || current_boot_id == UNKNOWN_BOOT_ID;
-        self.crash_unsettled || (!self.clean_shutdown && other_boot)
+        self.crash_pending || (!self.clean_shutdown && other_boot)
     }
 
     /// Which start of which node this is.
@@ -214,7 +214,7 @@ impl Identity {
     }
 
     /// Begins the next incarnation, durably, before the node does anything in it. A machine crash that is detected
-    /// now stays recorded until [`settle_crash`](Self::settle_crash): otherwise a second start under the same boot
+    /// now stays recorded until [`clear_crash`](Self::clear_crash): otherwise a second start under the same boot
     /// would not know of it. The nonce must be random, see [`Incarnation`].
     ///
     /// # Errors
@@ -225,9 +225,9 @@ impl Identity {
         current_boot_id: &str,
         nonce: u32,
     ) -> Result<(), IdentityError> {
-        let crash_unsettled = self.machine_crashed(current_boot_id);
+        let crash_pending = self.machine_crashed(current_boot_id);
         self.change(data_dir, |identity| {
-            identity.crash_unsettled = crash_unsettled;
+            identity.crash_pending = crash_pending;
             identity.start = identity.incarnation().next(nonce).start;
             identity.boot_id = current_boot_id.to_owned();
             identity.clean_shutdown = false;
@@ -246,9 +246,9 @@ impl Identity {
     ///
     /// # Errors
     /// [`IdentityError::File`]; the identity is unchanged then.
-    pub fn settle_crash(&mut self, data_dir: &DataDir) -> Result<(), IdentityError> {
+    pub fn clear_crash(&mut self, data_dir: &DataDir) -> Result<(), IdentityError> {
         self.change(data_dir, |identity| {
-            identity.crash_unsettled = false;
+            identity.crash_pending = false;
             identity.outdated = None;
         })
     }

@@ -104,13 +104,13 @@ impl Change {
     /// The table that has changed; `None` for a change of members.
     #[must_use]
     pub fn table(&self) -> Option<TableId> {
-        self.place().map(|(table, _)| table)
+        self.table_and_def().map(|(table, _)| table)
     }
 
     /// The definition that the table had.
     #[must_use]
     pub fn def(&self) -> Option<&Arc<TableDef>> {
-        self.place().map(|(_, def)| def)
+        self.table_and_def().map(|(_, def)| def)
     }
 
     /// The storage key of the record that has changed.
@@ -160,7 +160,7 @@ impl Change {
         size_of::<Self>() + old
     }
 
-    fn place(&self) -> Option<(TableId, &Arc<TableDef>)> {
+    fn table_and_def(&self) -> Option<(TableId, &Arc<TableDef>)> {
         match self {
             Change::Put { table, def, .. }
             | Change::Delete { table, def, .. }

@@ -8,11 +8,11 @@ use super::entries::values_of;
 use super::table_indexes::Begun;
 use crate::apply::writer_state::State;
 use crate::error::StoreError;
-use crate::memory::{OrderedBuilder, OrderedMap, leading_number};
+use crate::maps::{OrderedBuilder, OrderedMap, leading_number};
 use crate::os::drop_thread::Garbage;
-use crate::os::threads::{Turn, Worker};
+use crate::os::threads::{Step, Worker};
 use crate::store_shared::Shared;
-use crate::table::disc_overlay::Changes;
+use crate::table::disk_overlay::Overlay;
 use crate::table::range::ALL_KEYS;
 use crate::table::row::RowRef;
 use crate::table::view::Records;
@@ -77,26 +77,26 @@ fn begin(state: &mut State, id: TableId) -> Option<Job> {
     Some(job)
 }
 
-/// Builds one index in each turn, until none is missing.
+/// Builds one index in each step, until none is missing.
 struct IndexBuilder {
     shared: Arc<Shared>,
 }
 
 impl Worker for IndexBuilder {
-    fn turn(&mut self, _waits: bool) -> Turn {
+    fn step(&mut self, _waits: bool) -> Step {
         let shared = self.shared.as_ref();
-        let Some(job) = next(shared) else { return Turn::Ended };
+        let Some(job) = next(shared) else { return Step::Ended };
         let built = read(&job, || shared.control.is_stopped());
         match built {
             Ok(Some(entries)) => hand_over(shared, &job, entries),
-            Ok(None) => return Turn::Ended,
+            Ok(None) => return Step::Ended,
             Err(error) => {
                 tracing::error!(%error, table = %job.def.name, index = job.begun.name, "a secondary index could not be built");
                 shared.poison(error);
-                return Turn::Ended;
+                return Step::Ended;
             }
         }
-        Turn::Worked
+        Step::Worked
     }
 }
 
@@ -157,7 +157,7 @@ fn finish(state: &mut State, job: &Job, mut entries: OrderedMap) {
     state.note_changed(job.table);
 }
 
-fn take_over(entries: &mut OrderedMap, changes: Changes) {
+fn take_over(entries: &mut OrderedMap, changes: Overlay) {
     if changes.is_whole() {
         *entries = OrderedMap::new();
     }

@@ -4,7 +4,7 @@ use std::ops::{Bound, RangeBounds};
 
 use tabularaft_schema::{FieldType, Key};
 
-use crate::memory::OrderedRange;
+use crate::maps::OrderedRange;
 
 /// One value of one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn reading_goes_on_behind_the_last_entry_in_either_direction() {
+    fn reading_continues_behind_the_last_entry_in_either_direction() {
         let bounds = IndexBounds::value(b"b").after(b"bx", false);
         assert_eq!(bounds.as_bytes(), (Bound::Excluded(&b"bx"[..]), Bound::Excluded(&b"c"[..])));
         let bounds = IndexBounds::value(b"b").after(b"bx", true);

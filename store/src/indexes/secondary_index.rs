@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tabularaft_schema::{IndexDef, IndexError, IndexKeys, TableDef};
 
 use super::view::{IndexView, ViewedEntries};
-use crate::memory::OrderedMap;
-use crate::table::disc_overlay::Changes;
+use crate::maps::OrderedMap;
+use crate::table::disk_overlay::Overlay;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
 
@@ -35,7 +35,7 @@ pub(crate) struct Building {
     /// Distinguishes this attempt from an earlier one that was cancelled.
     pub(crate) ticket: u64,
     /// How the entries have changed since that view, or since the builder last asked.
-    pub(crate) since: Changes,
+    pub(crate) since: Overlay,
     pub(crate) progress: Arc<BuildProgress>,
 }
 

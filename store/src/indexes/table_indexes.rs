@@ -8,8 +8,8 @@ use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, RecordShape, Table, Ta
 use super::entries::{values_of, write_entry};
 use super::secondary_index::{BuildProgress, Building, Content, SecondaryIndex};
 use super::view::IndexView;
-use crate::memory::OrderedMap;
-use crate::table::disc_overlay::Changes;
+use crate::maps::OrderedMap;
+use crate::table::disk_overlay::Overlay;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
 
@@ -141,14 +141,14 @@ impl TableIndexes {
         let progress = Arc::new(BuildProgress::new(records));
         index.content = Content::Building(Building {
             ticket,
-            since: Changes::default(),
+            since: Overlay::default(),
             progress: Arc::clone(&progress),
         });
         Some(Begun { name: index.def.name.clone(), ticket, keys, progress })
     }
 
     /// The changes since the building began or this was last called; `None` if it was cancelled.
-    pub(crate) fn take_changes(&mut self, ticket: u64) -> Option<Changes> {
+    pub(crate) fn take_changes(&mut self, ticket: u64) -> Option<Overlay> {
         self.building(ticket).map(|building| std::mem::take(&mut building.since))
     }
 

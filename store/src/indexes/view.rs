@@ -6,7 +6,7 @@ use tabularaft_schema::{FieldType, IndexDef, IndexError, IndexKeys};
 
 use super::entry::{IndexBounds, IndexEntries};
 use super::secondary_index::BuildProgress;
-use crate::memory::OrderedMap;
+use crate::maps::OrderedMap;
 
 /// A secondary index of a [`TableView`](crate::table::view::TableView), at the same log index as the records.
 #[derive(Debug, Clone)]

@@ -25,7 +25,7 @@ pub enum LogError {
     },
     /// There is no space left for the log. Free some and restart the node; nothing acknowledged is lost.
     #[error("no space left for {} ({bytes} bytes wanted): free some and restart the node", file.display())]
-    DiscFull {
+    DiskFull {
         /// The file that should have grown.
         file: PathBuf,
         /// How many bytes it needed.
@@ -112,7 +112,7 @@ impl LogError {
     pub(super) fn io(file: &Path, doing: &'static str, bytes: u64, source: io::Error) -> Self {
         let (file, full) = (file.to_owned(), is_full(&source));
         let source = Arc::new(source);
-        if full { Self::DiscFull { file, bytes, source } } else { Self::Io { file, doing, source } }
+        if full { Self::DiskFull { file, bytes, source } } else { Self::Io { file, doing, source } }
     }
 
     pub(super) fn corrupt(file: &Path, offset: u64, reason: impl Into<String>) -> Self {
@@ -135,7 +135,7 @@ impl LogError {
     pub fn may_have_forgotten(&self) -> bool {
         match self {
             Self::Io { doing, .. } => SYNCS.contains(doing),
-            Self::DiscFull { bytes, .. } => *bytes == NO_BYTES,
+            Self::DiskFull { bytes, .. } => *bytes == NO_BYTES,
             Self::Poisoned { cause } => cause.may_have_forgotten(),
             _ => false,
         }
@@ -143,10 +143,10 @@ impl LogError {
 
     /// Whether the cause, directly or through an earlier error, is a full disk.
     #[must_use]
-    pub fn is_disc_full(&self) -> bool {
+    pub fn is_disk_full(&self) -> bool {
         match self {
-            Self::DiscFull { .. } => true,
-            Self::Poisoned { cause } => cause.is_disc_full(),
+            Self::DiskFull { .. } => true,
+            Self::Poisoned { cause } => cause.is_disk_full(),
             _ => false,
         }
     }

@@ -21,7 +21,7 @@
 //! from a crash: that is how recovery distinguishes a torn tail from a damaged log.
 //! The trailer is not covered by the checksum; it only shows that the write of the frame came to its end.
 
-use super::fields::{align, position_at, u16_at, u32_at, u64_at};
+use super::little_endian::{align, position_at, u16_at, u32_at, u64_at};
 use super::record::Record;
 use crate::entry::position::Position;
 use crate::os::checksummed::put;

@@ -35,8 +35,8 @@
 mod bounds;
 mod entry;
 mod error;
-mod fields;
 mod frame;
+mod little_endian;
 mod options;
 #[cfg(feature = "test-hooks")]
 mod power_loss;

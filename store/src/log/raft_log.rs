@@ -42,10 +42,10 @@ struct Owner {
     shared: Arc<Shared>,
     purge_limit: PurgeLimit,
     /// `None`: a log without a disk.
-    disc: Option<OnDisc>,
+    disk: Option<OnDisk>,
 }
 
-struct OnDisc {
+struct OnDisk {
     writer: Arc<Mutex<Writer>>,
     thread: Box<dyn Running>,
 }
@@ -82,9 +82,9 @@ impl RaftLog {
         let work = WriterThread { shared: Arc::clone(&shared), writer: Arc::clone(&writer) };
         let started = threads.start("raft-log", Box::new(work));
         let thread = started.map_err(|error| LogError::io(dir, "start a thread for", 0, error))?;
-        let disc = OnDisc { writer, thread };
+        let disk = OnDisk { writer, thread };
         Ok((
-            Self { owner: Arc::new(Owner { shared, purge_limit: PurgeLimit::default(), disc: Some(disc) }) },
+            Self { owner: Arc::new(Owner { shared, purge_limit: PurgeLimit::default(), disk: Some(disk) }) },
             recovered,
         ))
     }
@@ -94,7 +94,7 @@ impl RaftLog {
     #[must_use]
     pub fn in_memory(options: LogOptions) -> Self {
         let shared = Arc::new(Shared::new(EntryTable::default(), None, None, options.queue_bytes));
-        Self { owner: Arc::new(Owner { shared, purge_limit: PurgeLimit::default(), disc: None }) }
+        Self { owner: Arc::new(Owner { shared, purge_limit: PurgeLimit::default(), disk: None }) }
     }
 
     /// Appends entries, which must continue the log without a gap. They are readable when it returns. `done` is
@@ -203,7 +203,7 @@ impl RaftLog {
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         let state = self.lock();
-        if self.owner.disc.is_some() { state.segment_bytes } else { state.table.payload_bytes() }
+        if self.owner.disk.is_some() { state.segment_bytes } else { state.table.payload_bytes() }
     }
 
     /// The error that has stopped the log, if there was one.
@@ -256,9 +256,9 @@ impl RaftLog {
     }
 
     fn submit(&self, change: Change, done: OnDone) -> Result<(), LogError> {
-        let Some(disc) = &self.owner.disc else { return self.owner.shared.submit_in_memory(change, done) };
-        if let Some(group) = self.owner.shared.submit(change, done, disc.thread.as_ref())? {
-            lock(&disc.writer).write_in_callers_thread(group);
+        let Some(disk) = &self.owner.disk else { return self.owner.shared.submit_in_memory(change, done) };
+        if let Some(group) = self.owner.shared.submit(change, done, disk.thread.as_ref())? {
+            lock(&disk.writer).write_in_callers_thread(group);
         }
         Ok(())
     }
@@ -273,8 +273,8 @@ impl fmt::Debug for RaftLog {
 impl Owner {
     /// Waits for the end of the writer thread, unless this thread is the one that writes, in a callback.
     fn join(&self) {
-        if let Some(disc) = self.disc.as_ref().filter(|_| !self.shared.is_written_here()) {
-            disc.thread.join();
+        if let Some(disk) = self.disk.as_ref().filter(|_| !self.shared.is_written_here()) {
+            disk.thread.join();
         }
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::record::{RECORD_HEADER_BYTES, Record};
 use super::segment::Segment;
-use super::table::{Found, PayloadLocation};
+use super::table::{LocatedEntry, PayloadLocation};
 use super::{LogEntry, LogError};
 
 /// One read of the file covers at most this much, unless a single entry is larger.
@@ -26,7 +26,7 @@ struct Run {
 
 /// Completes what was found in memory with what is only in the files.
 pub(super) fn load(
-    found: Vec<Found>,
+    found: Vec<LocatedEntry>,
     segments: &BTreeMap<u64, Arc<Segment>>,
 ) -> Result<Vec<LogEntry>, LogError> {
     let mut entries = Vec::with_capacity(found.len());
@@ -53,20 +53,20 @@ pub(super) fn load(
     Ok(entries)
 }
 
-fn stored(entry: &Found) -> Option<(u64, u64)> {
-    match entry.place {
+fn stored(entry: &LocatedEntry) -> Option<(u64, u64)> {
+    match entry.location {
         PayloadLocation::Stored { segment, offset } => Some((segment, offset)),
         PayloadLocation::Waiting(_) => None,
     }
 }
 
-fn end_of(entry: &Found) -> Option<u64> {
+fn end_of(entry: &LocatedEntry) -> Option<u64> {
     let (_, offset) = stored(entry)?;
     Some(offset + RECORD_HEADER_BYTES as u64 + u64::from(entry.payload_bytes))
 }
 
 /// Reads the first of `entries` and those that follow it closely in the same segment.
-fn read_run(segment: &Arc<Segment>, entries: &[Found]) -> Result<Run, LogError> {
+fn read_run(segment: &Arc<Segment>, entries: &[LocatedEntry]) -> Result<Run, LogError> {
     let mut range: Option<(u64, u64)> = None;
     for entry in entries {
         let (Some((number, offset)), Some(end)) = (stored(entry), end_of(entry)) else { break };
@@ -96,7 +96,7 @@ fn read_run(segment: &Arc<Segment>, entries: &[Found]) -> Result<Run, LogError> 
 
 impl Run {
     /// Verifies the record of an entry and cuts its payload out.
-    fn payload(&self, entry: &Found, offset: u64) -> Result<Bytes, LogError> {
+    fn payload(&self, entry: &LocatedEntry, offset: u64) -> Result<Bytes, LogError> {
         let damaged = |reason: &str| LogError::corrupt(&self.segment.path, offset, reason);
         let at = usize::try_from(offset - self.start).unwrap_or(usize::MAX);
         let record = self.bytes.get(at..).ok_or_else(|| damaged("the segment ends early"))?;

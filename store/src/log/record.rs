@@ -12,7 +12,7 @@
 //! A record has a checksum of its own although its frame has one, so that one old entry can be read and verified
 //! without its neighbours.
 
-use super::fields::{position_at, u32_at};
+use super::little_endian::{position_at, u32_at};
 use crate::entry::position::Position;
 
 /// Bytes of a record before its payload.
@@ -46,7 +46,7 @@ pub(super) enum Record<'a> {
 
 impl<'a> Record<'a> {
     pub(super) fn write(&self, out: &mut Vec<u8>) {
-        let (kind, place) = match *self {
+        let (kind, position) = match *self {
             Self::Entry { position, .. } => (KIND_ENTRY, position),
             Self::Vote(_) => (KIND_VOTE, Position::default()),
             Self::TruncateAfter(Some(index)) => (KIND_TRUNCATE_AFTER, Position { term: 1, index }),
@@ -57,8 +57,8 @@ impl<'a> Record<'a> {
         let start = out.len();
         out.extend_from_slice(&[kind, 0, 0, 0]);
         out.extend_from_slice(&(payload.len() as u32).to_le_bytes());
-        out.extend_from_slice(&place.term.to_le_bytes());
-        out.extend_from_slice(&place.index.to_le_bytes());
+        out.extend_from_slice(&position.term.to_le_bytes());
+        out.extend_from_slice(&position.index.to_le_bytes());
         let crc = crc(out.get(start..).unwrap_or_default(), payload);
         out.extend_from_slice(&crc.to_le_bytes());
         out.extend_from_slice(payload);
@@ -75,12 +75,12 @@ impl<'a> Record<'a> {
         if crc(header, payload) != stored_crc {
             return Err("the checksum of a record does not match");
         }
-        let place = position_at(header, 8).ok_or(short)?;
+        let position = position_at(header, 8).ok_or(short)?;
         let record = match header.first().copied() {
-            Some(KIND_ENTRY) => Self::Entry { position: place, payload },
+            Some(KIND_ENTRY) => Self::Entry { position, payload },
             Some(KIND_VOTE) => Self::Vote(payload),
-            Some(KIND_TRUNCATE_AFTER) => Self::TruncateAfter((place.term != 0).then_some(place.index)),
-            Some(KIND_PURGED) => Self::Purged(place),
+            Some(KIND_TRUNCATE_AFTER) => Self::TruncateAfter((position.term != 0).then_some(position.index)),
+            Some(KIND_PURGED) => Self::Purged(position),
             _ => return Err("a record has an unknown kind"),
         };
         Ok((record, RECORD_HEADER_BYTES + payload_bytes))

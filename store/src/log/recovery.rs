@@ -144,7 +144,7 @@ impl Replayed {
             None => {
                 self.cut = tail.judge(options.machine_crashed)?;
                 tail.reaches(self.least)?;
-                settle(&span, bytes.len() as u64, self.cut.as_ref(), options)?;
+                cut_and_sync_tail(&span, bytes.len() as u64, self.cut.as_ref(), options)?;
             }
         }
         self.spans.insert(header.number, span);
@@ -170,8 +170,9 @@ impl Replayed {
                             format!("entry {position} does not follow on"),
                         ));
                     }
-                    let place = PayloadLocation::Stored { segment: span.segment.number, offset };
-                    self.table.push(&LogEntry { position, payload: Bytes::copy_from_slice(payload) }, place);
+                    let location = PayloadLocation::Stored { segment: span.segment.number, offset };
+                    self.table
+                        .push(&LogEntry { position, payload: Bytes::copy_from_slice(payload) }, location);
                     span.lowest_index = Some(span.lowest_index.unwrap_or(u64::MAX).min(position.index));
                 }
                 Record::Vote(vote) => self.vote = Some(Bytes::copy_from_slice(vote)),
@@ -303,7 +304,7 @@ fn without_trailing_zeros(bytes: &[u8]) -> &[u8] {
 /// The unsafe order is to append first and to remove the torn tail later, or never: the new frame may be shorter
 /// than the torn one, and complete frames after it, which were never acknowledged, would become part of the log
 /// again. The safe order: cut, extend with zeros, sync; only then append.
-fn settle(
+fn cut_and_sync_tail(
     span: &SegmentSpan,
     file_bytes: u64,
     cut: Option<&TornTail>,

@@ -20,8 +20,8 @@ use bytes::Bytes;
 
 use super::LogError;
 use super::bounds::Bounds;
-use super::fields::u64_at;
 use super::frame::{FORMAT_VERSION, FrameBuilder, FrameHeader};
+use super::little_endian::u64_at;
 use super::record::Record;
 use crate::entry::position::Position;
 use crate::os::checksummed::{Header, put};

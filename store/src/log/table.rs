@@ -20,17 +20,17 @@ pub(super) enum PayloadLocation {
 
 /// One entry as a reader finds it.
 #[derive(Debug, Clone)]
-pub(super) struct Found {
+pub(super) struct LocatedEntry {
     pub(super) position: Position,
     pub(super) payload: Option<Bytes>,
     pub(super) payload_bytes: u32,
-    pub(super) place: PayloadLocation,
+    pub(super) location: PayloadLocation,
 }
 
 #[derive(Debug)]
 struct Slot {
     term: u64,
-    place: PayloadLocation,
+    location: PayloadLocation,
     payload: Option<Bytes>,
     payload_bytes: u32,
 }
@@ -94,14 +94,14 @@ impl EntryTable {
     }
 
     /// Adds an entry; the caller has checked that it is the next one.
-    pub(super) fn push(&mut self, entry: &LogEntry, place: PayloadLocation) {
+    pub(super) fn push(&mut self, entry: &LogEntry, location: PayloadLocation) {
         let payload_bytes = entry.payload.len();
         self.bounds.append(entry.position.index);
         self.cached_bytes += payload_bytes;
         self.payload_bytes += payload_bytes as u64;
         self.slots.push_back(Slot {
             term: entry.position.term,
-            place,
+            location,
             payload: Some(entry.payload.clone()),
             payload_bytes: payload_bytes as u32,
         });
@@ -142,9 +142,9 @@ impl EntryTable {
     pub(super) fn stored(&mut self, operation: u64, index: u64, segment: u64, offset: u64) {
         let at = self.first_index().and_then(|first| usize::try_from(index.checked_sub(first)?).ok());
         if let Some(slot) = at.and_then(|at| self.slots.get_mut(at))
-            && slot.place == PayloadLocation::Waiting(operation)
+            && slot.location == PayloadLocation::Waiting(operation)
         {
-            slot.place = PayloadLocation::Stored { segment, offset };
+            slot.location = PayloadLocation::Stored { segment, offset };
         }
     }
 
@@ -152,7 +152,7 @@ impl EntryTable {
     pub(super) fn evict(&mut self, cache_bytes: usize) {
         while self.cached_bytes > cache_bytes {
             let Some(slot) = self.slots.get_mut(self.evicted) else { return };
-            if matches!(slot.place, PayloadLocation::Waiting(_)) {
+            if matches!(slot.location, PayloadLocation::Waiting(_)) {
                 return;
             }
             slot.payload = None;
@@ -163,7 +163,7 @@ impl EntryTable {
 
     /// The entries of `range` that exist, from the first one on: at most `bytes_max` of payload, but at least one
     /// entry.
-    pub(super) fn find(&self, range: Range<u64>, bytes_max: usize) -> Vec<Found> {
+    pub(super) fn find(&self, range: Range<u64>, bytes_max: usize) -> Vec<LocatedEntry> {
         let Some(first) = self.first_index() else { return Vec::new() };
         let skip = usize::try_from(range.start.saturating_sub(first)).unwrap_or(usize::MAX);
         let start = range.start.max(first);
@@ -174,11 +174,11 @@ impl EntryTable {
             if bytes > bytes_max && !found.is_empty() {
                 break;
             }
-            found.push(Found {
+            found.push(LocatedEntry {
                 position: Position { term: slot.term, index },
                 payload: slot.payload.clone(),
                 payload_bytes: slot.payload_bytes,
-                place: slot.place,
+                location: slot.location,
             });
         }
         found
@@ -209,13 +209,13 @@ mod tests {
         table.stored(1, 0, 1, 100);
         table.evict(0);
         let found = table.find(0..1, usize::MAX);
-        assert_eq!(found[0].place, PayloadLocation::Waiting(3));
+        assert_eq!(found[0].location, PayloadLocation::Waiting(3));
         assert_eq!(found[0].payload.as_deref(), Some(&b"new"[..]), "not written yet, so it stays in memory");
         table.stored(3, 0, 1, 200);
         table.evict(0);
         let found = table.find(0..1, usize::MAX);
         assert_eq!(
-            (found[0].place, found[0].payload.clone()),
+            (found[0].location, found[0].payload.clone()),
             (PayloadLocation::Stored { segment: 1, offset: 200 }, None)
         );
     }

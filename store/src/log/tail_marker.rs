@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::entry::SyncedMark;
-use super::fields::u64_at;
+use super::little_endian::u64_at;
 use super::{LogError, LogOptions};
 use crate::os::checksummed::{Header, SealError, put};
 use crate::os::files::{DiskFile, FileSystem, Opening};

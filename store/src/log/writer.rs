@@ -17,7 +17,7 @@ use super::shared::{Change, Group, Operation, Shared, Taken};
 use super::tail_marker::{Reach, TailMarker};
 use super::{LogError, LogOptions};
 use crate::entry::position::Position;
-use crate::os::threads::{Turn, Worker};
+use crate::os::threads::{Step, Worker};
 
 /// Groups up to this size get zeros written ahead of them.
 const ZERO_AHEAD_FRAME_BYTES_MAX: u64 = 64 * 1024;
@@ -146,14 +146,14 @@ impl Writer {
         }
         let mut all_returned = true;
         for operation in operations.drain(..ready) {
-            all_returned &= tell(operation, outcome.clone());
+            all_returned &= run_callback(operation, outcome.clone());
         }
         let failure = outcome.clone().err().or_else(|| (!all_returned).then_some(LogError::CallbackPanicked));
         let Some(error) = failure else { return Ok(()) };
         self.shared.fail(error.clone());
         let poisoned = LogError::Poisoned { cause: Arc::new(error.clone()) };
         for operation in operations.drain(..).chain(self.shared.take_all()) {
-            tell(operation, Err(poisoned.clone()));
+            run_callback(operation, Err(poisoned.clone()));
         }
         Err(error)
     }
@@ -273,12 +273,12 @@ impl Writer {
         let committed = self.shared.lock().committed;
         self.put_frame(committed, true)?;
         self.sync()?;
-        self.note_end();
+        self.write_tail_marker();
         self.tail_marker.sync();
         Ok(())
     }
 
-    fn note_end(&mut self) {
+    fn write_tail_marker(&mut self) {
         let segment = self.current.segment.number;
         let mark = |offset| SyncedMark { segment, offset };
         self.tail_marker.note(Reach { written: mark(self.current.end), synced: mark(self.synced_to) });
@@ -347,22 +347,22 @@ pub(super) struct WriterThread {
 
 impl Worker for WriterThread {
     /// Writes the next group. Ends when the log is closed, abandoned or has failed.
-    fn turn(&mut self, waits: bool) -> Turn {
+    fn step(&mut self, waits: bool) -> Step {
         let mut taken = self.shared.take_group(false);
         if matches!(taken, Taken::Nothing) {
             // No caller waits for this. While groups follow each other the next one shows that this one was
             // written.
-            lock(&self.writer).note_end();
+            lock(&self.writer).write_tail_marker();
             taken = self.shared.take_group(waits);
         }
         let group = match taken {
             Taken::Group(group) => group,
-            Taken::Nothing => return Turn::Idle,
-            Taken::Abandoned => return Turn::Ended,
+            Taken::Nothing => return Step::Idle,
+            Taken::Abandoned => return Step::Ended,
         };
         let closing = group.operations.iter().any(|operation| matches!(operation.change, Change::Close));
         let written = lock(&self.writer).write_taken(group);
-        if written.is_err() || closing { Turn::Ended } else { Turn::Worked }
+        if written.is_err() || closing { Step::Ended } else { Step::Worked }
     }
 }
 
@@ -372,7 +372,7 @@ pub(super) fn lock(writer: &Mutex<Writer>) -> MutexGuard<'_, Writer> {
 }
 
 /// Runs a callback; false if it panicked. One caller's bug must not leave the others waiting forever.
-fn tell(operation: Operation, outcome: Result<(), LogError>) -> bool {
+fn run_callback(operation: Operation, outcome: Result<(), LogError>) -> bool {
     catch_unwind(AssertUnwindSafe(|| (operation.done)(outcome))).is_ok()
 }
 

@@ -2,7 +2,7 @@
 
 use crossbeam::channel::{Receiver, Sender, TryRecvError, bounded};
 
-use crate::os::threads::{Running, Threads, Turn, Worker};
+use crate::os::threads::{Running, Step, Threads, Worker};
 
 /// How many structures may wait to be freed. At the limit, the thread that releases one frees it.
 const WAITING_MAX: usize = 256;
@@ -42,18 +42,18 @@ impl DropThread {
 }
 
 impl Worker for Dropping {
-    fn turn(&mut self, waits: bool) -> Turn {
+    fn step(&mut self, waits: bool) -> Step {
         let received = if waits {
             self.receiver.recv().map_err(|_| TryRecvError::Disconnected)
         } else {
             self.receiver.try_recv()
         };
         match received {
-            Ok(None) | Err(TryRecvError::Disconnected) => Turn::Ended,
-            Err(TryRecvError::Empty) => Turn::Idle,
+            Ok(None) | Err(TryRecvError::Disconnected) => Step::Ended,
+            Err(TryRecvError::Empty) => Step::Idle,
             Ok(Some(garbage)) => {
                 drop(garbage);
-                Turn::Worked
+                Step::Worked
             }
         }
     }

@@ -11,9 +11,9 @@ use std::thread::{self, JoinHandle, ThreadId};
 
 use crate::error::StoreError;
 
-/// The result of a worker's turn.
+/// The result of a worker's step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Turn {
+pub enum Step {
     /// It did a piece of its work; there may be more.
     Worked,
     /// There was nothing to do.
@@ -24,11 +24,11 @@ pub enum Turn {
 
 /// Work that is done piece by piece, in the order in which it comes.
 pub trait Worker: Send + 'static {
-    /// Does the next piece of the work. If there is none it waits for it, or, unless `waits`, returns [`Turn::Idle`] at
+    /// Does the next piece of the work. If there is none it waits for it, or, unless `waits`, returns [`Step::Idle`] at
     /// once.
     ///
-    /// MUST NOT be called again after [`Turn::Ended`].
-    fn turn(&mut self, waits: bool) -> Turn;
+    /// MUST NOT be called again after [`Step::Ended`].
+    fn step(&mut self, waits: bool) -> Step;
 }
 
 /// Starts workers.
@@ -48,7 +48,7 @@ pub trait Running: Send + Sync + 'static {
     /// Waits until the worker has ended. Calling again does nothing, and so does a call out of the worker itself.
     fn join(&self);
 
-    /// Whether the caller is the worker, in the middle of its turn.
+    /// Whether the caller is the worker, in the middle of its step.
     fn is_current(&self) -> bool;
 
     /// Whether other threads may do its work while it is idle. False where the timing of the work matters, as in a
@@ -76,19 +76,19 @@ pub(crate) fn both<A, B: Send + 'static>(
     Ok((here, result.try_recv().map_err(|_| StoreError::Panicked)?))
 }
 
-/// Work that is done in one turn.
+/// Work that is done in one step.
 struct Once<F, B> {
     work: Option<F>,
     done: SyncSender<B>,
 }
 
 impl<F: FnOnce() -> B + Send + 'static, B: Send + 'static> Worker for Once<F, B> {
-    fn turn(&mut self, _waits: bool) -> Turn {
+    fn step(&mut self, _waits: bool) -> Step {
         if let Some(work) = self.work.take() {
             // The receiver is gone only if the other piece of work has panicked.
             let _ = self.done.try_send(work());
         }
-        Turn::Ended
+        Step::Ended
     }
 }
 
@@ -104,7 +104,7 @@ struct OsThread {
 
 impl Threads for OsThreads {
     fn start(&self, name: &'static str, mut worker: Box<dyn Worker>) -> io::Result<Box<dyn Running>> {
-        let work = move || while worker.turn(true) != Turn::Ended {};
+        let work = move || while worker.step(true) != Step::Ended {};
         let handle = thread::Builder::new().name(name.to_owned()).spawn(work)?;
         Ok(Box::new(OsThread { id: handle.thread().id(), handle: Mutex::new(Some(handle)) }))
     }
@@ -140,13 +140,13 @@ mod tests {
     }
 
     impl Worker for Countdown {
-        fn turn(&mut self, waits: bool) -> Turn {
+        fn step(&mut self, waits: bool) -> Step {
             let came = if waits { self.go.recv().is_ok() } else { self.go.try_recv().is_ok() };
             if !came {
-                return Turn::Idle;
+                return Step::Idle;
             }
             self.left -= 1;
-            if self.left == 0 { Turn::Ended } else { Turn::Worked }
+            if self.left == 0 { Step::Ended } else { Step::Worked }
         }
     }
 

@@ -129,7 +129,8 @@ mod tests {
     }
 
     #[test]
-    fn lives_that_are_over_and_removed_nodes_write_nothing_and_are_not_remembered_however_many_there_were() {
+    fn incarnations_that_are_over_and_removed_nodes_write_nothing_and_are_not_remembered_however_many_there_were()
+     {
         let mut state = ClusterState::default();
         let request =
             |node, start| RequestId { incarnation: Incarnation { node, start: start << 32 }, sequence: 1 };

@@ -188,7 +188,9 @@ impl SystemState {
     pub fn apply(&self, change: &MemberChange, at: LogIndex) -> Result<SystemState, MemberError> {
         let mut next = self.clone();
         match change {
-            MemberChange::Found { cluster_id, cluster_name } => next.found(*cluster_id, cluster_name)?,
+            MemberChange::Found { cluster_id, cluster_name } => {
+                next.create_cluster(*cluster_id, cluster_name)?
+            }
             MemberChange::Admit { node, name, address, may_vote } => {
                 next.admit(*node, name, address, *may_vote, at)?;
             }
@@ -213,7 +215,7 @@ impl SystemState {
         self.next_node_id.max(1)
     }
 
-    fn found(&mut self, id: u128, name: &str) -> Result<(), MemberError> {
+    fn create_cluster(&mut self, id: u128, name: &str) -> Result<(), MemberError> {
         match &self.cluster {
             Some(cluster) if cluster.id == id && cluster.name == name => Ok(()),
             Some(cluster) => Err(MemberError::AlreadyFounded { name: cluster.name.clone() }),

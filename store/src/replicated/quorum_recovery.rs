@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_member_goes_on_without_the_others() {
+    fn only_a_member_continues_without_the_others() {
         let recover = |node| MemberChange::Recover { node, cluster_id: 9, at_unix_ms: 5 };
         assert_eq!(founded().apply(&recover(8), LogIndex(20)), Err(MemberError::Unknown { node: 8 }));
         let unknown = SystemState::default().apply(&recover(1), LogIndex(1));

@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_never_goes_back_and_goes_on_while_nothing_is_written() {
+    fn a_clock_never_goes_back_and_continues_while_nothing_is_written() {
         let mut clock = VersionClock::default();
         clock.log(10, 5_000);
         clock.log(20, 1_000);

@@ -21,9 +21,9 @@ use crate::table::state::TableState;
 pub(crate) fn install(shared: &Arc<Shared>, mut staging: Staging) -> Result<(), StoreError> {
     let mut state = shared.lock();
     shared.check_open()?;
-    let (image, applied) = (staging.applied(), state.cluster.applied);
-    if image < applied {
-        return Err(StoreError::ImageTooOld { image, applied });
+    let (snapshot, applied) = (staging.applied(), state.cluster.applied);
+    if snapshot < applied {
+        return Err(StoreError::SnapshotTooOld { snapshot, applied });
     }
     state.epoch = shared.begin_epoch();
     if let Some(file) = &shared.file {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use tabularaft_schema::TableId;
 
 use crate::entry::position::{LogIndex, Position};
-use crate::memory::MemoryTable;
+use crate::maps::MemoryTable;
 use crate::table::view::{CopyState, Records, TableView};
 use crate::view::View;
 

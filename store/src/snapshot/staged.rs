@@ -13,7 +13,7 @@ use crate::entry::position::Position;
 use crate::error::StoreError;
 use crate::replicated::cluster_state::ClusterState;
 
-/// The image of another node's view, and the copies of its tables that have arrived. Nothing of it is visible, and
+/// The snapshot of another node's view, and the copies of its tables that have arrived. Nothing of it is visible, and
 /// on disk nothing refers to it, until it is [installed](crate::store::Store::install).
 pub struct Staging {
     pub(crate) cluster: ClusterState,
@@ -23,7 +23,7 @@ pub struct Staging {
     file: Option<Arc<TablesFile>>,
 }
 
-/// A table that this node holds according to the image.
+/// A table that this node holds according to the snapshot.
 #[derive(Debug, Clone)]
 pub struct HeldTable {
     /// The table.
@@ -40,7 +40,7 @@ impl Staging {
         node: NodeName,
         file: Option<Arc<TablesFile>>,
     ) -> Result<Self, StoreError> {
-        let cluster = ClusterState::unseal(bytes).map_err(|source| StoreError::Image { source })?;
+        let cluster = ClusterState::unseal(bytes).map_err(|source| StoreError::Snapshot { source })?;
         let tables = cluster.schema.tables().filter(|table| !table.def.options.local_content);
         let held = tables.filter_map(|table| {
             let mode = table.mode_on(&node)?;
@@ -49,12 +49,12 @@ impl Staging {
         Ok(Self { held: held.collect(), cluster, node, loaded: BTreeMap::new(), file })
     }
 
-    /// The position of the image.
+    /// The position of the snapshot.
     pub fn applied(&self) -> Option<Position> {
         self.cluster.applied
     }
 
-    /// The tables that this node holds according to the image, those of the highest `load_order` first.
+    /// The tables that this node holds according to the snapshot, those of the highest `load_order` first.
     pub fn tables(&self) -> Vec<HeldTable> {
         let mut tables: Vec<HeldTable> = self.held.values().cloned().collect();
         tables.sort_by_key(|table| (Reverse(table.def.options.load_order), table.id));
@@ -70,7 +70,7 @@ impl Staging {
         Ok(TableBuilder::with_file(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref()))
     }
 
-    /// Adds a table that was copied from the view of which the image was taken. Tables that are not added are
+    /// Adds a table that was copied from the view of which the snapshot was taken. Tables that are not added are
     /// loading after the install.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use crate::entry::position::LogIndex;
 
 /// The effects on a table that is being loaded, to be applied to the records when these have arrived. Bounded: when
 /// it is full it starts again, and only a copy taken from then on can be used.
-pub(crate) struct LoadBuffer {
+pub(crate) struct CatchUpBuffer {
     /// The buffer holds every effect on the table after this log index.
     floor: LogIndex,
     /// Each with the record version that the table had then.
@@ -17,7 +17,7 @@ pub(crate) struct LoadBuffer {
 /// What an effect takes besides key and value.
 const EFFECT_OVERHEAD_BYTES: usize = 128;
 
-impl LoadBuffer {
+impl CatchUpBuffer {
     pub(crate) fn new(floor: LogIndex, bytes_max: usize) -> Self {
         Self { floor, effects: Vec::new(), bytes: 0, bytes_max }
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::table::disc_overlay::Changes;
+use crate::table::disk_overlay::Overlay;
 use crate::table::record_change::RecordChange;
 
 /// A set of half a million keys takes a tenth of a second to grow, and it grows under the writer's lock; so there are
@@ -13,21 +13,21 @@ const SHARD_BITS: u32 = 7;
 
 /// The keys of changed records: only these, since the records themselves are in memory.
 #[derive(Default)]
-pub(crate) struct ChangedKeys {
+pub(crate) struct DirtyKeys {
     /// The last checkpoint has none of the present records, so all have to be written; there are no keys then.
     whole: bool,
     /// Empty until the first key comes.
     shards: Vec<HashSet<Box<[u8]>>>,
 }
 
-impl ChangedKeys {
+impl DirtyKeys {
     /// No checkpoint has any of the records.
     pub(crate) fn whole() -> Self {
         Self { whole: true, shards: Vec::new() }
     }
 
     /// The keys of a disc-only table's changes.
-    pub(crate) fn of(changes: &Changes) -> Self {
+    pub(crate) fn of(changes: &Overlay) -> Self {
         if changes.is_whole() {
             return Self::whole();
         }

@@ -6,8 +6,8 @@ use tabularaft_schema::{TableDef, TableId, TableKind};
 
 use crate::apply::writer_state::State;
 use crate::error::StoreError;
-use crate::memory::{HashedBuilder, MemoryTable, OrderedBuilder};
-use crate::os::threads::{Turn, Worker};
+use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
+use crate::os::threads::{Step, Worker};
 use crate::store_shared::Shared;
 use crate::table::range::ALL_KEYS;
 use crate::table::view::Records;
@@ -32,7 +32,7 @@ pub(crate) fn start(shared: &Arc<Shared>, state: &State, request: RefillRequest)
     Ok(())
 }
 
-/// What one thread does, in one turn.
+/// What one thread does, in one step.
 struct Refill {
     shared: Arc<Shared>,
     records: Records,
@@ -41,7 +41,7 @@ struct Refill {
 }
 
 impl Worker for Refill {
-    fn turn(&mut self, _waits: bool) -> Turn {
+    fn step(&mut self, _waits: bool) -> Step {
         let (shared, def) = (self.shared.as_ref(), self.def.as_ref());
         match read(shared, &self.records, def) {
             Ok(Some(memory)) => hand_over(shared, &self.request, memory),
@@ -51,7 +51,7 @@ impl Worker for Refill {
                 shared.poison(error);
             }
         }
-        Turn::Ended
+        Step::Ended
     }
 }
 

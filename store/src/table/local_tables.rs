@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, TableDef, TableId};
 
 use crate::checkpoint::{
-    self, CheckpointJob, DiscTable, Generation, StoreFailure, TableJob, TableWork, TablesFile,
+    self, CheckpointJob, DiskTable, Generation, StoreFailure, TableJob, TableWork, TablesFile,
 };
 use crate::data_dir::LOCAL;
 use crate::entry::effect::Effect;
@@ -21,8 +21,8 @@ use crate::os::files::FileSystem;
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::membership::SystemState;
-use crate::table::disc_overlay::Changes;
-use crate::table::disc_records::DiscRecords;
+use crate::table::disk_overlay::Overlay;
+use crate::table::disk_records::DiskRecords;
 use crate::table::record_change::RecordChange;
 use crate::table::row::Row;
 use crate::table::state::{self, Body, TableState};
@@ -36,15 +36,15 @@ pub(crate) struct LocalTables {
     cache_bytes: usize,
     failure: Arc<StoreFailure>,
     file: Option<Arc<TablesFile>>,
-    saved: BTreeMap<TableId, OnDisc>,
+    saved: BTreeMap<TableId, OnDisk>,
     /// The greatest version that a local change has carried.
     version: u64,
 }
 
-struct OnDisc {
+struct OnDisk {
     generation: u64,
     bytes: u64,
-    table: Option<Arc<DiscTable>>,
+    table: Option<Arc<DiskTable>>,
 }
 
 /// What one local write does to one table on disk.
@@ -98,18 +98,18 @@ impl LocalTables {
         effects: &[Effect],
     ) -> Result<(), StoreError> {
         self.version = effects.iter().filter_map(Effect::version).max().unwrap_or(0).max(self.version);
-        let mut writes: BTreeMap<TableId, DiscRecords> = BTreeMap::new();
+        let mut writes: BTreeMap<TableId, DiskRecords> = BTreeMap::new();
         for effect in effects {
             let table = effect.table().and_then(|id| tables.get_mut(&id));
             let Some(table) = table else { continue };
             let Some(change) = RecordChange::of(effect, table.def.shape.version) else { continue };
             if self.keeps(table.mode) {
                 let write = writes.entry(table.id).or_insert_with(|| match &table.body {
-                    Body::Disc(records) => records.clone(),
-                    Body::Memory { records, .. } => self.on_disc(table.id, records.len() as u64),
+                    Body::Disk(records) => records.clone(),
+                    Body::Memory { records, .. } => self.on_disk(table.id, records.len() as u64),
                 });
                 let before = write.apply(change)?;
-                if let Body::Disc(_) = table.body {
+                if let Body::Disk(_) = table.body {
                     table.indexes.note(&table.def, None, change, before.as_ref().map(Row::as_row_ref));
                 }
             }
@@ -121,10 +121,10 @@ impl LocalTables {
         self.write(jobs)?;
         for (id, records) in writes {
             if let Some(table) = tables.get_mut(&id)
-                && let Body::Disc(_) = table.body
+                && let Body::Disk(_) = table.body
             {
-                let disc = self.saved.get(&id).and_then(|saved| saved.table.clone());
-                table.body = Body::Disc(DiscRecords { disc, pending: Changes::default(), ..records });
+                let disk = self.saved.get(&id).and_then(|saved| saved.table.clone());
+                table.body = Body::Disk(DiskRecords { disk, pending: Overlay::default(), ..records });
                 table.view = None;
             }
         }
@@ -166,27 +166,27 @@ impl LocalTables {
     }
 
     fn keeps(&self, mode: CopyMode) -> bool {
-        self.dir.is_some() && mode.is_on_disc()
+        self.dir.is_some() && mode.is_on_disk()
     }
 
     fn body(&self, id: TableId, def: &TableDef, mode: CopyMode) -> Result<Body, StoreError> {
-        let disc = self.saved.get(&id).and_then(|saved| saved.table.clone());
+        let disk = self.saved.get(&id).and_then(|saved| saved.table.clone());
         if mode == CopyMode::DiscOnly {
-            let len = disc.as_ref().map_or(Ok(0), |disc| disc.len())?;
-            return Ok(Body::Disc(self.on_disc(id, len)));
+            let len = disk.as_ref().map_or(Ok(0), |disk| disk.len())?;
+            return Ok(Body::Disk(self.on_disk(id, len)));
         }
-        let records = match disc {
-            Some(disc) => checkpoint::load_memory(def, &disc, self.threads.as_ref())?,
+        let records = match disk {
+            Some(disk) => checkpoint::load_memory(def, &disk, self.threads.as_ref())?,
             None => state::new_memory(def),
         };
-        Ok(Body::memory(records, false))
+        Ok(Body::in_memory(records, false))
     }
 
-    fn on_disc(&self, id: TableId, len: u64) -> DiscRecords {
+    fn on_disk(&self, id: TableId, len: u64) -> DiskRecords {
         let saved = self.saved.get(&id);
-        let (disc, bytes) =
+        let (disk, bytes) =
             (saved.and_then(|saved| saved.table.clone()), saved.map_or(0, |saved| saved.bytes));
-        DiscRecords { disc, pending: Changes::default(), frozen: None, len, bytes }
+        DiskRecords { disk, pending: Overlay::default(), frozen: None, len, bytes }
     }
 
     fn open_file(&mut self, system: &SystemState) -> Result<(), StoreError> {
@@ -204,7 +204,7 @@ impl LocalTables {
             self.version = self.version.max(loaded.cluster.last_version);
             for (id, saved) in loaded.saved {
                 let table = loaded.tables.get(&id).cloned();
-                self.saved.insert(id, OnDisc { generation: saved.generation, bytes: saved.bytes, table });
+                self.saved.insert(id, OnDisk { generation: saved.generation, bytes: saved.bytes, table });
             }
         }
         self.file = Some(file);
@@ -230,7 +230,7 @@ impl LocalTables {
         let Some(written) = job.write(&file, |_| true)? else { return Ok(()) };
         for (id, (generation, table)) in written.tables {
             let bytes = bytes.get(&id).copied().unwrap_or(0);
-            self.saved.insert(id, OnDisc { generation, bytes, table });
+            self.saved.insert(id, OnDisk { generation, bytes, table });
         }
         Ok(())
     }
@@ -246,7 +246,7 @@ fn file_of(folder: &Path, system: &SystemState, files: &dyn FileSystem) -> PathB
 }
 
 impl Write {
-    fn of(records: &DiscRecords) -> Self {
+    fn of(records: &DiskRecords) -> Self {
         let changes = records.pending.clone();
         Self { whole: changes.is_whole(), work: TableWork::Overlay(changes), bytes: records.bytes }
     }

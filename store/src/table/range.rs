@@ -2,10 +2,10 @@
 
 use std::ops::{Bound, RangeBounds};
 
-use crate::checkpoint::DiscTable;
+use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
-use crate::memory::{OrderedRange, TableIter, excludes_all};
-use crate::table::disc_overlay::Changes;
+use crate::maps::{OrderedRange, TableIter, excludes_all};
+use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
 use crate::table::stored_record::StoredRecord;
 
@@ -114,7 +114,7 @@ pub(crate) struct Merged<'a> {
 
 struct Level<'a> {
     /// The overlay that this level's records come from; `None` for the disk.
-    changes: Option<&'a Changes>,
+    changes: Option<&'a Overlay>,
     records: Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>,
     head: Option<StoredRecord<'a>>,
 }
@@ -122,8 +122,8 @@ struct Level<'a> {
 impl<'a> Merged<'a> {
     /// `overlays` are ordered from the youngest to the oldest; `disc` is below them.
     pub(crate) fn new(
-        overlays: impl Iterator<Item = &'a Changes>,
-        disc: Option<&DiscTable>,
+        overlays: impl Iterator<Item = &'a Overlay>,
+        disk: Option<&DiskTable>,
         bounds: KeyBounds<'_>,
         reverse: bool,
     ) -> Result<Self, StoreError> {
@@ -135,8 +135,8 @@ impl<'a> Merged<'a> {
             }
             whole |= changes.is_whole();
         }
-        if let Some(disc) = disc.filter(|_| !whole) {
-            levels.push(Level::of_disc(disc, bounds, reverse)?);
+        if let Some(disk) = disk.filter(|_| !whole) {
+            levels.push(Level::of_disk(disk, bounds, reverse)?);
         }
         Ok(Self { levels, reverse })
     }
@@ -176,17 +176,17 @@ impl<'a> Iterator for Merged<'a> {
 }
 
 impl<'a> Level<'a> {
-    fn of_changes(changes: &'a Changes, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+    fn of_changes(changes: &'a Overlay, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
         let range = TableRange::ordered(changes.puts().range(bounds), reverse, None);
         Self::new(Some(changes), Box::new(range))
     }
 
-    fn of_disc(disc: &DiscTable, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+    fn of_disk(disk: &DiskTable, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
         // The database rejects such bounds.
         if excludes_all(bounds) {
             return Self::new(None, Box::new(std::iter::empty()));
         }
-        let range = disc.range(bounds)?.map(as_short_lived);
+        let range = disk.range(bounds)?.map(as_short_lived);
         match reverse {
             false => Self::new(None, Box::new(range)),
             true => Self::new(None, Box::new(range.rev())),
@@ -194,7 +194,7 @@ impl<'a> Level<'a> {
     }
 
     fn new(
-        changes: Option<&'a Changes>,
+        changes: Option<&'a Overlay>,
         records: Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>,
     ) -> Result<Self, StoreError> {
         let mut level = Self { changes, records, head: None };

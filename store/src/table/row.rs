@@ -88,7 +88,7 @@ impl Row {
     /// Bytes of heap the row's allocation takes, as an estimate.
     #[must_use]
     pub fn heap_bytes(&self) -> usize {
-        crate::memory::allocation_bytes(self.bytes.len())
+        crate::maps::allocation_bytes(self.bytes.len())
     }
 }
 

@@ -6,18 +6,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tabularaft_schema::{CopyMode, Key, Table, TableDef, TableId, TableKind, Upgrade};
 
-use crate::checkpoint::{DiscTable, Generation, TableJob, TableWork, TablesFile};
+use crate::checkpoint::{DiskTable, Generation, TableJob, TableWork, TablesFile};
 use crate::copy::{LoadedRecords, LoadedTable};
 use crate::entry::effect::Effect;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
 use crate::indexes::TableIndexes;
-use crate::memory::{MemoryTable, OrderedMap};
+use crate::maps::{MemoryTable, OrderedMap};
 use crate::snapshot::retained_tables::RetainedTable;
-use crate::table::catch_up_buffer::LoadBuffer;
-use crate::table::dirty_keys::ChangedKeys;
-use crate::table::disc_overlay::Changes;
-use crate::table::disc_records::DiscRecords;
+use crate::table::catch_up_buffer::CatchUpBuffer;
+use crate::table::dirty_keys::DirtyKeys;
+use crate::table::disk_overlay::Overlay;
+use crate::table::disk_records::DiskRecords;
 use crate::table::record_change::RecordChange;
 use crate::table::row::Row;
 use crate::table::stored_record::StoredRecord;
@@ -32,7 +32,7 @@ pub(crate) struct TableState {
     /// records come from a peer that was ahead; the table cannot be read until then.
     pub(crate) from: u64,
     /// `Some` while the records have not arrived.
-    pub(crate) loading: Option<LoadBuffer>,
+    pub(crate) loading: Option<CatchUpBuffer>,
     pub(crate) body: Body,
     pub(crate) indexes: TableIndexes,
     /// How records of former versions are read; `Some` while there may be any.
@@ -47,8 +47,8 @@ pub(crate) struct TableState {
 
 /// Where the records are.
 pub(crate) enum Body {
-    Memory { records: MemoryTable, changed: ChangedKeys },
-    Disc(DiscRecords),
+    Memory { records: MemoryTable, changed: DirtyKeys },
+    Disk(DiskRecords),
 }
 
 /// Where the checkpoint has the records.
@@ -67,7 +67,7 @@ pub(crate) struct Refill {
     /// Distinguishes this one from an earlier one that was cancelled.
     pub(crate) ticket: u64,
     /// What has changed since the reading began.
-    pub(crate) since: Changes,
+    pub(crate) since: Overlay,
 }
 
 /// The result of a change of records.
@@ -98,12 +98,12 @@ impl TableState {
         from: u64,
         file: Option<&Arc<TablesFile>>,
     ) -> Self {
-        let on_disc = file.is_some() && mode.is_on_disc();
-        let body = match (on_disc, mode) {
-            (true, CopyMode::DiscOnly) => Body::Disc(DiscRecords::empty()),
-            _ => Body::memory(new_memory(&def), true),
+        let on_disk = file.is_some() && mode.is_on_disk();
+        let body = match (on_disk, mode) {
+            (true, CopyMode::DiscOnly) => Body::Disk(DiskRecords::empty()),
+            _ => Body::in_memory(new_memory(&def), true),
         };
-        let saved = on_disc.then(Saved::default);
+        let saved = on_disk.then(Saved::default);
         let indexes = TableIndexes::empty(&def);
         Self {
             id,
@@ -121,7 +121,7 @@ impl TableState {
     }
 
     /// A table whose records have to come from a peer.
-    pub(crate) fn loading(id: TableId, def: Arc<TableDef>, mode: CopyMode, buffer: LoadBuffer) -> Self {
+    pub(crate) fn loading(id: TableId, def: Arc<TableDef>, mode: CopyMode, buffer: CatchUpBuffer) -> Self {
         Self { loading: Some(buffer), ..Self::empty(id, def, mode, 0, None) }
     }
 
@@ -135,7 +135,7 @@ impl TableState {
     ) -> Self {
         let RetainedTable { records, from } = retained;
         let mut table = Self::empty(id, def, mode, from, file);
-        table.body = Body::memory(records, true);
+        table.body = Body::in_memory(records, true);
         table.indexes.want_all();
         table
     }
@@ -177,7 +177,7 @@ impl TableState {
                 }
                 apply_to_memory(records, &self.def, change)
             }
-            Body::Disc(records) => records.apply(change)?,
+            Body::Disk(records) => records.apply(change)?,
         };
         if !self.indexes.is_empty() {
             let upgrade = self.upgrade.as_deref();
@@ -189,13 +189,13 @@ impl TableState {
 
     /// Whether the records were only in the memory of an earlier incarnation.
     pub(crate) fn ended_with_its_incarnation(&self) -> bool {
-        self.loading.is_some() && !self.mode.is_on_disc()
+        self.loading.is_some() && !self.mode.is_on_disk()
     }
 
     /// All records were deleted in an earlier incarnation, but those written after that were lost with it, so the
     /// table has to be copied.
     pub(crate) fn load_again(&mut self, floor: LogIndex, buffer_bytes: usize) {
-        self.loading = Some(LoadBuffer::new(floor, buffer_bytes));
+        self.loading = Some(CatchUpBuffer::new(floor, buffer_bytes));
         self.view = None;
     }
 
@@ -238,7 +238,7 @@ impl TableState {
         self.from = at.0 + 1;
         self.take(loaded, durable);
         let mut bytes = 0;
-        let buffered = buffer.into_iter().flat_map(LoadBuffer::into_effects);
+        let buffered = buffer.into_iter().flat_map(CatchUpBuffer::into_effects);
         for (_, effect, record_version) in buffered.filter(|(index, ..)| *index > at.0) {
             for effect in self.on_records(effect)? {
                 if let Some(change) = RecordChange::of(&effect, record_version) {
@@ -269,15 +269,15 @@ impl TableState {
         self.view = None;
         self.loading = None;
         self.indexes.want_all();
-        let on_disc = loaded.generation.is_some();
+        let on_disk = loaded.generation.is_some();
         self.body = match loaded.records {
-            LoadedRecords::Memory(records) => Body::memory(records, !on_disc),
-            LoadedRecords::Disc(table) => {
-                Body::Disc(DiscRecords::of(table, loaded.digest.records, loaded.bytes))
+            LoadedRecords::Memory(records) => Body::in_memory(records, !on_disk),
+            LoadedRecords::Disk(table) => {
+                Body::Disk(DiskRecords::of(table, loaded.digest.records, loaded.bytes))
             }
         };
         let generation = loaded.generation.as_ref().map(Generation::number);
-        let wanted = durable && (self.mode.is_on_disc() || matches!(self.body, Body::Disc(_)));
+        let wanted = durable && (self.mode.is_on_disk() || matches!(self.body, Body::Disk(_)));
         self.saved =
             wanted.then_some(Saved { generation, unreferred: loaded.generation, in_checkpoint: false });
     }
@@ -318,7 +318,7 @@ impl TableState {
     pub(crate) fn records(&self) -> Records {
         match &self.body {
             Body::Memory { records, .. } => Records::Memory(records.clone()),
-            Body::Disc(records) => Records::Disc(records.clone()),
+            Body::Disk(records) => Records::Disk(records.clone()),
         }
     }
 
@@ -338,7 +338,7 @@ impl TableState {
                     (TableWork::Nothing, false, bytes)
                 }
             }
-            Body::Disc(records) => {
+            Body::Disk(records) => {
                 let changes = std::mem::take(&mut records.pending);
                 let whole = changes.is_whole();
                 records.frozen = (!changes.is_empty()).then(|| changes.clone());
@@ -352,26 +352,26 @@ impl TableState {
         }
         let generation = unreferred.as_ref().map(Generation::number).or(saved.generation)?;
         saved.generation = Some(generation);
-        let reopen = self.mode == CopyMode::DiscOnly || matches!(self.body, Body::Disc(_));
+        let reopen = self.mode == CopyMode::DiscOnly || matches!(self.body, Body::Disk(_));
         Some(TableJob { id: self.id, generation, unreferred, from: self.from, bytes, work, reopen })
     }
 
     /// The checkpoint that [`freeze`](Self::freeze) began is on disk, and so are the records frozen then. Returns
     /// what is no longer needed in memory.
-    pub(crate) fn checkpointed(&mut self, generation: u64, disc: Option<Arc<DiscTable>>) -> Option<Body> {
+    pub(crate) fn checkpointed(&mut self, generation: u64, disk: Option<Arc<DiskTable>>) -> Option<Body> {
         let saved = self.saved.as_mut()?;
         let is_current = saved.generation == Some(generation);
         saved.in_checkpoint |= is_current;
-        let disc = disc.filter(|_| is_current)?;
+        let disk = disk.filter(|_| is_current)?;
         let records = match &self.body {
-            Body::Disc(records) => DiscRecords { disc: Some(disc), frozen: None, ..records.clone() },
+            Body::Disk(records) => DiskRecords { disk: Some(disk), frozen: None, ..records.clone() },
             Body::Memory { records, changed } if self.mode == CopyMode::DiscOnly => {
-                DiscRecords::from_memory(records, changed, disc)
+                DiskRecords::from_memory(records, changed, disk)
             }
             Body::Memory { .. } => return None,
         };
         self.view = None;
-        Some(std::mem::replace(&mut self.body, Body::Disc(records)))
+        Some(std::mem::replace(&mut self.body, Body::Disk(records)))
     }
 
     /// Changes how the table is held, without an interruption for readers. Returns the ticket if the records now
@@ -383,17 +383,17 @@ impl TableState {
         match &mut self.body {
             Body::Memory { .. } if self.loading.is_some() => None,
             Body::Memory { changed, .. } => {
-                if !mode.is_on_disc() {
+                if !mode.is_on_disk() {
                     self.saved = None;
                 } else if durable && self.saved.is_none() {
                     self.saved = Some(Saved::default());
-                    *changed = ChangedKeys::whole();
+                    *changed = DirtyKeys::whole();
                 }
                 None
             }
-            Body::Disc(_) if mode == CopyMode::DiscOnly => None,
-            Body::Disc(_) => {
-                self.refill = Some(Refill { ticket, since: Changes::default() });
+            Body::Disk(_) if mode == CopyMode::DiscOnly => None,
+            Body::Disk(_) => {
+                self.refill = Some(Refill { ticket, since: Overlay::default() });
                 Some(ticket)
             }
         }
@@ -402,18 +402,18 @@ impl TableState {
     /// Installs the records as they were when the refill with this ticket began, and applies the changes since.
     /// Returns what is no longer needed, or the records if the refill was cancelled.
     pub(crate) fn refilled(&mut self, ticket: u64, mut records: MemoryTable) -> Body {
-        let (Some(refill), Body::Disc(disc)) =
+        let (Some(refill), Body::Disk(disk)) =
             (self.refill.take_if(|refill| refill.ticket == ticket), &self.body)
         else {
-            return Body::memory(records, true);
+            return Body::in_memory(records, true);
         };
         if refill.since.is_whole() {
             records = new_memory(&self.def);
         }
         refill.since.deleted_keys().for_each(|key| drop(records.remove(key)));
         refill.since.puts().iter().for_each(|(key, row)| drop(records.insert(key, row)));
-        let changed = ChangedKeys::of(&disc.pending);
-        if !self.mode.is_on_disc() {
+        let changed = DirtyKeys::of(&disk.pending);
+        if !self.mode.is_on_disk() {
             self.saved = None;
         }
         self.view = None;
@@ -423,8 +423,8 @@ impl TableState {
 
 impl Body {
     /// `whole`: no checkpoint has any of the records.
-    pub(crate) fn memory(records: MemoryTable, whole: bool) -> Self {
-        let changed = if whole { ChangedKeys::whole() } else { ChangedKeys::default() };
+    pub(crate) fn in_memory(records: MemoryTable, whole: bool) -> Self {
+        let changed = if whole { DirtyKeys::whole() } else { DirtyKeys::default() };
         Body::Memory { records, changed }
     }
 }

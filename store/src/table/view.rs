@@ -10,11 +10,11 @@ use crate::copy::CopyChunk;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
 use crate::indexes::{self, IndexReadError, IndexState, IndexView};
-use crate::memory::MemoryTable;
+use crate::maps::MemoryTable;
 use crate::table::bag_key::key_of_storage_key;
 use crate::table::content_digest::ContentDigest;
 use crate::table::digest::TableDigest;
-use crate::table::disc_records::DiscRecords;
+use crate::table::disk_records::DiskRecords;
 use crate::table::migrated_record::record_of;
 use crate::table::range::{ALL_KEYS, KeyBounds, TableRange};
 use crate::table::row::{Row, RowRef};
@@ -52,7 +52,7 @@ pub enum CopyState {
 #[derive(Clone)]
 pub(crate) enum Records {
     Memory(MemoryTable),
-    Disc(DiscRecords),
+    Disk(DiskRecords),
 }
 
 impl TableView {
@@ -95,7 +95,7 @@ impl TableView {
     pub fn is_ordered(&self) -> bool {
         match &self.records {
             Records::Memory(records) => records.as_ordered().is_some(),
-            Records::Disc(_) => true,
+            Records::Disk(_) => true,
         }
     }
 
@@ -108,7 +108,7 @@ impl TableView {
     pub fn bytes(&self) -> u64 {
         match &self.records {
             Records::Memory(records) => records.heap_bytes() as u64,
-            Records::Disc(records) => records.bytes,
+            Records::Disk(records) => records.bytes,
         }
     }
 
@@ -156,7 +156,7 @@ impl TableView {
     pub fn payload_bytes(&self) -> u64 {
         match &self.records {
             Records::Memory(records) => records.payload_bytes() as u64,
-            Records::Disc(records) => records.bytes,
+            Records::Disk(records) => records.bytes,
         }
     }
 
@@ -168,7 +168,7 @@ impl TableView {
         self.readable()?;
         match &self.records {
             Records::Memory(records) => Ok(records.get(key).map(|row| row.to_row())),
-            Records::Disc(records) => records.get(key),
+            Records::Disk(records) => records.get(key),
         }
     }
 
@@ -184,7 +184,7 @@ impl TableView {
         self.readable()?;
         match &self.records {
             Records::Memory(records) => Ok(records.get(key).map(read)),
-            Records::Disc(records) => Ok(records.get(key)?.map(|row| read(row.as_row_ref()))),
+            Records::Disk(records) => Ok(records.get(key)?.map(|row| read(row.as_row_ref()))),
         }
     }
 
@@ -333,7 +333,7 @@ impl Records {
     pub(crate) fn len(&self) -> u64 {
         match self {
             Records::Memory(records) => records.len() as u64,
-            Records::Disc(records) => records.len,
+            Records::Disk(records) => records.len,
         }
     }
 
@@ -343,7 +343,7 @@ impl Records {
                 Some(range) => TableRange::ordered(range, reverse, limit),
                 None => TableRange::filtered(records.iter(), bounds, limit),
             },
-            Records::Disc(records) => match records.merged(bounds, reverse) {
+            Records::Disk(records) => match records.merged(bounds, reverse) {
                 Ok(merged) => TableRange::merged(merged, limit),
                 Err(error) => TableRange::failed(error),
             },
@@ -353,7 +353,7 @@ impl Records {
     fn iter_after(&self, cursor: Option<&[u8]>) -> TableRange<'_> {
         match self {
             Records::Memory(records) => TableRange::filtered(records.iter_after(cursor), ALL_KEYS, None),
-            Records::Disc(_) => {
+            Records::Disk(_) => {
                 let low = cursor.map_or(Bound::Unbounded, Bound::Excluded);
                 self.range((low, Bound::Unbounded), false, None)
             }

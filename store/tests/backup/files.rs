@@ -9,7 +9,7 @@ use tabularaft_store::{
     BackupDecoder, BackupError, BackupFile, BackupItem, BackupReader, BackupWriter, ContentDigest,
 };
 
-use crate::cut::CutDisc;
+use crate::cut::CutDisk;
 use crate::support::{header, read, record, table, tables, written};
 
 #[test]
@@ -124,8 +124,8 @@ fn a_backup_that_is_cut_off_at_any_operation_leaves_the_old_file_or_the_new_one(
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("b.backup");
         std::fs::write(&path, &old).unwrap();
-        let disc = Arc::new(CutDisc::at(at));
-        let finished = BackupFile::create_on(&path, Arc::clone(&disc) as _).and_then(|file| {
+        let disk = Arc::new(CutDisk::at(at));
+        let finished = BackupFile::create_on(&path, Arc::clone(&disk) as _).and_then(|file| {
             let mut writer = BackupWriter::new("b.backup", file, &header(), vec![new.clone()])?;
             (0..5_000).try_for_each(|id| writer.push(0, &record(&new, id, "as long as a word may be")))?;
             writer.finish()?.0.finish()
@@ -136,7 +136,7 @@ fn a_backup_that_is_cut_off_at_any_operation_leaves_the_old_file_or_the_new_one(
         // A killed process leaves its unfinished file; the next backup of that name removes it.
         BackupFile::create(&path).unwrap();
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
-        if finished.is_ok() && !disc.is_cut() {
+        if finished.is_ok() && !disk.is_cut() {
             assert!(at > 5, "a backup has several operations, not {at}");
             return;
         }

@@ -77,7 +77,7 @@ fn a_crash_stays_noted_over_further_starts_until_it_is_settled() {
     );
     again.end_incarnation(&dir).unwrap();
     assert!(again.machine_crashed("boot 2"), "a clean stop brings nothing back that was lost");
-    again.settle_crash(&dir).unwrap();
+    again.clear_crash(&dir).unwrap();
     assert!(!Identity::load(dir.path()).unwrap().unwrap().machine_crashed("boot 2"));
 }
 
@@ -145,13 +145,13 @@ fn an_identity_of_a_newer_format_is_named() {
 fn a_crash_at_any_step_of_saving_leaves_the_old_identity_or_the_new() {
     for step in 1..10 {
         let temp = tempfile::tempdir().unwrap();
-        let disc = Arc::new(FaultyDisk::new());
-        let dir = DataDir::open_on(temp.path(), disc.clone()).unwrap();
+        let disk = Arc::new(FaultyDisk::new());
+        let dir = DataDir::open_on(temp.path(), disk.clone()).unwrap();
         let mut identity = identity();
         identity.save(&dir).unwrap();
-        disc.die_at_step(step);
+        disk.die_at_step(step);
         let result = identity.begin_incarnation(&dir, "boot 1", 0);
-        assert_eq!(result.is_err(), disc.is_dead());
+        assert_eq!(result.is_err(), disk.is_dead());
         let starts = identity.incarnation().starts();
         assert_eq!(starts, u64::from(result.is_ok()), "unchanged in memory if it could not be saved");
         let found = Identity::load(temp.path()).unwrap().unwrap();

@@ -129,11 +129,11 @@ fn crash_at_every_step(
     for step in 1..200 {
         let temp = tempfile::tempdir().unwrap();
         let retired = prepare(temp.path());
-        let disc = Arc::new(FaultyDisk::new());
-        let dir = DataDir::open_on(temp.path(), disc.clone()).unwrap();
-        disc.die_at_step(step);
+        let disk = Arc::new(FaultyDisk::new());
+        let dir = DataDir::open_on(temp.path(), disk.clone()).unwrap();
+        disk.die_at_step(step);
         let finished = procedure(&dir, retired.as_ref()).is_ok();
-        let was_cut = disc.is_dead();
+        let was_cut = disk.is_dead();
         assert!(finished || was_cut);
         drop(dir);
         check(&DataDir::open(temp.path()).unwrap(), finished);
@@ -146,7 +146,7 @@ fn crash_at_every_step(
 }
 
 #[test]
-fn a_crash_at_any_step_of_a_retirement_leaves_the_old_life_in_place_or_set_aside() {
+fn a_crash_at_any_step_of_a_retirement_leaves_the_old_incarnation_in_place_or_set_aside() {
     crash_at_every_step(
         |path| {
             write_incarnation(path, "old");
@@ -170,7 +170,7 @@ fn a_crash_at_any_step_of_a_retirement_leaves_the_old_life_in_place_or_set_aside
 }
 
 #[test]
-fn a_crash_at_any_step_of_a_restoration_ends_with_the_old_life_in_place() {
+fn a_crash_at_any_step_of_a_restoration_ends_with_the_old_incarnation_in_place() {
     crash_at_every_step(
         |path| Some(retired_then_new_incarnation(path).1),
         |dir, retired| dir.restore(retired.unwrap()),
@@ -191,11 +191,11 @@ fn a_restoration_that_failed_half_way_can_be_called_again() {
         let temp = tempfile::tempdir().unwrap();
         let (dir, retired) = retired_then_new_incarnation(temp.path());
         drop(dir);
-        let disc = Arc::new(FaultyDisk::new());
-        let dir = DataDir::open_on(temp.path(), disc.clone()).unwrap();
-        disc.fail_write_number(step);
+        let disk = Arc::new(FaultyDisk::new());
+        let dir = DataDir::open_on(temp.path(), disk.clone()).unwrap();
+        disk.fail_write_number(step);
         let finished = dir.restore(&retired).is_ok();
-        disc.fail_write_number(0);
+        disk.fail_write_number(0);
         if !finished {
             match dir.restore(&retired) {
                 Ok(()) | Err(DataDirError::NotRetired { .. }) => {}
@@ -207,7 +207,7 @@ fn a_restoration_that_failed_half_way_can_be_called_again() {
 }
 
 #[test]
-fn a_crash_at_any_step_of_a_discard_never_touches_the_new_life() {
+fn a_crash_at_any_step_of_a_discard_never_touches_the_new_incarnation() {
     crash_at_every_step(
         |path| Some(retired_then_new_incarnation(path).1),
         |dir, retired| dir.discard(retired.unwrap()),
@@ -231,19 +231,19 @@ fn a_change_that_fails_at_any_step_can_be_undone() {
         for fails_at_sync in [false, true] {
             let temp = tempfile::tempdir().unwrap();
             write_incarnation(temp.path(), "old");
-            let disc = Arc::new(FaultyDisk::new());
-            let dir = DataDir::open_on(temp.path(), disc.clone()).unwrap();
+            let disk = Arc::new(FaultyDisk::new());
+            let dir = DataDir::open_on(temp.path(), disk.clone()).unwrap();
             if fails_at_sync {
-                disc.fail_sync_number(step)
+                disk.fail_sync_number(step)
             } else {
-                disc.fail_write_number(step)
+                disk.fail_write_number(step)
             }
             let changed = dir.retire("join").and_then(|retired| {
                 write_incarnation(temp.path(), "new");
                 dir.discard(&retired)
             });
-            disc.fail_sync_number(0);
-            disc.fail_write_number(0);
+            disk.fail_sync_number(0);
+            disk.fail_write_number(0);
             if changed.is_ok() {
                 assert_eq!(incarnation_in(temp.path()).as_deref(), Some("new"), "step {step}");
                 dir.retire("again").unwrap();
@@ -251,9 +251,9 @@ fn a_change_that_fails_at_any_step_can_be_undone() {
             }
             // Undoing may fail as well.
             if fails_at_sync {
-                disc.fail_sync_number(1)
+                disk.fail_sync_number(1)
             } else {
-                disc.fail_write_number(1)
+                disk.fail_write_number(1)
             }
             let _ = dir.undo_retirement();
             dir.undo_retirement().unwrap();
@@ -271,9 +271,9 @@ fn a_discard_that_fails_is_undecided_and_one_that_cannot_delete_is_decided() {
     for step in 1..6 {
         let temp = tempfile::tempdir().unwrap();
         let (_, retired) = retired_then_new_incarnation(temp.path());
-        let disc = Arc::new(FaultyDisk::new());
-        let dir = DataDir::open_on(temp.path(), disc.clone()).unwrap();
-        disc.fail_sync_number(step);
+        let disk = Arc::new(FaultyDisk::new());
+        let dir = DataDir::open_on(temp.path(), disk.clone()).unwrap();
+        disk.fail_sync_number(step);
         match dir.discard(&retired) {
             Ok(()) => {
                 assert_eq!(dir.pending_retirement().unwrap(), None, "step {step}");
@@ -294,9 +294,9 @@ fn a_retirement_that_fails_puts_everything_back_at_once() {
     for step in 1..12 {
         let temp = tempfile::tempdir().unwrap();
         write_incarnation(temp.path(), "old");
-        let disc = Arc::new(FaultyDisk::new());
-        let dir = DataDir::open_on(temp.path(), disc.clone()).unwrap();
-        disc.fail_sync_number(step);
+        let disk = Arc::new(FaultyDisk::new());
+        let dir = DataDir::open_on(temp.path(), disk.clone()).unwrap();
+        disk.fail_sync_number(step);
         match dir.retire("join") {
             Ok(retired) => dir.restore(&retired).unwrap(),
             Err(error) => assert!(matches!(

@@ -16,7 +16,7 @@ fn after_a_crash() -> LogOptions {
 }
 
 #[test]
-fn a_tail_torn_at_any_byte_of_the_last_frame_is_cut_and_the_log_goes_on() {
+fn a_tail_torn_at_any_byte_of_the_last_frame_is_cut_and_the_log_continues() {
     let source = temp_dir();
     let (log, _) = open(source.path());
     append_each(&log, 1, 0..3);

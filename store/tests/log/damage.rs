@@ -146,7 +146,7 @@ fn the_log_of_a_killed_process_whose_last_sector_was_lost_is_not_taken_for_a_sho
 }
 
 #[test]
-fn a_crash_of_the_machine_may_take_what_was_only_written_and_then_the_log_goes_on() {
+fn a_crash_of_the_machine_may_take_what_was_only_written_and_then_the_log_continues() {
     let dir = temp_dir();
     let (log, _) = open(dir.path());
     append_each(&log, 1, 0..3);

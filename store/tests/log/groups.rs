@@ -11,10 +11,10 @@ use tabularaft_store::os::faulty_disk::FaultyDisk;
 use crate::support::{append_each, done, entry, open, read_all, small_options, temp_dir, waiting};
 
 #[test]
-fn many_appends_share_few_syncs_on_a_slow_disc() {
-    let (dir, disc) = (temp_dir(), Arc::new(FaultyDisk::new()));
-    disc.delay_syncs(Duration::from_millis(5));
-    let options = LogOptions { files: disc.clone(), ..LogOptions::default() };
+fn many_appends_share_few_syncs_on_a_slow_disk() {
+    let (dir, disk) = (temp_dir(), Arc::new(FaultyDisk::new()));
+    disk.delay_syncs(Duration::from_millis(5));
+    let options = LogOptions { files: disk.clone(), ..LogOptions::default() };
     let (log, _) = RaftLog::open(dir.path(), options).unwrap();
     let waiters: Vec<_> = (0..2000)
         .map(|index| {
@@ -27,7 +27,7 @@ fn many_appends_share_few_syncs_on_a_slow_disc() {
         waiter.wait().unwrap();
     }
     assert_eq!(read_all(&log).len(), 2000);
-    assert!(disc.syncs() < 500, "{} syncs for 2000 appends", disc.syncs());
+    assert!(disk.syncs() < 500, "{} syncs for 2000 appends", disk.syncs());
 }
 
 #[test]
@@ -58,19 +58,19 @@ fn callbacks_run_in_the_order_of_the_calls_whatever_their_class() {
 
 #[test]
 fn a_written_entry_is_acknowledged_without_any_sync() {
-    let (dir, disc) = (temp_dir(), Arc::new(FaultyDisk::new()));
-    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disc.clone(), ..small_options() }).unwrap();
-    let before = disc.syncs();
+    let (dir, disk) = (temp_dir(), Arc::new(FaultyDisk::new()));
+    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disk.clone(), ..small_options() }).unwrap();
+    let before = disk.syncs();
     done(|tell| log.append(vec![(entry(1, 0, b"ram"), Durability::Written)], tell)).unwrap();
-    assert_eq!(disc.syncs(), before);
+    assert_eq!(disk.syncs(), before);
     done(|tell| log.append(vec![(entry(1, 1, b"disc"), Durability::Synced)], tell)).unwrap();
-    assert_eq!(disc.syncs(), before + 1);
+    assert_eq!(disk.syncs(), before + 1);
 }
 
 #[test]
-fn who_appends_what_need_not_be_synced_writes_it_unless_others_wait_or_the_disc_is_slow() {
-    let (dir, disc) = (temp_dir(), Arc::new(FaultyDisk::new()));
-    let options = LogOptions { files: disc.clone(), ..LogOptions::default() };
+fn who_appends_what_need_not_be_synced_writes_it_unless_others_wait_or_the_disk_is_slow() {
+    let (dir, disk) = (temp_dir(), Arc::new(FaultyDisk::new()));
+    let options = LogOptions { files: disk.clone(), ..LogOptions::default() };
     let (log, _) = RaftLog::open(dir.path(), options).unwrap();
     let written_by = |index: u64, class| {
         let (tell, by) = sync_channel(1);
@@ -84,9 +84,9 @@ fn who_appends_what_need_not_be_synced_writes_it_unless_others_wait_or_the_disc_
     let me = std::thread::current().id();
     assert_eq!(written_by(0, Durability::Written), me);
     assert_ne!(written_by(1, Durability::Synced), me, "a sync is never waited for by the caller");
-    disc.delay_writes(Duration::from_millis(20));
+    disk.delay_writes(Duration::from_millis(20));
     let (slow, after) = (written_by(2, Durability::Written), written_by(3, Durability::Written));
-    disc.delay_writes(Duration::ZERO);
+    disk.delay_writes(Duration::ZERO);
     assert!(slow != me || after != me, "a disk that makes its writers wait is left to the thread");
     // A thousand groups, and again as many whenever this machine lets a write wait.
     let back = (4..100_000).find(|index| written_by(*index, Durability::Written) == me).expect("for a while");
@@ -115,9 +115,9 @@ fn the_log_may_be_closed_and_dropped_in_a_callback_of_who_appends() {
 
 #[test]
 fn an_entry_can_be_read_before_it_is_stored() {
-    let (dir, disc) = (temp_dir(), Arc::new(FaultyDisk::new()));
-    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disc.clone(), ..small_options() }).unwrap();
-    disc.delay_syncs(Duration::from_millis(100));
+    let (dir, disk) = (temp_dir(), Arc::new(FaultyDisk::new()));
+    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disk.clone(), ..small_options() }).unwrap();
+    disk.delay_syncs(Duration::from_millis(100));
     let (tell, waiter) = waiting();
     log.append(vec![(entry(1, 0, b"x"), Durability::Synced)], tell).unwrap();
     log.save_vote("me".into(), Box::new(|_| {})).unwrap();
@@ -151,7 +151,7 @@ fn a_callback_may_use_the_log_even_when_the_queue_is_full() {
 }
 
 #[test]
-fn a_log_without_a_disc_keeps_the_same_contract_and_no_files() {
+fn a_log_without_a_disk_keeps_the_same_contract_and_no_files() {
     let log = RaftLog::in_memory(LogOptions { cache_bytes: 1, ..LogOptions::default() });
     append_each(&log, 1, 0..10);
     done(|tell| log.save_vote("me".into(), tell)).unwrap();

@@ -12,7 +12,7 @@ use crate::support::{
 };
 
 #[test]
-fn a_log_goes_on_over_many_segments_and_reopens_whole() {
+fn a_log_continues_over_many_segments_and_reopens_whole() {
     let dir = temp_dir();
     let (log, _) = open(dir.path());
     append_each(&log, 1, 0..200);
@@ -171,14 +171,14 @@ fn an_interrupted_creation_of_a_segment_is_cleaned_up() {
 
 #[test]
 fn a_crash_between_two_deletions_of_a_purge_is_made_good_at_the_next_open() {
-    let (dir, disc) = (temp_dir(), Arc::new(FaultyDisk::new()));
-    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disc.clone(), ..small_options() }).unwrap();
+    let (dir, disk) = (temp_dir(), Arc::new(FaultyDisk::new()));
+    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disk.clone(), ..small_options() }).unwrap();
     append_each(&log, 1, 0..200);
     // The write of the mark, its sync, then one deletion after the other.
-    disc.die_at_step(5);
+    disk.die_at_step(5);
     drop(done(|tell| log.purge(Position::new(1, 150), tell)));
     assert!(log.close().is_err());
-    assert!(disc.is_dead());
+    assert!(disk.is_dead());
     let left = segments(dir.path()).len();
     let (_log, recovered) = open(dir.path());
     assert_eq!(recovered.purged, Some(Position::new(1, 150)));

@@ -28,7 +28,7 @@ fn nothing_staged_is_visible_before_it_is_published() {
 #[test]
 fn two_stores_that_apply_the_same_entries_hold_the_same_records() {
     let dir = tempfile::tempdir().unwrap();
-    let (one, other) = (diskless(), on_disc(dir.path()));
+    let (one, other) = (diskless(), on_disk(dir.path()));
     let mut log = Log::new();
     for (name, kind, mode) in [
         ("set", TableKind::Set, CopyMode::Ram),
@@ -48,7 +48,7 @@ fn two_stores_that_apply_the_same_entries_hold_the_same_records() {
 }
 
 #[test]
-fn a_batch_decided_under_another_term_is_dropped_whole_and_the_log_goes_on() {
+fn a_batch_decided_under_another_term_is_dropped_whole_and_the_log_continues() {
     let store = diskless();
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Ram);
@@ -68,7 +68,7 @@ fn a_batch_decided_under_another_term_is_dropped_whole_and_the_log_goes_on() {
 }
 
 #[test]
-fn a_batch_that_was_decided_on_one_that_was_refused_is_dropped_whole_and_the_log_goes_on() {
+fn a_batch_that_was_decided_on_one_that_was_refused_is_dropped_whole_and_the_log_continues() {
     let store = diskless();
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Ram);

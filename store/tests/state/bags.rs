@@ -32,7 +32,7 @@ const MODES: [CopyMode; 3] = [CopyMode::Ram, CopyMode::Disc, CopyMode::DiscOnly]
 fn a_bag_keeps_every_different_record_of_a_key_once() {
     for mode in MODES {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", TableKind::Bag, mode);
         let def = def("t", TableKind::Bag, mode);
@@ -62,7 +62,7 @@ fn a_bag_keeps_every_different_record_of_a_key_once() {
 fn one_effect_deletes_all_records_of_a_key_and_each_is_in_the_history() {
     for mode in MODES {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", TableKind::Bag, mode);
         let def = def("t", TableKind::Bag, mode);

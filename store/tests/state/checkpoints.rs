@@ -7,18 +7,18 @@ use tabularaft_store::{Store, StoreOptions};
 use crate::harness::*;
 
 #[test]
-fn a_checkpoint_that_hangs_on_the_disc_stops_neither_writer_nor_readers() {
-    let (dir, disc) = (tempfile::tempdir().unwrap(), Arc::new(FaultyDisk::new()));
-    let store = Store::open(StoreOptions { files: disc.clone(), ..options().with_dir(dir.path()) }).unwrap();
+fn a_checkpoint_that_hangs_on_the_disk_stops_neither_writer_nor_readers() {
+    let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(FaultyDisk::new()));
+    let store = Store::open(StoreOptions { files: disk.clone(), ..options().with_dir(dir.path()) }).unwrap();
     let mut log = Log::new();
     let disc_only = log.create("disc_only", TableKind::Set, CopyMode::DiscOnly);
     let in_memory = log.create("disc", TableKind::Set, CopyMode::Disc);
     log.put(disc_only, "a", "1");
     log.put(in_memory, "a", "1");
     log.feed(&store);
-    let held = disc.hold_syncs();
+    let held = disk.hold_syncs();
     store.checkpoint_now(false).unwrap();
-    disc.wait_for_held_sync();
+    disk.wait_for_held_sync();
 
     // The following steps would wait forever if any of them needed the checkpoint.
     log.put(disc_only, "a", "2");
@@ -38,16 +38,16 @@ fn a_checkpoint_that_hangs_on_the_disc_stops_neither_writer_nor_readers() {
 
 #[test]
 fn a_writer_that_outruns_the_checkpoint_is_told_so_until_the_next_one_begins() {
-    let (dir, disc) = (tempfile::tempdir().unwrap(), Arc::new(FaultyDisk::new()));
+    let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(FaultyDisk::new()));
     let options =
-        StoreOptions { files: disc.clone(), checkpoint_bytes: 1000, ..options().with_dir(dir.path()) };
+        StoreOptions { files: disk.clone(), checkpoint_bytes: 1000, ..options().with_dir(dir.path()) };
     let store = Store::open(options).unwrap();
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Disc);
     log.feed(&store);
-    let held = disc.hold_syncs();
+    let held = disk.hold_syncs();
     store.checkpoint_now(false).unwrap();
-    disc.wait_for_held_sync();
+    disk.wait_for_held_sync();
     log.put(id, "a", &"x".repeat(2000));
     log.feed(&store);
     assert!(!store.overloaded());
@@ -75,7 +75,7 @@ fn enough_changes_begin_a_checkpoint_up_to_which_the_log_may_be_purged() {
 #[test]
 fn changes_of_ram_tables_move_the_checkpoint_too_so_that_the_log_can_be_purged() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Ram);
     log.fill(id, 10);
@@ -87,7 +87,7 @@ fn changes_of_ram_tables_move_the_checkpoint_too_so_that_the_log_can_be_purged()
 #[test]
 fn what_is_staged_is_in_no_checkpoint_before_it_is_published() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::DiscOnly);
     log.feed(&store);

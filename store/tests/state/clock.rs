@@ -6,9 +6,9 @@ use tabularaft_store::{ClockMark, Effect};
 use crate::harness::*;
 
 #[test]
-fn the_clock_covers_what_was_written_before_it_and_comes_back_after_a_restart_and_in_an_image() {
+fn the_clock_covers_what_was_written_before_it_and_comes_back_after_a_restart_and_in_a_snapshot() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Disc);
     log.fill(id, 5);
@@ -18,14 +18,14 @@ fn the_clock_covers_what_was_written_before_it_and_comes_back_after_a_restart_an
     let mark = Some(ClockMark { version: 5, at_ms: 1_000 });
     assert_eq!(store.view().last_clock_mark(), mark);
     assert_eq!((store.view().written_by(999), store.view().written_by(1_000)), (None, Some(5)));
-    let image = store.view().image();
+    let snapshot = store.view().snapshot_meta();
     store.close().unwrap();
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(store.view().last_clock_mark(), mark);
 
     let other = diskless();
-    let staging = other.begin_install(&image).unwrap();
+    let staging = other.begin_install(&snapshot).unwrap();
     other.install(staging).unwrap();
     assert_eq!(other.view().last_clock_mark(), mark);
 }

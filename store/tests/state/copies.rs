@@ -12,7 +12,7 @@ fn a_copy_resumes_from_its_cursor_and_takes_no_chunk_twice() {
         (TableKind::Set, CopyMode::DiscOnly),
     ] {
         let dir = tempfile::tempdir().unwrap();
-        let source = on_disc(dir.path());
+        let source = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", kind, mode);
         log.fill(id, 500);
@@ -72,10 +72,10 @@ fn a_copy_that_is_not_what_the_source_holds_is_refused() {
 }
 
 #[test]
-fn an_unfinished_copy_leaves_nothing_on_disc() {
+fn an_unfinished_copy_leaves_nothing_on_disk() {
     let dir = tempfile::tempdir().unwrap();
     let source = diskless();
-    let receiver = on_disc(dir.path());
+    let receiver = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::OrderedSet, CopyMode::DiscOnly);
     let values = (0..200).map(|n| log.put_effect(id, &format!("k{n:05}"), &"x".repeat(100_000)));
@@ -83,7 +83,7 @@ fn an_unfinished_copy_leaves_nothing_on_disc() {
     log.append(values);
     log.feed(&source);
     let held = table(&source, id);
-    let tables_on_disc = || {
+    let tables_on_disk = || {
         let file = dir.path().join("tables.redb");
         let copy = dir.path().join("copy.redb");
         std::fs::copy(file, &copy).unwrap();
@@ -94,9 +94,9 @@ fn an_unfinished_copy_leaves_nothing_on_disc() {
     };
     let mut builder = TableBuilder::new(id, held.def().clone(), CopyMode::DiscOnly, &receiver);
     copy_into(&mut builder, &held, 1 << 20);
-    assert_eq!(tables_on_disc(), 1, "the copy is written as it comes");
+    assert_eq!(tables_on_disk(), 1, "the copy is written as it comes");
     drop(builder);
-    assert_eq!(tables_on_disc(), 0);
+    assert_eq!(tables_on_disk(), 0);
 }
 
 proptest! {

@@ -19,7 +19,7 @@ fn payload(copy: &TableView) -> u64 {
 fn a_table_keeps_its_records_under_another_name_and_with_other_options_also_after_a_restart() {
     for mode in CopyMode::ALL {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", TableKind::OrderedSet, mode);
         log.fill(id, 20);
@@ -35,7 +35,7 @@ fn a_table_keeps_its_records_under_another_name_and_with_other_options_also_afte
         assert!(store.view().table_named(&table_name("t")).is_none());
         store.close().unwrap();
         drop((renamed, store));
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let again = table(&store, id);
         assert_eq!(again.def().name.as_str(), "u", "{mode}");
         assert!(mode == CopyMode::Ram || again.digest().unwrap() == before, "{mode}");
@@ -61,7 +61,7 @@ fn a_table_that_replaces_another_leaves_nothing_of_it() {
 #[test]
 fn a_new_default_mode_moves_the_records_of_a_node_without_a_mode_of_its_own() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::OrderedSet, CopyMode::Ram);
     log.fill(id, 50);
@@ -72,14 +72,14 @@ fn a_new_default_mode_moves_the_records_of_a_node_without_a_mode_of_its_own() {
     assert_eq!(table(&store, id).mode(), CopyMode::DiscOnly);
     store.close().unwrap();
     drop(store);
-    assert_eq!(table(&on_disc(dir.path()), id).digest().unwrap(), before);
+    assert_eq!(table(&on_disk(dir.path()), id).digest().unwrap(), before);
 }
 
 #[test]
 fn keys_and_records_are_counted_exactly_in_every_mode_and_after_every_change_of_mode() {
     for mode in CopyMode::ALL {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", TableKind::OrderedSet, mode);
         log.fill(id, 40);
@@ -95,7 +95,7 @@ fn keys_and_records_are_counted_exactly_in_every_mode_and_after_every_change_of_
         assert_eq!(table(&store, id).payload_bytes(), payload(&table(&store, id)), "{mode} to disc-only");
         store.close().unwrap();
         drop(store);
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         assert_eq!(table(&store, id).payload_bytes(), payload(&table(&store, id)), "{mode}, after a restart");
     }
 }

@@ -5,7 +5,7 @@ use crate::harness::*;
 #[test]
 fn a_held_view_of_a_disc_only_table_stays_as_it_was_over_checkpoints() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::OrderedSet, CopyMode::DiscOnly);
     log.fill(id, 100);
@@ -37,7 +37,7 @@ fn a_held_view_of_a_disc_only_table_stays_as_it_was_over_checkpoints() {
 #[test]
 fn a_disc_only_table_counts_its_records_through_every_layer() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::DiscOnly);
     log.fill(id, 10);
@@ -56,15 +56,15 @@ fn a_disc_only_table_counts_its_records_through_every_layer() {
     assert_eq!(table(&store, id).len(), 10);
     store.close().unwrap();
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(table(&store, id).len(), 10);
     assert_eq!(value(&store, id, "new").as_deref(), Some("replaced in memory"));
 }
 
 #[test]
-fn clearing_a_disc_only_table_hides_what_is_on_disc_at_once() {
+fn clearing_a_disc_only_table_hides_what_is_on_disk_at_once() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::DiscOnly);
     log.fill(id, 10);

@@ -8,15 +8,15 @@ use tabularaft_store::{Position, Store, StoreError, StoreOptions};
 
 use crate::harness::*;
 
-fn on_faulty_disc(dir: &Path) -> (Arc<Store>, Arc<FaultyDisk>) {
-    let disc = Arc::new(FaultyDisk::new());
-    (Store::open(StoreOptions { files: disc.clone(), ..options().with_dir(dir) }).unwrap(), disc)
+fn on_faulty_disk(dir: &Path) -> (Arc<Store>, Arc<FaultyDisk>) {
+    let disk = Arc::new(FaultyDisk::new());
+    (Store::open(StoreOptions { files: disk.clone(), ..options().with_dir(dir) }).unwrap(), disk)
 }
 
 #[test]
-fn a_full_disc_poisons_the_store_and_the_next_start_recovers() {
+fn a_full_disk_poisons_the_store_and_the_next_start_recovers() {
     let dir = tempfile::tempdir().unwrap();
-    let (store, disc) = on_faulty_disc(dir.path());
+    let (store, disk) = on_faulty_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Disc);
     log.fill(id, 10);
@@ -24,35 +24,35 @@ fn a_full_disc_poisons_the_store_and_the_next_start_recovers() {
     store.checkpoint_now(true).unwrap();
     log.put(id, "a", "1");
     log.feed(&store);
-    disc.set_full(true);
+    disk.set_full(true);
     let error = store.checkpoint_now(true).unwrap_err();
-    assert!(error.is_disc_full(), "{error}");
-    assert!(matches!(&error, StoreError::Poisoned { cause } if cause.is_disc_full()), "{error}");
+    assert!(error.is_disk_full(), "{error}");
+    assert!(matches!(&error, StoreError::Poisoned { cause } if cause.is_disk_full()), "{error}");
 
     let put = log.put(id, "b", "2");
     let refused = store.writer().apply(put, &log.entries.last().unwrap().1).unwrap_err();
-    assert!(refused.is_disc_full(), "{refused}");
-    assert!(store.poisoned().is_some_and(|cause| cause.is_disc_full()));
+    assert!(refused.is_disk_full(), "{refused}");
+    assert!(store.poisoned().is_some_and(|cause| cause.is_disk_full()));
     assert_eq!(value(&store, id, "a").as_deref(), Some("1"), "reads go on");
     assert!(store.close().is_err());
     drop(store);
 
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(table(&store, id).len(), 10);
     log.feed(&store);
     assert_eq!(table(&store, id).len(), 12);
 }
 
 #[test]
-fn an_error_that_is_no_full_disc_poisons_too_and_says_which_it_was() {
+fn an_error_that_is_no_full_disk_poisons_too_and_says_which_it_was() {
     let dir = tempfile::tempdir().unwrap();
-    let (store, disc) = on_faulty_disc(dir.path());
+    let (store, disk) = on_faulty_disk(dir.path());
     let mut log = Log::new();
     log.create("t", TableKind::Set, CopyMode::Disc);
     log.feed(&store);
-    disc.fail_next_sync();
+    disk.fail_next_sync();
     let error = store.checkpoint_now(true).unwrap_err();
-    assert!(!error.is_disc_full());
+    assert!(!error.is_disk_full());
     assert!(error.to_string().contains("injected"), "{error}");
     let again = store.checkpoint_now(true).unwrap_err();
     assert!(matches!(again, StoreError::Poisoned { .. }), "{again}");
@@ -60,9 +60,9 @@ fn an_error_that_is_no_full_disc_poisons_too_and_says_which_it_was() {
 }
 
 #[test]
-fn a_failed_install_leaves_the_old_state_on_disc() {
+fn a_failed_install_leaves_the_old_state_on_disk() {
     let dir = tempfile::tempdir().unwrap();
-    let (store, disc) = on_faulty_disc(dir.path());
+    let (store, disk) = on_faulty_disk(dir.path());
     let peer = diskless();
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Disc);
@@ -70,12 +70,12 @@ fn a_failed_install_leaves_the_old_state_on_disc() {
     store.checkpoint_now(true).unwrap();
     log.fill(id, 10);
     log.feed(&peer);
-    let staging = store.begin_install(&peer.view().image()).unwrap();
-    disc.set_full(true);
-    assert!(store.install(staging).unwrap_err().is_disc_full());
+    let staging = store.begin_install(&peer.view().snapshot_meta()).unwrap();
+    disk.set_full(true);
+    assert!(store.install(staging).unwrap_err().is_disk_full());
     assert_eq!(store.view().applied_index().0, 0);
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(store.view().applied_index().0, 0);
     assert!(table(&store, id).is_ready() && table(&store, id).is_empty());
 }
@@ -83,13 +83,13 @@ fn a_failed_install_leaves_the_old_state_on_disc() {
 /// redb rejects everything after a failed write, so a node that continued would wait for a checkpoint or a copy
 /// forever.
 #[test]
-fn a_disc_that_fails_while_a_copy_is_written_stops_the_store_at_once() {
+fn a_disk_that_fails_while_a_copy_is_written_stops_the_store_at_once() {
     let dir = tempfile::tempdir().unwrap();
-    let disc = Arc::new(FaultyDisk::new());
+    let disk = Arc::new(FaultyDisk::new());
     let changes = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&changes);
     let store = Store::open(StoreOptions {
-        files: disc.clone(),
+        files: disk.clone(),
         on_change: Some(Arc::new(move || {
             counted.fetch_add(1, Ordering::Relaxed);
         })),
@@ -109,9 +109,9 @@ fn a_disc_that_fails_while_a_copy_is_written_stops_the_store_at_once() {
     copy_into(&mut builder, &table(&peer, id), 500);
 
     let before = changes.load(Ordering::Relaxed);
-    disc.set_full(true);
+    disk.set_full(true);
     assert!(builder.finish(table(&peer, id).digest().unwrap()).is_err());
-    assert!(store.poisoned().is_some_and(|cause| cause.is_disc_full()));
+    assert!(store.poisoned().is_some_and(|cause| cause.is_disk_full()));
     assert_eq!(changes.load(Ordering::Relaxed), before + 1, "the node learns of it");
 }
 
@@ -131,7 +131,7 @@ fn flip_bit_in(file: &Path, needle: &[u8]) {
 fn a_flipped_bit_in_a_record_is_found_at_the_start_and_the_file_and_the_way_out_named() {
     for mode in [CopyMode::Disc, CopyMode::DiscOnly] {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", TableKind::Set, mode);
         log.put(id, "a", "a value that stands out");
@@ -183,11 +183,11 @@ fn a_failure_at_any_sync_loses_nothing_that_the_log_has() {
     log.feed(&model);
     for sync in 1.. {
         let dir = tempfile::tempdir().unwrap();
-        let (store, disc) = on_faulty_disc(dir.path());
-        disc.fail_sync_number(sync);
+        let (store, disk) = on_faulty_disk(dir.path());
+        disk.fail_sync_number(sync);
         let outcome = run(&store, &log);
         drop(store);
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         log.feed(&store);
         assert_eq!(digests(&store), digests(&model), "after a failure of sync {sync}");
         if outcome.is_ok() {

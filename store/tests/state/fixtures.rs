@@ -64,15 +64,15 @@ fn batch() -> Batch {
 /// The log entries from which `tables.redb` is written.
 fn log() -> Log {
     let mut log = Log::new();
-    let disc = log.create("disc", TableKind::Set, CopyMode::Disc);
+    let disk = log.create("disc", TableKind::Set, CopyMode::Disc);
     let disc_only = log.create("disc_only", TableKind::OrderedSet, CopyMode::DiscOnly);
     log.create("ram", TableKind::Set, CopyMode::Ram);
-    for id in [disc, disc_only] {
+    for id in [disk, disc_only] {
         log.fill(id, 20);
         log.delete(id, "k00007");
     }
     let owned = Effect::Put {
-        table: disc,
+        table: disk,
         key: Bytes::from_static(b"owned"),
         value: Bytes::from_static(b"by a life"),
         version: 1000,
@@ -95,9 +95,9 @@ fn write_if_asked() {
     let _ = std::fs::remove_dir_all(dir());
     std::fs::create_dir_all(dir()).unwrap();
     std::fs::write(dir().join("batch.bin"), batch().encode(true)).unwrap();
-    let store = on_disc(&dir());
+    let store = on_disk(&dir());
     log().feed(&store);
-    std::fs::write(dir().join("image.bin"), store.view().image()).unwrap();
+    std::fs::write(dir().join("snapshot_meta.bin"), store.view().snapshot_meta()).unwrap();
     let chunk = table(&store, TableId(2)).chunk_after(None, 1 << 20).unwrap();
     std::fs::write(dir().join("chunk.bin"), chunk.bytes).unwrap();
     store.close().unwrap();
@@ -115,7 +115,7 @@ fn every_released_format_is_read() {
     log().feed(&model);
     let copy = tempfile::tempdir().unwrap();
     std::fs::copy(dir().join("tables.redb"), copy.path().join("tables.redb")).unwrap();
-    let store = on_disc(copy.path());
+    let store = on_disk(copy.path());
     assert_eq!(digests(&store), digests(&model)[..2]);
     assert_eq!(store.view().applied(), model.view().applied());
     assert_eq!(store.view().schema(), model.view().schema());
@@ -126,7 +126,7 @@ fn every_released_format_is_read() {
     assert_eq!(store.outcome(&request), Seen::Done { index: LogIndex(7), results });
     assert_eq!(table(&store, TableId(1)).get(b"owned").unwrap().unwrap().owner(), Some(INCARNATION));
 
-    let staging = model.begin_install(&read("image.bin")).unwrap();
+    let staging = model.begin_install(&read("snapshot_meta.bin")).unwrap();
     assert_eq!(staging.applied(), model.view().applied());
     assert_eq!(staging.tables().len(), 3);
     let of_model = table(&model, TableId(2));

@@ -29,7 +29,7 @@ pub(crate) fn diskless() -> Arc<Store> {
 }
 
 /// A store on disk that writes checkpoints only when asked to.
-pub(crate) fn on_disc(dir: &Path) -> Arc<Store> {
+pub(crate) fn on_disk(dir: &Path) -> Arc<Store> {
     Store::open(options().with_dir(dir)).unwrap()
 }
 

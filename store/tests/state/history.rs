@@ -68,7 +68,7 @@ proptest! {
         runs in proptest::collection::vec(1usize..7, 1..20),
     ) {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let tables = [
             log.create("ram", TableKind::Set, CopyMode::Ram),
@@ -195,16 +195,16 @@ fn a_page_ends_where_it_is_full_and_the_next_one_begins_there() {
 fn a_restart_begins_the_history_at_the_checkpoint() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = Log::new();
-    let disc = log.create("disc", TableKind::OrderedSet, CopyMode::Disc);
-    log.put(disc, "a", "1");
-    let checkpoint = log.put(disc, "a", "2");
-    let store = on_disc(dir.path());
+    let disk = log.create("disc", TableKind::OrderedSet, CopyMode::Disc);
+    log.put(disk, "a", "1");
+    let checkpoint = log.put(disk, "a", "2");
+    let store = on_disk(dir.path());
     log.feed(&store);
     store.checkpoint_now(true).unwrap();
-    log.put(disc, "a", "3");
+    log.put(disk, "a", "3");
     log.feed(&store);
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let view = store.view();
     assert_eq!(store.history().oldest(None), Some(checkpoint.log_index()));
     log.feed(&store);
@@ -259,7 +259,7 @@ fn the_history_of_a_copied_table_begins_when_the_copy_is_complete() {
 #[test]
 fn an_install_leaves_no_history_that_seems_to_reach_back_over_it() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut own = Log::new();
     let id = own.create("t", TableKind::Set, CopyMode::Ram);
     own.fill(id, 3);
@@ -273,7 +273,7 @@ fn an_install_leaves_no_history_that_seems_to_reach_back_over_it() {
     }
     log.feed(&peer);
     let source = peer.view();
-    let mut staging = store.begin_install(&source.image()).unwrap();
+    let mut staging = store.begin_install(&source.snapshot_meta()).unwrap();
     let mut builder = staging.builder(id).unwrap();
     copy_into(&mut builder, source.table(id).unwrap(), 700);
     staging.add(builder.finish(source.table(id).unwrap().digest().unwrap()).unwrap()).unwrap();

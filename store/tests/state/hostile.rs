@@ -38,14 +38,14 @@ fn batch() -> Vec<u8> {
     Batch { term: TERM, decided: Vec::new(), effects, based_on: None }.encode(true).to_vec()
 }
 
-fn image_and_chunk() -> (Vec<u8>, Vec<u8>) {
+fn snapshot_and_chunk() -> (Vec<u8>, Vec<u8>) {
     let store = diskless();
     let mut log = Log::new();
     let id = log.create("t", TableKind::OrderedSet, CopyMode::Ram);
     log.fill(id, 5);
     log.feed(&store);
     let chunk = table(&store, id).chunk_after(None, 1 << 20).unwrap();
-    (store.view().image().to_vec(), chunk.bytes.to_vec())
+    (store.view().snapshot_meta().to_vec(), chunk.bytes.to_vec())
 }
 
 proptest! {
@@ -68,15 +68,15 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_image_is_refused(bytes in damaged(image_and_chunk().0)) {
-        let original = image_and_chunk().0;
+    fn a_damaged_snapshot_is_refused(bytes in damaged(snapshot_and_chunk().0)) {
+        let original = snapshot_and_chunk().0;
         let store = diskless();
         prop_assert!(bytes == original || store.begin_install(&bytes).is_err());
     }
 
     #[test]
-    fn a_damaged_chunk_is_refused_and_the_builder_is_as_it_was(bytes in damaged(image_and_chunk().1)) {
-        let original = image_and_chunk().1;
+    fn a_damaged_chunk_is_refused_and_the_builder_is_as_it_was(bytes in damaged(snapshot_and_chunk().1)) {
+        let original = snapshot_and_chunk().1;
         let store = diskless();
         let def = std::sync::Arc::new(def("t", TableKind::OrderedSet, CopyMode::Ram));
         let mut builder = TableBuilder::new(tabularaft_schema::TableId(1), def, CopyMode::Ram, &store);

@@ -137,7 +137,7 @@ impl Pair {
         let peer = Store::open(StoreOptions::new(node("peer@there"))).unwrap();
         let mut log = Log::new();
         let id = log.create_def(item_def(kind, mode));
-        Self { log, id, kind, store: on_disc(dir.path()), peer, dir }
+        Self { log, id, kind, store: on_disk(dir.path()), peer, dir }
     }
 
     fn feed(&self) {
@@ -165,7 +165,7 @@ impl Pair {
         self.feed();
         self.store.close().unwrap();
         self.store = diskless();
-        self.store = on_disc(self.dir.path());
+        self.store = on_disk(self.dir.path());
         self.feed();
         if table(&self.store, self.id).is_loading() {
             let source = table(&self.peer, self.id);
@@ -181,7 +181,7 @@ impl Pair {
     fn install(&mut self) {
         self.feed();
         let source = self.peer.view();
-        let mut staging = self.store.begin_install(&source.image()).unwrap();
+        let mut staging = self.store.begin_install(&source.snapshot_meta()).unwrap();
         let copy = source.table(self.id).unwrap();
         let mut builder = staging.builder(self.id).unwrap();
         copy_into(&mut builder, copy, 300);
@@ -236,7 +236,7 @@ proptest! {
 }
 
 fn filled(kind: TableKind, mode: CopyMode, dir: Option<&Path>, records: u64) -> (Log, TableId, Arc<Store>) {
-    let store = dir.map_or_else(diskless, on_disc);
+    let store = dir.map_or_else(diskless, on_disk);
     let mut log = Log::new();
     let def = TableDef { indexes: Vec::new(), ..item_def(kind, mode) };
     let id = log.create_def(def);

@@ -24,7 +24,7 @@ fn peer() -> (Log, Arc<Store>) {
 }
 
 fn stage(store: &Store, source: &View) -> Staging {
-    let mut staging = store.begin_install(&source.image()).unwrap();
+    let mut staging = store.begin_install(&source.snapshot_meta()).unwrap();
     for held in staging.tables() {
         let copy = source.table(held.id).unwrap();
         let mut builder = staging.builder(held.id).unwrap();
@@ -36,7 +36,7 @@ fn stage(store: &Store, source: &View) -> Staging {
 
 /// A store with a state of its own, which the install replaces.
 fn old(dir: &Path) -> (Arc<Store>, Log) {
-    let store = on_disc(dir);
+    let store = on_disk(dir);
     let mut log = Log::new();
     let id = log.create("old", TableKind::Set, CopyMode::Disc);
     log.fill(id, 3);
@@ -54,13 +54,13 @@ fn tables_of_a_higher_load_order_are_copied_first() {
         log.create_def(table);
     }
     log.feed(&source);
-    let staging = target.begin_install(&source.view().image()).unwrap();
+    let staging = target.begin_install(&source.view().snapshot_meta()).unwrap();
     let names: Vec<String> = staging.tables().iter().map(|table| table.def.name.to_string()).collect();
     assert_eq!(names, ["c", "a", "d", "b"]);
 }
 
 #[test]
-fn an_install_replaces_everything_at_once_and_is_on_disc_when_it_returns() {
+fn an_install_replaces_everything_at_once_and_is_on_disk_when_it_returns() {
     let dir = tempfile::tempdir().unwrap();
     let (mut log, peer) = peer();
     let (store, _) = old(dir.path());
@@ -85,9 +85,9 @@ fn an_install_replaces_everything_at_once_and_is_on_disc_when_it_returns() {
     assert_eq!(before.tables().count(), 1, "a held view stays");
     drop((view, before));
 
-    // Killed at once: the disc tables are there, at the position of the image.
+    // Killed at once: the disc tables are there, at the position of the snapshot.
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(store.view().applied(), peer.view().applied());
     assert_eq!(digests(&store), of_peer[1..]);
     assert!(store.view().table_named(&table_name("ram")).unwrap().is_loading());
@@ -106,12 +106,12 @@ fn a_crash_before_the_install_leaves_the_old_state() {
     store.checkpoint_now(true).unwrap();
     let before = digests(&store);
     let staging = stage(&store, &peer.view());
-    let image = dir.path().join("as-at-the-crash");
-    std::fs::create_dir(&image).unwrap();
-    std::fs::copy(dir.path().join("tables.redb"), image.join("tables.redb")).unwrap();
+    let copy = dir.path().join("as-at-the-crash");
+    std::fs::create_dir(&copy).unwrap();
+    std::fs::copy(dir.path().join("tables.redb"), copy.join("tables.redb")).unwrap();
     drop(staging);
     assert_eq!(digests(&store), before);
-    let crashed = on_disc(&image);
+    let crashed = on_disk(&copy);
     assert_eq!(digests(&crashed), before);
     assert_eq!(crashed.view().schema().version(), 1);
 }
@@ -125,23 +125,23 @@ fn a_checkpoint_frozen_before_an_install_does_not_undo_it() {
         let (store, mut log) = old(&dir);
         let staging = stage(&store, &peer.view());
         log.fill(tabularaft_schema::TableId(1), 2000);
-        // Fewer entries than the peer, so that its image is newer.
+        // Fewer entries than the peer, so that its snapshot is newer.
         log.feed(&store);
         store.checkpoint_now(false).unwrap();
         store.install(staging).unwrap();
         store.checkpoint_now(true).unwrap();
         drop(store);
-        let store = on_disc(&dir);
+        let store = on_disk(&dir);
         assert_eq!(store.view().applied(), peer.view().applied());
         assert_eq!(digests(&store).len(), 2);
     }
 }
 
 #[test]
-fn tables_that_were_not_staged_are_loading_from_the_image_on() {
+fn tables_that_were_not_staged_are_loading_from_the_snapshot_on() {
     let (mut log, peer) = peer();
     let store = diskless();
-    let staging = store.begin_install(&peer.view().image()).unwrap();
+    let staging = store.begin_install(&peer.view().snapshot_meta()).unwrap();
     assert_eq!(staging.tables().len(), 3);
     store.install(staging).unwrap();
     let id = tabularaft_schema::TableId(1);
@@ -158,13 +158,13 @@ fn tables_that_were_not_staged_are_loading_from_the_image_on() {
 }
 
 #[test]
-fn an_image_older_than_the_store_is_refused() {
+fn a_snapshot_older_than_the_store_is_refused() {
     let (mut log, peer) = peer();
     let store = diskless();
-    let image = peer.view().image();
+    let snapshot = peer.view().snapshot_meta();
     log.put(tabularaft_schema::TableId(1), "x", "y");
     log.feed(&store);
-    let staging = store.begin_install(&image).unwrap();
+    let staging = store.begin_install(&snapshot).unwrap();
     let error = store.install(staging).unwrap_err();
-    assert!(matches!(error, StoreError::ImageTooOld { .. }), "{error}");
+    assert!(matches!(error, StoreError::SnapshotTooOld { .. }), "{error}");
 }

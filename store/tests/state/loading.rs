@@ -49,7 +49,7 @@ fn a_table_appears_with_what_was_written_while_it_was_loaded() {
         store.close().unwrap();
         let before = digests(&peer);
         drop((store, source));
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         match mode {
             CopyMode::Ram => assert!(table(&store, T).is_loading()),
             _ => assert_eq!(digests(&store), before, "{mode}"),
@@ -77,7 +77,7 @@ fn a_table_from_a_peer_that_is_ahead_is_ready_when_this_node_has_caught_up() {
     // After a checkpoint and a restart the table is still ahead.
     store.checkpoint_now(true).unwrap();
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     log.feed_up_to(&store, log.entries.len() - 1);
     assert!(table(&store, T).is_loading());
     log.feed(&store);

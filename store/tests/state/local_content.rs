@@ -19,9 +19,9 @@ fn put(store: &Store, table: TableId, key: &str, value: &str) {
 }
 
 #[test]
-fn local_tables_on_disc_are_durable_at_once_and_never_take_part_in_the_log() {
+fn local_tables_on_disk_are_durable_at_once_and_never_take_part_in_the_log() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let ids = CopyMode::ALL.map(|mode| create(&mut log, &mode.as_str().replace('-', "_"), mode));
     log.put(ids[1], "from the log", "ignored");
@@ -37,7 +37,7 @@ fn local_tables_on_disc_are_durable_at_once_and_never_take_part_in_the_log() {
 
     // Killed without any checkpoint: the log restores the definitions, the local file the records.
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     log.feed(&store);
     assert!(ids.iter().all(|id| table(&store, *id).is_ready()));
     assert_eq!(table(&store, ids[0]).len(), 0);
@@ -46,7 +46,7 @@ fn local_tables_on_disc_are_durable_at_once_and_never_take_part_in_the_log() {
     assert!(store.writer().next_local_version() > 100);
     store.close().unwrap();
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(table(&store, ids[1]).len(), 2);
     assert_eq!(value(&store, ids[2], "b").as_deref(), Some("2"));
 }
@@ -54,7 +54,7 @@ fn local_tables_on_disc_are_durable_at_once_and_never_take_part_in_the_log() {
 #[test]
 fn local_tables_change_their_mode_and_are_cleared_like_others() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = create(&mut log, "t", CopyMode::Ram);
     log.feed(&store);

@@ -15,7 +15,7 @@ fn every_change_of_mode_keeps_the_records_readable_and_lasting_as_the_new_mode_s
 
 fn change_mode(kind: TableKind, from: CopyMode, to: CopyMode) {
     let (dir, model) = (tempfile::tempdir().unwrap(), diskless());
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", kind, from);
     log.fill(id, 300);
@@ -46,7 +46,7 @@ fn change_mode(kind: TableKind, from: CopyMode, to: CopyMode) {
     store.close().unwrap();
     drop(store);
 
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let state = table(&store, id);
     match to {
         // A refill that was not finished leaves the records in the checkpoint, which is harmless.
@@ -58,7 +58,7 @@ fn change_mode(kind: TableKind, from: CopyMode, to: CopyMode) {
 #[test]
 fn a_disc_only_table_moves_into_memory_while_it_is_written() {
     let (dir, model) = (tempfile::tempdir().unwrap(), diskless());
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let id = log.create("t", TableKind::OrderedSet, CopyMode::DiscOnly);
     log.fill(id, 5000);
@@ -82,13 +82,13 @@ fn a_disc_only_table_moves_into_memory_while_it_is_written() {
     store.close().unwrap();
     assert_eq!(digests(&store), digests(&model));
     drop(store);
-    assert_eq!(digests(&on_disc(dir.path())), digests(&model));
+    assert_eq!(digests(&on_disk(dir.path())), digests(&model));
 }
 
 #[test]
-fn dropped_tables_and_copies_are_gone_also_from_the_disc() {
+fn dropped_tables_and_copies_are_gone_also_from_the_disk() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     for name in ["dropped", "not_here"] {
         let id = log.create(name, TableKind::Set, CopyMode::Disc);

@@ -80,7 +80,7 @@ fn rows_of_a_former_version_keep_their_bytes_and_are_read_in_the_present_shape_a
     for kind in KINDS {
         for mode in CopyMode::ALL {
             let dir = tempfile::tempdir().unwrap();
-            let store = on_disc(dir.path());
+            let store = on_disk(dir.path());
             let (log, id) = transformed(kind, mode);
             log.feed(&store);
             assert_eq!(shown(&table(&store, id)), expected(1), "{kind} {mode}");
@@ -90,7 +90,7 @@ fn rows_of_a_former_version_keep_their_bytes_and_are_read_in_the_present_shape_a
             if mode == CopyMode::Ram {
                 continue;
             }
-            let store = on_disc(dir.path());
+            let store = on_disk(dir.path());
             assert_eq!(shown(&table(&store, id)), expected(1), "{kind} {mode}, after a restart");
             assert_eq!(table(&store, id).digest().unwrap(), digest);
         }

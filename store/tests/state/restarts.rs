@@ -22,13 +22,13 @@ fn everything_of_disc_tables_is_there_after_a_close_without_any_log() {
     }
     let decided = Decided { request, completed_below: 0, results: vec![OpResult::Done] };
     let at = log.append_decided(vec![decided], Vec::new());
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     log.feed(&store);
     let before = digests(&store);
     store.close().unwrap();
     drop(store);
 
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert_eq!(digests(&store), before);
     assert_eq!(store.view().applied(), Some(at));
     assert_eq!(store.checkpointed(), Some(at));
@@ -43,23 +43,23 @@ fn ram_tables_are_loading_after_a_restart() {
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Ram);
     log.fill(id, 10);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     log.feed(&store);
     assert!(table(&store, id).is_ready(), "a new table has no records anywhere else");
     store.close().unwrap();
     drop(store);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     assert!(table(&store, id).is_loading());
     assert!(table(&store, id).get(b"k00001").is_err());
 }
 
 #[test]
-fn the_log_of_an_earlier_life_fills_disc_tables_and_no_ram_tables() {
+fn the_log_of_an_earlier_incarnation_fills_disc_tables_and_no_ram_tables() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = Log::new();
-    let [ram, disc] =
+    let [ram, disk] =
         [CopyMode::Ram, CopyMode::Disc].map(|mode| log.create(&format!("{mode}"), TableKind::Set, mode));
-    for id in [ram, disc] {
+    for id in [ram, disk] {
         log.fill(id, 10);
         log.clear(id);
         log.fill(id, 7);
@@ -69,7 +69,7 @@ fn the_log_of_an_earlier_life_fills_disc_tables_and_no_ram_tables() {
     let store = Store::open(options()).unwrap();
     log.feed(&store);
     assert!(table(&store, ram).is_loading());
-    assert_eq!(table(&store, disc).len(), 7);
+    assert_eq!(table(&store, disk).len(), 7);
     let new = log.create("new", TableKind::Set, CopyMode::Ram);
     log.clear(ram);
     log.fill(ram, 3);
@@ -114,23 +114,23 @@ fn a_store_that_is_opened_again_by_its_process_keeps_its_ram_tables() {
     let mut log = Log::new();
     let old = log.create("old", TableKind::Set, CopyMode::Ram);
     log.fill(old, 10);
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     log.feed(&store);
     let store = reopen(store, dir.path(), &log, log.entries.len());
     assert_eq!(table(&store, old).len(), 10);
     // As if the next process had begun, and loaded nothing yet.
     drop(store);
-    assert!(table(&on_disc(dir.path()), old).is_loading());
+    assert!(table(&on_disk(dir.path()), old).is_loading());
 }
 
 #[test]
 fn ram_tables_are_kept_when_the_checkpoint_lags_behind_and_the_log_leads_to_them() {
     let dir = tempfile::tempdir().unwrap();
-    let disc = Arc::new(FaultyDisk::new());
+    let disk = Arc::new(FaultyDisk::new());
     let mut log = Log::new();
     let old = log.create("old", TableKind::OrderedSet, CopyMode::Ram);
     log.fill(old, 10);
-    let store = Store::open(StoreOptions { files: Arc::clone(&disc) as _, ..options().with_dir(dir.path()) })
+    let store = Store::open(StoreOptions { files: Arc::clone(&disk) as _, ..options().with_dir(dir.path()) })
         .unwrap();
     log.feed(&store);
     store.checkpoint_now(true).unwrap();
@@ -138,11 +138,11 @@ fn ram_tables_are_kept_when_the_checkpoint_lags_behind_and_the_log_leads_to_them
     log.fill(old, 7);
     let new = log.create("new", TableKind::Set, CopyMode::Ram);
     log.fill(new, 5);
-    let onto_disc = log.create("onto_disc", TableKind::Set, CopyMode::Ram);
-    log.fill(onto_disc, 3);
-    log.set_copy("onto_disc", CopyMode::Disc);
+    let onto_disk = log.create("onto_disk", TableKind::Set, CopyMode::Ram);
+    log.fill(onto_disk, 3);
+    log.set_copy("onto_disk", CopyMode::Disc);
     log.feed(&store);
-    disc.set_full(true);
+    disk.set_full(true);
     assert!(store.checkpoint_now(true).is_err());
     let applied = log.entries.len();
     // Logged, and not applied yet when the disk failed.
@@ -155,21 +155,21 @@ fn ram_tables_are_kept_when_the_checkpoint_lags_behind_and_the_log_leads_to_them
     log.feed_up_to(&store, applied - 1);
     assert!(table(&store, new).is_loading());
     log.feed(&store);
-    let counts = [old, new, onto_disc].map(|id| (table(&store, id).is_ready(), table(&store, id).len()));
+    let counts = [old, new, onto_disk].map(|id| (table(&store, id).is_ready(), table(&store, id).len()));
     assert_eq!(counts, [(true, 8), (true, 1), (true, 3)]);
 }
 
 #[test]
 fn ram_tables_with_entries_that_neither_log_nor_checkpoint_have_any_more_are_given_up() {
     let dir = tempfile::tempdir().unwrap();
-    let disc = Arc::new(FaultyDisk::new());
+    let disk = Arc::new(FaultyDisk::new());
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Ram);
-    let store = Store::open(StoreOptions { files: Arc::clone(&disc) as _, ..options().with_dir(dir.path()) })
+    let store = Store::open(StoreOptions { files: Arc::clone(&disk) as _, ..options().with_dir(dir.path()) })
         .unwrap();
     log.fill(id, 10);
     log.feed(&store);
-    disc.set_full(true);
+    disk.set_full(true);
     assert!(store.checkpoint_now(true).is_err());
     let store = reopen(store, dir.path(), &log, 1);
     log.feed(&store);
@@ -231,8 +231,8 @@ proptest! {
     #[test]
     fn checkpoint_and_log_together_bring_back_what_was_there(steps in steps()) {
         let dir = tempfile::tempdir().unwrap();
-        let disc = Arc::new(FaultyDisk::new());
-        let open = || Store::open(StoreOptions { files: disc.clone(), ..options().with_dir(dir.path()) }).unwrap();
+        let disk = Arc::new(FaultyDisk::new());
+        let open = || Store::open(StoreOptions { files: disk.clone(), ..options().with_dir(dir.path()) }).unwrap();
         let model = diskless();
         let mut store = open();
         let mut held = None;
@@ -253,11 +253,11 @@ proptest! {
                     store = open();
                 }
                 Step::HangingCheckpoint => {
-                    held = Some(disc.hold_syncs());
+                    held = Some(disk.hold_syncs());
                     log.put(TableId(1), "0", "just before the checkpoint");
                     log.feed(&store);
                     store.checkpoint_now(false).unwrap();
-                    disc.wait_for_held_sync();
+                    disk.wait_for_held_sync();
                 }
                 step => {
                     let effect = effect(&mut log, step).unwrap();

@@ -11,16 +11,16 @@ fn number(view: &View, table: TableId) -> u64 {
 }
 
 #[test]
-fn a_view_shows_all_tables_at_one_index_while_the_writer_goes_on() {
+fn a_view_shows_all_tables_at_one_index_while_the_writer_continues() {
     let dir = tempfile::tempdir().unwrap();
-    let store = on_disc(dir.path());
+    let store = on_disk(dir.path());
     let mut log = Log::new();
     let ram = log.create("ram", TableKind::Set, CopyMode::Ram);
-    let disc = log.create("disc", TableKind::OrderedSet, CopyMode::Disc);
+    let disk = log.create("disc", TableKind::OrderedSet, CopyMode::Disc);
     let disc_only = log.create("disc_only", TableKind::Set, CopyMode::DiscOnly);
     for number in 0..1500 {
         let text = number.to_string();
-        let effects = [ram, disc, disc_only].map(|table| log.put_effect(table, "n", &text));
+        let effects = [ram, disk, disc_only].map(|table| log.put_effect(table, "n", &text));
         log.append(effects.to_vec());
     }
     log.feed_up_to(&store, 4);
@@ -31,7 +31,7 @@ fn a_view_shows_all_tables_at_one_index_while_the_writer_goes_on() {
             while !done.load(Ordering::Acquire) {
                 let view = store.view();
                 let expected = view.applied_index().0 - 3;
-                assert_eq!([ram, disc, disc_only].map(|table| number(&view, table)), [expected; 3]);
+                assert_eq!([ram, disk, disc_only].map(|table| number(&view, table)), [expected; 3]);
                 views += 1;
             }
             views
@@ -53,7 +53,7 @@ fn a_view_shows_all_tables_at_one_index_while_the_writer_goes_on() {
 fn ordered_tables_give_ranges_in_order_in_reverse_and_limited() {
     for mode in [CopyMode::Ram, CopyMode::DiscOnly] {
         let dir = tempfile::tempdir().unwrap();
-        let store = on_disc(dir.path());
+        let store = on_disk(dir.path());
         let mut log = Log::new();
         let id = log.create("t", TableKind::OrderedSet, mode);
         log.fill(id, 50);

@@ -9,10 +9,10 @@ use tabularaft_schema::TableId;
 use tabularaft_store::os::files::{FileSystem, OsFiles};
 use tabularaft_store::{DataDir, Effect};
 
-use crate::cut::CutDisc;
+use crate::cut::CutDisk;
 use crate::damages::Numbers;
 use crate::flips::scratch;
-use crate::power::PowerDisc;
+use crate::power::PowerDisk;
 use crate::run::{Run, ids, put, tables};
 
 /// What a node must have after a restart, and the step that it may have besides.
@@ -131,8 +131,8 @@ impl Acknowledged {
 }
 
 /// Runs the script until the disk is cut off; true if it never was.
-fn live(path: &Path, disc: Arc<dyn FileSystem>, known: &mut Acknowledged) -> bool {
-    let Ok(run) = Run::begin(path, disc) else { return false };
+fn live(path: &Path, disk: Arc<dyn FileSystem>, known: &mut Acknowledged) -> bool {
+    let Ok(run) = Run::begin(path, disk) else { return false };
     for step in script() {
         if take(&run, &step).is_err() {
             known.in_flight = Some(step);
@@ -145,12 +145,12 @@ fn live(path: &Path, disc: Arc<dyn FileSystem>, known: &mut Acknowledged) -> boo
 }
 
 #[test]
-fn a_life_that_is_cut_off_at_any_operation_of_its_disc_leaves_what_was_acknowledged() {
+fn a_run_that_is_cut_off_at_any_operation_of_its_disk_leaves_what_was_acknowledged() {
     for at in 1.. {
         let dir = scratch();
         let mut known = Acknowledged::default();
-        let disc = Arc::new(CutDisc::at(at));
-        let whole = live(dir.path(), Arc::clone(&disc) as _, &mut known);
+        let disk = Arc::new(CutDisk::at(at));
+        let whole = live(dir.path(), Arc::clone(&disk) as _, &mut known);
         let run =
             Run::begin(dir.path(), Arc::new(OsFiles)).unwrap_or_else(|error| panic!("cut {at}: {error}"));
         known.check(&run, at);
@@ -159,7 +159,7 @@ fn a_life_that_is_cut_off_at_any_operation_of_its_disc_leaves_what_was_acknowled
         let run = Run::begin(dir.path(), Arc::new(OsFiles)).unwrap();
         known.check(&run, at);
         run.end().unwrap();
-        if whole && !disc.is_cut() {
+        if whole && !disk.is_cut() {
             assert!(at > 150, "the script has many operations, not {at}");
             return;
         }
@@ -167,7 +167,7 @@ fn a_life_that_is_cut_off_at_any_operation_of_its_disc_leaves_what_was_acknowled
 }
 
 #[test]
-fn a_life_whose_power_fails_at_any_operation_of_its_disc_leaves_what_was_acknowledged() {
+fn a_run_whose_power_fails_at_any_operation_of_its_disk_leaves_what_was_acknowledged() {
     for at in 1.. {
         let mut failed = false;
         // All that was not synced is lost each time, and now and then only some of it.
@@ -175,9 +175,9 @@ fn a_life_whose_power_fails_at_any_operation_of_its_disc_leaves_what_was_acknowl
         for coin in std::iter::once(None).chain(torn) {
             let (dir, removed) = (scratch(), scratch());
             let mut known = Acknowledged::default();
-            let disc = Arc::new(PowerDisc::failing_at(at, coin, removed.path()));
-            live(dir.path(), Arc::clone(&disc) as _, &mut known);
-            failed |= disc.fail();
+            let disk = Arc::new(PowerDisk::failing_at(at, coin, removed.path()));
+            live(dir.path(), Arc::clone(&disk) as _, &mut known);
+            failed |= disk.fail();
             let begin = || Run::begin_under("the boot after", dir.path(), Arc::new(OsFiles));
             let run = begin().unwrap_or_else(|error| panic!("failed at {at}: {error}"));
             known.check(&run, at);
@@ -198,12 +198,12 @@ fn a_recovery_that_is_cut_off_at_any_operation_can_be_made_again() {
     let source = scratch();
     let mut known = Acknowledged::default();
     // Somewhere in the middle of a checkpoint.
-    live(source.path(), Arc::new(CutDisc::at(200)), &mut known);
+    live(source.path(), Arc::new(CutDisk::at(200)), &mut known);
     for at in 1.. {
         let dir = scratch();
         crate::flips::copy(source.path(), dir.path());
-        let disc = Arc::new(CutDisc::at(at));
-        let recovered = Run::begin(dir.path(), Arc::clone(&disc) as _);
+        let disk = Arc::new(CutDisk::at(at));
+        let recovered = Run::begin(dir.path(), Arc::clone(&disk) as _);
         let whole = recovered.is_ok();
         if let Ok(run) = recovered {
             run.die();
@@ -212,7 +212,7 @@ fn a_recovery_that_is_cut_off_at_any_operation_can_be_made_again() {
             Run::begin(dir.path(), Arc::new(OsFiles)).unwrap_or_else(|error| panic!("cut {at}: {error}"));
         known.check(&run, at);
         run.die();
-        if whole && !disc.is_cut() {
+        if whole && !disk.is_cut() {
             return;
         }
     }
@@ -226,8 +226,8 @@ fn a_retirement_that_is_cut_off_at_any_operation_leaves_the_data_here_or_aside()
     for at in 1.. {
         let dir = scratch();
         crate::flips::copy(source.path(), dir.path());
-        let disc = Arc::new(CutDisc::at(at));
-        let retired = DataDir::open_on(dir.path(), Arc::clone(&disc) as _)
+        let disk = Arc::new(CutDisk::at(at));
+        let retired = DataDir::open_on(dir.path(), Arc::clone(&disk) as _)
             .and_then(|data| data.retire("a test").and_then(|retired| data.keep_retired(&retired)));
         let data = DataDir::open(dir.path()).unwrap_or_else(|error| panic!("cut {at}: {error}"));
         let aside = data.retired().unwrap();
@@ -239,7 +239,7 @@ fn a_retirement_that_is_cut_off_at_any_operation_leaves_the_data_here_or_aside()
             Run::begin(dir.path(), Arc::new(OsFiles)).unwrap_or_else(|error| panic!("cut {at}: {error}"));
         known.check(&run, at);
         run.die();
-        if retired.is_ok() && !disc.is_cut() {
+        if retired.is_ok() && !disk.is_cut() {
             return;
         }
     }

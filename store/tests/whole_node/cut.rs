@@ -18,7 +18,7 @@ pub(crate) struct Cut {
 }
 
 #[derive(Debug)]
-pub(crate) struct CutDisc {
+pub(crate) struct CutDisk {
     cut: Arc<Cut>,
 }
 
@@ -28,7 +28,7 @@ struct CutFile {
     cut: Arc<Cut>,
 }
 
-impl CutDisc {
+impl CutDisk {
     /// Operations are counted from 1.
     pub(crate) fn at(operation: u64) -> Self {
         Self { cut: Arc::new(Cut { done: AtomicU64::new(0), at: operation }) }
@@ -49,7 +49,7 @@ impl Cut {
     }
 }
 
-impl FileSystem for CutDisc {
+impl FileSystem for CutDisk {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
         if opening == Opening::Emptied || (opening == Opening::Kept && !path.exists()) {
             self.cut.step()?;

@@ -199,7 +199,7 @@ fn damage_anywhere_in_the_files_of_a_node_is_harmless_or_reported() {
 }
 
 #[test]
-fn a_node_whose_checkpoint_is_gone_or_empty_does_not_begin_anew_behind_a_purged_log() {
+fn a_node_whose_checkpoint_is_gone_or_empty_does_not_begin_again_after_a_purged_log() {
     let dir = scratch();
     let run = lived(dir.path());
     run.checkpoint_and_purge().unwrap();

@@ -13,7 +13,7 @@ use tabularaft_store::os::files::{DiskFile, FileSystem, Opening, OsFiles};
 use crate::damages::Numbers;
 
 #[derive(Debug)]
-pub(crate) struct PowerDisc {
+pub(crate) struct PowerDisk {
     power: Arc<Mutex<Power>>,
     /// Where files go that are removed or replaced, until that is durable.
     removed: PathBuf,
@@ -45,7 +45,7 @@ enum Undo {
     Name { dir: PathBuf, moved_back: Vec<(PathBuf, PathBuf)>, created: Option<PathBuf> },
 }
 
-impl PowerDisc {
+impl PowerDisk {
     /// Operations are counted from 1. `removed` is a directory of the same file system.
     pub(crate) fn failing_at(operation: u64, coin: Option<Numbers>, removed: &Path) -> Self {
         let power = Power { done: 0, at: operation, is_off: false, coin, files: 0, undo: Vec::new() };
@@ -96,7 +96,7 @@ impl Power {
     }
 }
 
-impl PowerDisc {
+impl PowerDisk {
     fn power(&self) -> MutexGuard<'_, Power> {
         self.power.lock().unwrap()
     }
@@ -111,7 +111,7 @@ fn parent(path: &Path) -> PathBuf {
     path.parent().unwrap().to_owned()
 }
 
-impl FileSystem for PowerDisc {
+impl FileSystem for PowerDisk {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
         let mut power = self.power();
         let is_new = !path.exists();

@@ -10,7 +10,7 @@ use tabularaft_store::os::files::OsFiles;
 use tabularaft_store::{Batch, DataDir, Effect, Identity, Position, Store, StoreOptions, TableBuilder, View};
 
 use crate::content::{Content, TableContent};
-use crate::cut::CutDisc;
+use crate::cut::CutDisk;
 use crate::flips::{copy, scratch};
 use crate::run::{BOOT, Run, ids, keys, put, tables};
 
@@ -92,7 +92,7 @@ fn fill(builder: &mut TableBuilder, source: &View) -> Result<(), String> {
 /// Replaces the node's state by the peer's; the log then begins there.
 fn receive(run: &Run, source: &View) -> Result<(), String> {
     let said = |error: tabularaft_store::StoreError| error.to_string();
-    let mut staging = run.store.begin_install(&source.image()).map_err(said)?;
+    let mut staging = run.store.begin_install(&source.snapshot_meta()).map_err(said)?;
     for held in staging.tables() {
         let mut builder = staging.builder(held.id).map_err(said)?;
         fill(&mut builder, source)?;
@@ -127,8 +127,8 @@ fn the_receipt_of_a_snapshot_that_is_cut_off_leaves_the_old_state_or_the_new_one
     for at in 1.. {
         let dir = scratch();
         copy(source.path(), dir.path());
-        let disc = Arc::new(CutDisc::at(at));
-        let run = Run::begin(dir.path(), Arc::clone(&disc) as _);
+        let disk = Arc::new(CutDisk::at(at));
+        let run = Run::begin(dir.path(), Arc::clone(&disk) as _);
         let done = run.and_then(|run| {
             let done = receive(&run, &view);
             run.die();
@@ -144,7 +144,7 @@ fn the_receipt_of_a_snapshot_that_is_cut_off_leaves_the_old_state_or_the_new_one
             assert!(has_either(&run, &old, &new, &view, at));
         }
         run.end().unwrap();
-        if done.is_ok() && !disc.is_cut() {
+        if done.is_ok() && !disk.is_cut() {
             assert!(at > 50, "a receipt has many operations, not {at}");
             return;
         }
@@ -152,13 +152,13 @@ fn the_receipt_of_a_snapshot_that_is_cut_off_leaves_the_old_state_or_the_new_one
 }
 
 /// Retires the data, begins a new incarnation, receives the peer's state, and discards the old data.
-fn join(path: &Path, disc: Arc<CutDisc>, source: &View) -> Result<(), String> {
+fn join(path: &Path, disk: Arc<CutDisk>, source: &View) -> Result<(), String> {
     let said = |error: tabularaft_store::DataDirError| error.to_string();
-    let dir = DataDir::open_on(path, Arc::clone(&disc) as _).map_err(said)?;
+    let dir = DataDir::open_on(path, Arc::clone(&disk) as _).map_err(said)?;
     let retired = dir.retire("join").map_err(said)?;
     let identity = Identity::new("c", 8, "me@here".parse().unwrap(), JOINED_AS);
     identity.save(&dir).map_err(|error| error.to_string())?;
-    let run = Run::begin_in(BOOT, dir, disc)?;
+    let run = Run::begin_in(BOOT, dir, disk)?;
     let received = receive(&run, source);
     let discarded = received.and_then(|()| run.dir.discard(&retired).map_err(said));
     run.die();
@@ -175,8 +175,8 @@ fn a_join_that_is_cut_off_comes_back_as_it_was_or_is_complete() {
     for at in 1.. {
         let dir = scratch();
         copy(source.path(), dir.path());
-        let disc = Arc::new(CutDisc::at(at));
-        let done = join(dir.path(), Arc::clone(&disc), &view);
+        let disk = Arc::new(CutDisk::at(at));
+        let done = join(dir.path(), Arc::clone(&disk), &view);
         let run =
             Run::begin(dir.path(), Arc::new(OsFiles)).unwrap_or_else(|error| panic!("cut {at}: {error}"));
         let is_new = has_either(&run, &old, &new, &view, at);
@@ -185,7 +185,7 @@ fn a_join_that_is_cut_off_comes_back_as_it_was_or_is_complete() {
         assert_eq!(node == JOINED_AS, is_new, "cut {at}: the identity belongs to the data");
         assert_eq!(run.dir.pending_retirement().unwrap(), None, "cut {at}");
         run.end().unwrap();
-        if done.is_ok() && !disc.is_cut() {
+        if done.is_ok() && !disk.is_cut() {
             assert!(at > 80, "a join has many operations, not {at}");
             return;
         }
@@ -248,9 +248,9 @@ fn the_receipt_of_a_table_that_is_cut_off_leaves_it_waiting_or_whole() {
     for at in 1.. {
         let dir = scratch();
         copy(source.path(), dir.path());
-        let disc = Arc::new(CutDisc::at(at));
+        let disk = Arc::new(CutDisk::at(at));
         let mut done = Vec::new();
-        if let Ok(run) = Run::begin(dir.path(), Arc::clone(&disc) as _) {
+        if let Ok(run) = Run::begin(dir.path(), Arc::clone(&disk) as _) {
             let all = copies.iter().try_for_each(|id| {
                 copy_table(&run, *id, &view)?;
                 done.push(*id);
@@ -272,7 +272,7 @@ fn the_receipt_of_a_table_that_is_cut_off_leaves_it_waiting_or_whole() {
             assert_eq!(digest, view.table(*id).unwrap().digest().unwrap(), "cut {at}: {id:?}");
         }
         run.end().unwrap();
-        if done.len() == copies.len() && !disc.is_cut() {
+        if done.len() == copies.len() && !disk.is_cut() {
             assert!(at > 50, "two copies have many operations, not {at}");
             return;
         }

@@ -28,22 +28,22 @@ pub(crate) struct Run {
 
 impl Run {
     /// Starts a node, a new one if the directory is empty, and applies what its log has and its checkpoint lacks.
-    pub(crate) fn begin(path: &Path, disc: Arc<dyn FileSystem>) -> Result<Self, String> {
-        Self::begin_under(BOOT, path, disc)
+    pub(crate) fn begin(path: &Path, disk: Arc<dyn FileSystem>) -> Result<Self, String> {
+        Self::begin_under(BOOT, path, disk)
     }
 
     /// The same, under another boot of the machine.
-    pub(crate) fn begin_under(boot: &str, path: &Path, disc: Arc<dyn FileSystem>) -> Result<Self, String> {
-        let dir = DataDir::open_on(path, Arc::clone(&disc)).map_err(said)?;
+    pub(crate) fn begin_under(boot: &str, path: &Path, disk: Arc<dyn FileSystem>) -> Result<Self, String> {
+        let dir = DataDir::open_on(path, Arc::clone(&disk)).map_err(said)?;
         // A join was interrupted: the earlier data is restored.
         if let Some(retired) = dir.pending_retirement().map_err(said)? {
             dir.restore(&retired).map_err(said)?;
         }
-        Self::begin_in(boot, dir, disc)
+        Self::begin_in(boot, dir, disk)
     }
 
     /// The same, in a directory that is locked already.
-    pub(crate) fn begin_in(boot: &str, dir: DataDir, disc: Arc<dyn FileSystem>) -> Result<Self, String> {
+    pub(crate) fn begin_in(boot: &str, dir: DataDir, disk: Arc<dyn FileSystem>) -> Result<Self, String> {
         let mut identity = match Identity::load_held(&dir).map_err(said)? {
             Some(identity) => identity,
             None => Identity::new("c", 7, me(), 1),
@@ -53,13 +53,13 @@ impl Run {
         let options = LogOptions {
             segment_bytes: 16 * 1024,
             machine_crashed,
-            files: Arc::clone(&disc),
+            files: Arc::clone(&disk),
             ..LogOptions::default()
         };
         let (log, _) = RaftLog::open(&dir.log_dir(), options).map_err(said)?;
         let store = Store::open(StoreOptions {
             dir: Some(dir.path().to_owned()),
-            files: disc,
+            files: disk,
             checkpoint_interval: Duration::from_secs(3_600),
             replayed_upto: log.bounds().last.map(|last| LogIndex(last.index)),
             purged_upto: log.bounds().purged.map(|purged| LogIndex(purged.index)),

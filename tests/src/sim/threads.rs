@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tabularaft::store::os::threads::{Running, Threads, Turn, Worker};
+use tabularaft::store::os::threads::{Running, Step, Threads, Worker};
 
 use super::random::Random;
 
@@ -61,7 +61,7 @@ impl SimThreads {
             if lock(&slot.inner).next_ms > now_ms {
                 continue;
             }
-            if slot.turn() == Some(Turn::Worked) {
+            if slot.turn() == Some(Step::Worked) {
                 let state = &mut *lock(&self.state);
                 let takes = 1 + state.random.below(WORK_MS) + state.slow_ms;
                 lock(&slot.inner).next_ms = now_ms + takes;
@@ -80,7 +80,7 @@ impl SimThreads {
 
 impl Slot {
     /// `None`: it has ended, or is in the middle of its turn.
-    fn turn(&self) -> Option<Turn> {
+    fn turn(&self) -> Option<Step> {
         let mut inner = lock(&self.inner);
         let mut worker = match std::mem::replace(&mut inner.stage, Stage::Working) {
             Stage::Waiting(worker) => worker,
@@ -91,10 +91,10 @@ impl Slot {
         };
         // Nothing is locked while it works: it may ask whether it does.
         drop(inner);
-        let turn = worker.turn(false);
+        let turn = worker.step(false);
         let mut inner = lock(&self.inner);
         if matches!(inner.stage, Stage::Working) {
-            inner.stage = if turn == Turn::Ended { Stage::Ended } else { Stage::Waiting(worker) };
+            inner.stage = if turn == Step::Ended { Stage::Ended } else { Stage::Waiting(worker) };
         }
         Some(turn)
     }
@@ -120,7 +120,7 @@ struct Handle(Arc<Slot>);
 
 impl Running for Handle {
     fn help(&self) {
-        while self.0.turn() == Some(Turn::Worked) {}
+        while self.0.turn() == Some(Step::Worked) {}
     }
 
     fn join(&self) {

@@ -113,7 +113,7 @@ async fn measure(args: &Args) -> Result<(), Failure> {
     failures(&results)
 }
 
-/// What failed is in the page too; the exit code must tell of it.
+/// What failed is in the page too; the exit code must report it.
 fn failures(results: &[SceneResult]) -> Result<(), Failure> {
     let outcomes = results.iter().flat_map(|scene| &scene.workloads).flat_map(|workload| &workload.outcomes);
     let failed: Vec<_> = outcomes

@@ -1,6 +1,6 @@
 //! All targets, by where their bytes come from.
 
-mod disc;
+mod disk;
 mod schema;
 mod text;
 mod wire;
@@ -16,14 +16,14 @@ pub const TARGETS: &[Target] = &[
     Target { name: "bulk", run: wire::bulk },
     Target { name: "raft", run: wire::raft },
     Target { name: "admin", run: wire::admin },
-    Target { name: "log_entry", run: disc::log_entry },
-    Target { name: "log_file", run: disc::log_file },
-    Target { name: "log_end", run: disc::log_end },
-    Target { name: "batch", run: disc::batch },
-    Target { name: "copy_chunk", run: disc::copy_chunk },
-    Target { name: "image", run: disc::image },
-    Target { name: "identity", run: disc::identity },
-    Target { name: "backup", run: disc::backup },
+    Target { name: "log_entry", run: disk::log_entry },
+    Target { name: "log_file", run: disk::log_file },
+    Target { name: "log_end", run: disk::log_end },
+    Target { name: "batch", run: disk::batch },
+    Target { name: "copy_chunk", run: disk::copy_chunk },
+    Target { name: "snapshot_meta", run: disk::snapshot_meta },
+    Target { name: "identity", run: disk::identity },
+    Target { name: "backup", run: disk::backup },
     Target { name: "record", run: schema::record },
     Target { name: "record_json", run: schema::record_json },
     Target { name: "key", run: schema::key },

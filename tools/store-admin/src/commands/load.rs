@@ -8,8 +8,8 @@ use tabularaft::admin::TableInfo;
 use tabularaft::schema::TableName;
 use tokio::sync::mpsc;
 
+use super::in_flight::{InFlight, KeyedBatch, Sent, keys};
 use super::restore;
-use super::travelling::{KeyedBatch, Sent, Travelling, keys};
 use crate::args::{GlobalArgs, LoadArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::ndjson::{BadLine, Batches, RecordReader};
@@ -52,20 +52,20 @@ async fn one(global: &GlobalArgs, name: &TableName, file: &Path) -> Outcome {
 async fn load(table: OpenTable, file: &Path, input: Input, bar: &mut Bar) -> Outcome<u64> {
     let bytes_total = input.bytes;
     let mut batches = parse(input, &table.info);
-    let mut travelling = Travelling::new(table);
+    let mut in_flight = InFlight::new(table);
     let mut bad = None;
     while let Some(batch) = batches.recv().await {
         match batch {
-            Ok(batch) => travelling.send(batch).await,
+            Ok(batch) => in_flight.send(batch).await,
             Err(line) => bad = Some(line),
         }
-        let Sent { written, input_bytes, .. } = travelling.sent;
+        let Sent { written, input_bytes, .. } = in_flight.sent;
         bar.show(Amount { records: written, records_total: None, bytes: input_bytes, bytes_total });
-        if travelling.sent.refused.is_some() {
+        if in_flight.sent.refused.is_some() {
             break;
         }
     }
-    let Sent { written, refused, .. } = travelling.end().await;
+    let Sent { written, refused, .. } = in_flight.end().await;
     match (refused, bad) {
         (Some(refused), _) => Err(refused.failure(file, written)),
         (None, Some(bad)) => Err(bad_line(file, &bad, written)),

@@ -5,6 +5,7 @@ mod cluster;
 mod copy_table;
 mod demo;
 mod dump;
+mod in_flight;
 mod index;
 mod load;
 mod node_run;
@@ -14,7 +15,6 @@ mod restore;
 mod scan;
 mod secret;
 mod table;
-mod travelling;
 mod verify;
 mod watch;
 

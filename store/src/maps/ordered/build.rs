@@ -1,7 +1,7 @@
 use thiserror::Error;
 
-use crate::memory::heap::HeapTally;
-use crate::memory::page::{PAGE_BYTES, PageBuilder};
+use crate::maps::heap::HeapTally;
+use crate::maps::page::{PAGE_BYTES, PageBuilder};
 use crate::table::row::RowRef;
 
 use super::fences::{Fences, separator};
@@ -13,14 +13,14 @@ use super::node::{CHILDREN_MAX, Node, finish};
 /// The pages come out full, so the map is also as small as it can be.
 ///
 /// ```
-/// use tabularaft_store::{RowRef, memory::OrderedBuilder};
+/// use tabularaft_store::{RowRef, maps::OrderedBuilder};
 ///
 /// let mut builder = OrderedBuilder::new();
 /// builder.push(b"a", RowRef::new(1, None, b"first"))?;
 /// builder.push(b"b", RowRef::new(2, None, b"second"))?;
 /// assert!(builder.push(b"a", RowRef::new(3, None, b"again")).is_err());
 /// assert_eq!(builder.finish().len(), 2);
-/// # Ok::<(), tabularaft_store::memory::NotAscending>(())
+/// # Ok::<(), tabularaft_store::maps::NotAscending>(())
 /// ```
 #[derive(Default)]
 pub struct OrderedBuilder {

@@ -2,13 +2,13 @@
 
 use std::ops::Bound;
 
-use crate::memory::OrderedMap;
+use crate::maps::OrderedMap;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
 
 /// An overlay of records and deletions over an older state. Cloning shares everything.
 #[derive(Clone, Default)]
-pub(crate) struct Changes {
+pub(crate) struct Overlay {
     /// The older state is not used any more: the table was cleared or is new.
     whole: bool,
     puts: OrderedMap,
@@ -26,7 +26,7 @@ pub(crate) enum Overlaid<'a> {
     Unchanged,
 }
 
-impl Changes {
+impl Overlay {
     /// The changes that make up a table's whole content.
     pub(crate) fn whole() -> Self {
         Self { whole: true, ..Self::default() }

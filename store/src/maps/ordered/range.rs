@@ -1,7 +1,7 @@
 use std::iter::FusedIterator;
 use std::ops::Bound;
 
-use crate::memory::page::Page;
+use crate::maps::page::Page;
 use crate::table::row::RowRef;
 
 use super::node::Node;

@@ -1,6 +1,6 @@
 use std::iter::FusedIterator;
 
-use crate::memory::page::Page;
+use crate::maps::page::Page;
 use crate::table::row::RowRef;
 
 use super::trie::{Branch, Slot};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use tabularaft_schema::TableId;
 
-use crate::checkpoint::{DiscTable, Generation, TablesFile, layout};
+use crate::checkpoint::{DiskTable, Generation, TablesFile, layout};
 use crate::error::StoreError;
-use crate::memory::{MemoryTable, OrderedMap};
+use crate::maps::{MemoryTable, OrderedMap};
 use crate::table::row::RowRef;
 
 /// How much is gathered before it is written in one transaction, in key order: large enough that the sync at its end
@@ -14,7 +14,7 @@ use crate::table::row::RowRef;
 const TRANSACTION_BYTES: usize = 8 * 1024 * 1024;
 
 /// Fills one generation. Each transaction is durable when it ends, but nothing refers to the generation yet.
-pub(super) struct DiscWriter {
+pub(super) struct DiskWriter {
     file: Arc<TablesFile>,
     name: String,
     gathered: OrderedMap,
@@ -22,7 +22,7 @@ pub(super) struct DiscWriter {
     generation: Generation,
 }
 
-impl DiscWriter {
+impl DiskWriter {
     pub(super) fn new(file: &Arc<TablesFile>, table: TableId) -> Self {
         let generation = file.new_generation();
         Self {
@@ -54,9 +54,9 @@ impl DiscWriter {
     }
 
     /// Writes what is left, and returns the records as they are on disk.
-    pub(super) fn finish(mut self) -> Result<(Generation, Arc<DiscTable>), StoreError> {
+    pub(super) fn finish(mut self) -> Result<(Generation, Arc<DiskTable>), StoreError> {
         self.flush()?;
-        let table = self.file.disc_table(&self.file.read()?, &self.name)?;
+        let table = self.file.disk_table(&self.file.read()?, &self.name)?;
         let table = table.expect("the last transaction has created the table and only its holder removes it");
         Ok((self.generation, Arc::new(table)))
     }

@@ -2,43 +2,43 @@
 
 use std::sync::Arc;
 
-use crate::checkpoint::DiscTable;
+use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
-use crate::memory::MemoryTable;
-use crate::table::dirty_keys::ChangedKeys;
-use crate::table::disc_overlay::{Changes, Overlaid};
+use crate::maps::MemoryTable;
+use crate::table::dirty_keys::DirtyKeys;
+use crate::table::disk_overlay::{Overlaid, Overlay};
 use crate::table::range::{KeyBounds, Merged};
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
 
 /// The records of a disc-only copy: those on disk, and an overlay of changes that are not there yet.
 #[derive(Clone)]
-pub(crate) struct DiscRecords {
+pub(crate) struct DiskRecords {
     /// Changes since the checkpoint that is being written, or since the last one if none is.
-    pub(crate) pending: Changes,
+    pub(crate) pending: Overlay,
     /// Changes that the checkpoint being written will hold.
-    pub(crate) frozen: Option<Changes>,
+    pub(crate) frozen: Option<Overlay>,
     /// The last checkpoint; `None` if the table is not in it.
-    pub(crate) disc: Option<Arc<DiscTable>>,
+    pub(crate) disk: Option<Arc<DiskTable>>,
     pub(crate) len: u64,
     /// Keys and values together.
     pub(crate) bytes: u64,
 }
 
-impl DiscRecords {
+impl DiskRecords {
     /// A table that no checkpoint has yet.
     pub(crate) fn empty() -> Self {
-        Self { pending: Changes::whole(), frozen: None, disc: None, len: 0, bytes: 0 }
+        Self { pending: Overlay::whole(), frozen: None, disk: None, len: 0, bytes: 0 }
     }
 
     /// A table that is on disk as a whole.
-    pub(crate) fn of(disc: Arc<DiscTable>, len: u64, bytes: u64) -> Self {
-        Self { pending: Changes::default(), frozen: None, disc: Some(disc), len, bytes }
+    pub(crate) fn of(disk: Arc<DiskTable>, len: u64, bytes: u64) -> Self {
+        Self { pending: Overlay::default(), frozen: None, disk: Some(disk), len, bytes }
     }
 
     /// A table that was held in memory, and is on disk but for the keys that have changed since.
-    pub(crate) fn from_memory(records: &MemoryTable, changed: &ChangedKeys, disc: Arc<DiscTable>) -> Self {
-        let mut pending = if changed.is_whole() { Changes::whole() } else { Changes::default() };
+    pub(crate) fn from_memory(records: &MemoryTable, changed: &DirtyKeys, disk: Arc<DiskTable>) -> Self {
+        let mut pending = if changed.is_whole() { Overlay::whole() } else { Overlay::default() };
         if changed.is_whole() {
             records.iter().for_each(|(key, row)| pending.put(key, row));
         }
@@ -51,7 +51,7 @@ impl DiscRecords {
         Self {
             pending,
             frozen: None,
-            disc: Some(disc),
+            disk: Some(disk),
             len: records.len() as u64,
             bytes: records.payload_bytes() as u64,
         }
@@ -95,15 +95,15 @@ impl DiscRecords {
                 Overlaid::Unchanged => {}
             }
         }
-        self.disc.as_ref().map_or(Ok(None), |disc| disc.get(key))
+        self.disk.as_ref().map_or(Ok(None), |disk| disk.get(key))
     }
 
-    fn overlays(&self) -> impl Iterator<Item = &Changes> {
+    fn overlays(&self) -> impl Iterator<Item = &Overlay> {
         std::iter::once(&self.pending).chain(&self.frozen)
     }
 
     pub(crate) fn merged(&self, bounds: KeyBounds<'_>, reverse: bool) -> Result<Merged<'_>, StoreError> {
-        Merged::new(self.overlays(), self.disc.as_deref(), bounds, reverse)
+        Merged::new(self.overlays(), self.disk.as_deref(), bounds, reverse)
     }
 }
 

@@ -1,8 +1,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::memory::heap::{self, HeapTally};
-use crate::memory::page::{PAGE_BYTES, Page, PageBuilder};
+use crate::maps::heap::{self, HeapTally};
+use crate::maps::page::{PAGE_BYTES, Page, PageBuilder};
 use crate::table::row::{Row, RowRef};
 
 use super::fences::{Fences, head, separator};
@@ -23,7 +23,7 @@ const JOINED_BYTES_MAX: usize = PAGE_BYTES * 3 / 4;
 ///
 /// Invariants: `children.len() == page.len() + 1` and `children.len() >= 2` in an inner node; separator `i` is above all
 /// keys under child `i` and not above any under child `i + 1`; all leaves are equally deep; no leaf but the root is
-/// empty; the page's note is the number of bytes that the node's fences share.
+/// empty; the page's prefix length is the number of bytes that the node's fences share.
 #[derive(Clone, Default)]
 pub(super) struct Node {
     page: Page,
@@ -74,7 +74,7 @@ impl Node {
     /// The position of the key in this node's page, or where it would be inserted.
     #[inline]
     pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        self.page.find(head(key, self.page.note()), key)
+        self.page.find(head(key, self.page.prefix_len()), key)
     }
 
     /// Which child leads to the key.
@@ -113,7 +113,7 @@ impl Node {
         fences: Fences<'_>,
         tally: &mut HeapTally,
     ) -> (Option<Row>, Vec<Sibling>) {
-        let head = head(key, self.page.note());
+        let head = head(key, self.page.prefix_len());
         tally.sub(self.page.heap_bytes());
         let mut appends = false;
         let replaced = match self.page.find(head, key) {
@@ -152,7 +152,7 @@ impl Node {
         let appends = fences.is_last() && position + 1 == children.len();
         for (offset, Sibling { separator, node }) in siblings.into_iter().enumerate() {
             let position = position + offset;
-            self.page.insert(position, head(&separator, self.page.note()), &separator, RowRef::EMPTY);
+            self.page.insert(position, head(&separator, self.page.prefix_len()), &separator, RowRef::EMPTY);
             children.insert(position + 1, node);
         }
         let mut grown = Vec::new();
@@ -221,7 +221,12 @@ impl Node {
         tally.add(joined.heap_bytes());
         children.insert(left_position, joined);
         if let Some(Sibling { separator, node }) = sibling {
-            self.page.insert(left_position, head(&separator, self.page.note()), &separator, RowRef::EMPTY);
+            self.page.insert(
+                left_position,
+                head(&separator, self.page.prefix_len()),
+                &separator,
+                RowRef::EMPTY,
+            );
             tally.add(node.heap_bytes());
             children.insert(left_position + 1, node);
         }
@@ -239,7 +244,7 @@ impl Node {
     /// Checks the invariants below this node; returns its height and the heap it takes.
     #[cfg(test)]
     pub(super) fn check_and_recount_heap_bytes(&self, fences: Fences<'_>) -> (usize, usize) {
-        assert_eq!(self.page.note(), fences.shared_bytes());
+        assert_eq!(self.page.prefix_len(), fences.shared_bytes());
         assert!((0..self.page.len()).all(|position| fences.enclose(self.page.key(position))));
         assert!((1..self.page.len()).all(|position| self.page.key(position - 1) < self.page.key(position)));
         assert!(!self.page.is_oversize() || self.children.is_some());

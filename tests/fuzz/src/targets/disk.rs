@@ -29,14 +29,14 @@ pub(super) fn copy_chunk(bytes: &[u8]) {
     store::chunk(bytes);
 }
 
-/// An image of the whole store.
-pub(super) fn image(bytes: &[u8]) {
-    store::image(bytes);
+/// A snapshot of the whole store.
+pub(super) fn snapshot_meta(bytes: &[u8]) {
+    store::snapshot_meta(bytes);
 }
 
 /// A segment of the log. The checksums of the header and the first frame are corrected, or no input would pass them.
 pub(super) fn log_file(bytes: &[u8]) {
-    let dir = tempfile::tempdir_in(memory()).expect("a temporary directory");
+    let dir = tempfile::tempdir_in(tmpfs_dir()).expect("a temporary directory");
     fs::write(dir.path().join("00000001.log"), with_checksums(bytes.to_vec())).expect("a file in it");
     let options = LogOptions {
         segment_bytes: 4_096,
@@ -58,7 +58,7 @@ pub(super) fn log_end(bytes: &[u8]) {
         seal_header(&mut sealed, slot * 64, 56);
     }
     for note in [bytes, &sealed] {
-        let dir = tempfile::tempdir_in(memory()).expect("a temporary directory");
+        let dir = tempfile::tempdir_in(tmpfs_dir()).expect("a temporary directory");
         fs::write(dir.path().join("end"), note).expect("a file in it");
         if let Ok((log, _)) =
             RaftLog::open(dir.path(), LogOptions { segment_bytes: 4_096, ..LogOptions::default() })
@@ -98,7 +98,7 @@ fn put(bytes: &mut [u8], at: usize, value: u32) {
 
 /// The body of an identity file, under a first line whose checksum fits, and the same bytes as the whole file.
 pub(super) fn identity(bytes: &[u8]) {
-    let dir = tempfile::tempdir_in(memory()).expect("a temporary directory");
+    let dir = tempfile::tempdir_in(tmpfs_dir()).expect("a temporary directory");
     let file = dir.path().join("identity");
     fs::write(&file, bytes).expect("a file in it");
     let _ = Identity::load(dir.path());
@@ -147,7 +147,7 @@ fn with_frame_checksums(mut bytes: Vec<u8>) -> Vec<u8> {
 }
 
 /// Files of fuzzers are better off in memory, where there is such a place.
-fn memory() -> PathBuf {
+fn tmpfs_dir() -> PathBuf {
     let memory = PathBuf::from("/dev/shm");
     if memory.is_dir() { memory } else { std::env::temp_dir() }
 }

@@ -1,6 +1,6 @@
 use std::ops::Bound;
 
-use crate::memory::heap::HeapTally;
+use crate::maps::heap::HeapTally;
 use crate::table::row::{Row, RowRef};
 
 use super::fences::Fences;
@@ -113,7 +113,7 @@ impl OrderedMap {
 
     /// Checks the invariants of the tree and counts its heap again.
     #[cfg(test)]
-    pub(in crate::memory) fn check_and_recount_heap_bytes(&self) -> usize {
+    pub(in crate::maps) fn check_and_recount_heap_bytes(&self) -> usize {
         let (_, heap_bytes) = self.root.check_and_recount_heap_bytes(Fences::default());
         heap_bytes
     }

@@ -1,6 +1,6 @@
 use crate::error::StoreError;
-use crate::memory::heap::HeapTally;
-use crate::memory::page::{
+use crate::maps::heap::HeapTally;
+use crate::maps::page::{
     PAGE_BYTES, Page, PageBuilder, key_of_record, page_bytes, row_of_record, write_record,
 };
 use crate::os::threads::{self, Threads};
@@ -22,7 +22,7 @@ const PARTS_PER_SLOT: usize = 1 << (PART_BITS - BRANCH_BITS_MAX);
 /// While it builds the map it holds the records twice; it frees each part that is done.
 ///
 /// ```
-/// use tabularaft_store::{RowRef, memory::HashedBuilder};
+/// use tabularaft_store::{RowRef, maps::HashedBuilder};
 ///
 /// let mut builder = HashedBuilder::new();
 /// builder.push(b"b", RowRef::new(1, None, b"first"));
@@ -67,7 +67,7 @@ impl HashedBuilder {
 
     /// A builder of a map in which keys collide, since only these bits of their hashes count.
     #[cfg(test)]
-    pub(in crate::memory) fn with_hash_mask(mask: u32) -> Self {
+    pub(in crate::maps) fn with_hash_mask(mask: u32) -> Self {
         Self::with_hashing(Hashing::with_mask(mask))
     }
 
@@ -226,45 +226,45 @@ impl TrieBuilder {
         Self { hashing, parts, page: PageBuilder::default(), tally: HeapTally::default() }
     }
 
-    /// The slot for these records, whose hashes have `note` bits in common.
-    fn slot(&mut self, places: &[Slice], note: u32) -> Slot {
+    /// The slot for these records, whose hashes have `prefix_len` bits in common.
+    fn slot(&mut self, places: &[Slice], prefix_len: u32) -> Slot {
         if fits_a_page(places) {
-            return Slot::Page(self.page(places, note));
+            return Slot::Page(self.page(places, prefix_len));
         }
         let mut leaves = Vec::new();
-        self.cut(places, note, note + BRANCH_BITS_MAX, &mut leaves);
-        if note == PART_BITS {
+        self.cut(places, prefix_len, prefix_len + BRANCH_BITS_MAX, &mut leaves);
+        if prefix_len == PART_BITS {
             self.forget_part(places);
         }
-        let bits = leaves.iter().map(|(_, leaf_note)| leaf_note - note).max().unwrap_or(0);
-        let repeated = |(slot, leaf_note): (Slot, u32)| {
-            let times = 1 << (note + bits - leaf_note);
+        let bits = leaves.iter().map(|(_, leaf_prefix_len)| leaf_prefix_len - prefix_len).max().unwrap_or(0);
+        let repeated = |(slot, leaf_prefix_len): (Slot, u32)| {
+            let times = 1 << (prefix_len + bits - leaf_prefix_len);
             std::iter::repeat_n(slot, times)
         };
         Slot::Branch(self.branch(leaves.into_iter().flat_map(repeated).collect()))
     }
 
     /// Cuts the records by one bit after the other until each part fits a page, or the branch has no bits left.
-    fn cut(&mut self, places: &[Slice], note: u32, note_max: u32, leaves: &mut Vec<(Slot, u32)>) {
-        if note == note_max || fits_a_page(places) {
-            let slot = self.slot(places, note);
-            leaves.push((slot, note));
+    fn cut(&mut self, places: &[Slice], prefix_len: u32, prefix_len_max: u32, leaves: &mut Vec<(Slot, u32)>) {
+        if prefix_len == prefix_len_max || fits_a_page(places) {
+            let slot = self.slot(places, prefix_len);
+            leaves.push((slot, prefix_len));
             return;
         }
-        let bit = 1_u32 << (u32::BITS - 1 - note);
+        let bit = 1_u32 << (u32::BITS - 1 - prefix_len);
         let middle = places.partition_point(|place| place.hash & bit == 0);
         let (low, high) = places.split_at(middle);
-        self.cut(low, note + 1, note_max, leaves);
-        self.cut(high, note + 1, note_max, leaves);
+        self.cut(low, prefix_len + 1, prefix_len_max, leaves);
+        self.cut(high, prefix_len + 1, prefix_len_max, leaves);
     }
 
-    fn page(&mut self, places: &[Slice], note: u32) -> Page {
+    fn page(&mut self, places: &[Slice], prefix_len: u32) -> Page {
         for place in places {
             let part = self.parts.get(part_of(place.hash)).expect("there is a part for all leading bits");
             self.page.push_record(place.of(&part.records));
         }
         let hashing = self.hashing;
-        let page = self.page.finish(note, |key| hashing.hash(key));
+        let page = self.page.finish(prefix_len, |key| hashing.hash(key));
         self.tally.add(page.heap_bytes());
         page
     }

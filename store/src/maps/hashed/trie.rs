@@ -8,8 +8,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::memory::heap::{self, HeapTally};
-use crate::memory::page::{PAGE_BYTES, Page, PageBuilder};
+use crate::maps::heap::{self, HeapTally};
+use crate::maps::page::{PAGE_BYTES, Page, PageBuilder};
 use crate::table::row::{Row, RowRef};
 
 use super::hashing::Hashing;
@@ -23,7 +23,7 @@ const JOINED_BYTES_MAX: usize = PAGE_BYTES / 2;
 /// What one value of a branch's bits leads to.
 #[derive(Clone)]
 pub(super) enum Slot {
-    /// Records; the page's note is the number of leading hash bits that it covers.
+    /// Records; the page's prefix length is the number of leading hash bits that it covers.
     Page(Page),
     /// The next bits decide.
     Branch(Branch),
@@ -82,7 +82,7 @@ impl Branch {
     /// The slots that lead to the page which is found at `position`.
     #[inline]
     pub(super) fn slots_of(&self, page: &Page, position: usize, consumed: u32) -> Range<usize> {
-        let count = 1 << (consumed + self.bits() - page.note());
+        let count = 1 << (consumed + self.bits() - page.prefix_len());
         let start = position & !(count - 1);
         start..start + count
     }
@@ -127,7 +127,7 @@ impl Branch {
             return;
         }
         let page = page.clone();
-        let bits_used = page.note();
+        let bits_used = page.prefix_len();
         if bits_used < consumed + self.bits() {
             tally.sub(page.heap_bytes());
             let group = self.slots_of(&page, position, consumed);
@@ -185,7 +185,7 @@ impl Branch {
     ) -> Option<Row> {
         let bits = self.bits();
         let Slot::Page(page) = self.slots_mut().get_mut(position)? else { return None };
-        if page.note() == consumed + bits {
+        if page.prefix_len() == consumed + bits {
             // The page has only this slot, so it can be changed in place unless another version shares it.
             return change(page);
         }
@@ -199,7 +199,7 @@ impl Branch {
     /// Joins the page at `position` with the one that differs from it in the last bit only, as long as both are small.
     fn join_small(&mut self, position: usize, consumed: u32, hashing: Hashing, tally: &mut HeapTally) {
         let Some(Slot::Page(page)) = self.slots.get(position) else { return };
-        if page.note() == consumed {
+        if page.prefix_len() == consumed {
             if self.slots.len() > 1 {
                 tally.sub(self.heap_bytes());
                 *self = Self::of(vec![Slot::Page(page.clone())]);
@@ -209,7 +209,7 @@ impl Branch {
         }
         let group = self.slots_of(page, position, consumed);
         let Some(Slot::Page(other)) = self.slots.get(group.start ^ group.len()) else { return };
-        if other.note() != page.note() || page.bytes() + other.bytes() > JOINED_BYTES_MAX {
+        if other.prefix_len() != page.prefix_len() || page.bytes() + other.bytes() > JOINED_BYTES_MAX {
             return;
         }
         let (low, high) = if position & group.len() == 0 { (page, other) } else { (other, page) };
@@ -224,7 +224,7 @@ impl Branch {
     /// The page that covers all hashes that lead here, if there is one.
     fn only_page(&self, consumed: u32) -> Option<Page> {
         match self.slots.first()? {
-            Slot::Page(page) if page.note() == consumed => Some(page.clone()),
+            Slot::Page(page) if page.prefix_len() == consumed => Some(page.clone()),
             _ => None,
         }
     }
@@ -242,7 +242,7 @@ impl Branch {
                     position += 1;
                 }
                 Slot::Page(page) => {
-                    assert!((consumed..=consumed + self.bits()).contains(&page.note()));
+                    assert!((consumed..=consumed + self.bits()).contains(&page.prefix_len()));
                     assert!(!page.is_oversize() || page.first_head() == page.last_head());
                     heap_bytes += page.heap_bytes();
                     position = self.slots_of(page, position, consumed).end;
@@ -310,13 +310,13 @@ fn take_from(page: &mut Page, hash: u32, key: &[u8], tally: &mut HeapTally) -> O
 /// Splits a page by the first bit that it does not cover yet.
 fn split(page: &Page, hashing: Hashing) -> (Page, Page) {
     let first = page.first_head().unwrap_or_default();
-    let bit = 1_u32 << (u32::BITS - 1 - page.note());
+    let bit = 1_u32 << (u32::BITS - 1 - page.prefix_len());
     let upper_half = (first & !(bit | (bit - 1))) | bit;
     let middle = page.heads_below(upper_half);
     let part = |range| {
         let mut part = PageBuilder::default();
         part.extend(page, range);
-        part.finish(page.note() + 1, |key| hashing.hash(key))
+        part.finish(page.prefix_len() + 1, |key| hashing.hash(key))
     };
     (part(0..middle), part(middle..page.len()))
 }
@@ -326,5 +326,5 @@ fn join(low: &Page, high: &Page, hashing: Hashing) -> Page {
     let mut joined = PageBuilder::default();
     joined.extend(low, 0..low.len());
     joined.extend(high, 0..high.len());
-    joined.finish(low.note() - 1, |key| hashing.hash(key))
+    joined.finish(low.prefix_len() - 1, |key| hashing.hash(key))
 }

@@ -14,7 +14,7 @@ use crate::table::row::{Row, RowRef};
 use crate::table::stored_record::StoredRecord;
 
 /// Records in the database file as of the commit at which this was opened; later commits are not visible.
-pub(crate) struct DiscTable {
+pub(crate) struct DiskTable {
     table: ReadOnlyTable<Bytes, Bytes>,
     name: Arc<str>,
     file: Arc<TablesFile>,
@@ -22,20 +22,20 @@ pub(crate) struct DiscTable {
 
 impl TablesFile {
     /// The records of a table as of the last commit; `None` if there are none under this name.
-    pub(crate) fn disc_table(
+    pub(crate) fn disk_table(
         self: &Arc<Self>,
         transaction: &ReadTransaction,
         name: &str,
-    ) -> Result<Option<DiscTable>, StoreError> {
+    ) -> Result<Option<DiskTable>, StoreError> {
         match transaction.open_table(layout::records(name)) {
-            Ok(table) => Ok(Some(DiscTable { table, name: name.into(), file: Arc::clone(self) })),
+            Ok(table) => Ok(Some(DiskTable { table, name: name.into(), file: Arc::clone(self) })),
             Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
             Err(error) => Err(self.failed("reading", error)),
         }
     }
 }
 
-impl DiscTable {
+impl DiskTable {
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Row>, StoreError> {
         integrity::guard(self.file.path(), "reading", || {
             let stored = self.table.get(key).map_err(|error| self.file.failed("reading", error))?;
@@ -76,16 +76,16 @@ impl DiscTable {
     }
 
     /// The records between two bounds, from both ends. Bounds that exclude each other give nothing.
-    pub(crate) fn range(&self, bounds: KeyBounds<'_>) -> Result<DiscRange, StoreError> {
+    pub(crate) fn range(&self, bounds: KeyBounds<'_>) -> Result<DiskRange, StoreError> {
         let range = integrity::guard(self.file.path(), "reading", || {
             self.table.range::<&[u8]>(bounds).map_err(|error| self.file.failed("reading", error))
         })?;
-        Ok(DiscRange { range, name: Arc::clone(&self.name), file: Arc::clone(&self.file), failed: false })
+        Ok(DiskRange { range, name: Arc::clone(&self.name), file: Arc::clone(&self.file), failed: false })
     }
 }
 
 /// Iterates over records on disk; each is checked against its checksum.
-pub(crate) struct DiscRange {
+pub(crate) struct DiskRange {
     range: Range<'static, Bytes, Bytes>,
     name: Arc<str>,
     file: Arc<TablesFile>,
@@ -95,7 +95,7 @@ pub(crate) struct DiscRange {
 type Stored =
     Result<(redb::AccessGuard<'static, Bytes>, redb::AccessGuard<'static, Bytes>), redb::StorageError>;
 
-impl DiscRange {
+impl DiskRange {
     /// The next record from one of the ends. After damage there is none: an iterator that continued could return
     /// the same damage again and again.
     fn take(
@@ -119,7 +119,7 @@ impl DiscRange {
     }
 }
 
-impl Iterator for DiscRange {
+impl Iterator for DiskRange {
     type Item = Result<StoredRecord<'static>, StoreError>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -127,7 +127,7 @@ impl Iterator for DiscRange {
     }
 }
 
-impl DoubleEndedIterator for DiscRange {
+impl DoubleEndedIterator for DiskRange {
     fn next_back(&mut self) -> Option<Self::Item> {
         self.take(Range::next_back)
     }

@@ -1,5 +1,5 @@
-use crate::memory::heap::HeapTally;
-use crate::memory::page::Page;
+use crate::maps::heap::HeapTally;
+use crate::maps::page::Page;
 use crate::table::row::{Row, RowRef};
 
 use super::hashing::Hashing;
@@ -52,13 +52,13 @@ impl HashedMap {
 
     /// A map in which keys collide, since only these bits of their hashes count.
     #[cfg(test)]
-    pub(in crate::memory) fn with_hash_mask(mask: u32) -> Self {
+    pub(in crate::maps) fn with_hash_mask(mask: u32) -> Self {
         Self::with_hashing(Hashing::with_mask(mask))
     }
 
     /// Counts the heap of the map again.
     #[cfg(test)]
-    pub(in crate::memory) fn recount_heap_bytes(&self) -> usize {
+    pub(in crate::maps) fn recount_heap_bytes(&self) -> usize {
         self.root.recount_heap_bytes(0)
     }
 

@@ -17,7 +17,7 @@ use crate::output;
 use crate::session::OpenTable;
 
 /// Enough to keep the node busy while other batches are in flight.
-const TRAVELLING_MAX: usize = 4;
+const IN_FLIGHT_MAX: usize = 4;
 
 /// A batch and the hashes of its keys.
 pub(super) struct KeyedBatch {
@@ -75,7 +75,7 @@ struct Arrived {
     written: Result<(), AdminError>,
 }
 
-pub(super) struct Travelling {
+pub(super) struct InFlight {
     table: Arc<OpenTable>,
     batches: JoinSet<Arrived>,
     /// The keys of each batch in flight, by its first line.
@@ -83,7 +83,7 @@ pub(super) struct Travelling {
     pub(super) sent: Sent,
 }
 
-impl Travelling {
+impl InFlight {
     pub(super) fn new(table: OpenTable) -> Self {
         let (batches, keys) = (JoinSet::new(), BTreeMap::new());
         Self { table: Arc::new(table), batches, keys, sent: Sent::default() }
@@ -92,8 +92,7 @@ impl Travelling {
     /// Sends a batch, once there is room and no record with one of its keys is in flight. After a refusal nothing
     /// is sent.
     pub(super) async fn send(&mut self, KeyedBatch { keys, batch }: KeyedBatch) {
-        while self.batches.len() >= TRAVELLING_MAX
-            || self.keys.values().any(|other| !other.is_disjoint(&keys))
+        while self.batches.len() >= IN_FLIGHT_MAX || self.keys.values().any(|other| !other.is_disjoint(&keys))
         {
             self.arrive().await;
         }

@@ -1,13 +1,13 @@
 //! A page: some records, sorted and packed into one shared allocation.
 //!
 //! ```text
-//! count: u32 | note: u32 | entries: count × (end: u32, head: u32) | key length, key, row | key length, key, row | …
+//! count: u32 | prefix_len: u32 | entries: count × (end: u32, head: u32) | key length, key, row | key length, key, row | …
 //! ```
 //!
 //! Records sort by (head, key). The head is four bytes that stand for the key in comparisons. A search reads the
 //! entries, which lie side by side and are loaded into the cache together, and then one record. The map defines the
-//! head and the note: ordered maps take the key bytes after those that all keys of the page share and note how many
-//! these are, hashed maps take the key's hash and note how many leading bits of it the page covers.
+//! head and the prefix length: ordered maps take the key bytes after those that all keys of the page share and store how many
+//! these are, hashed maps take the key's hash and store how many leading bits of it the page covers.
 //!
 //! Packing beats one allocation per record in three ways: it takes less memory, scans run through memory in order, and a
 //! copy of a page is one `memcpy` instead of an atomic increment on a cold cache line for each of its records.
@@ -40,7 +40,7 @@ pub(super) struct Page {
 /// The sections of a page.
 #[derive(Clone, Copy)]
 struct Parts<'a> {
-    note: u32,
+    prefix_len: u32,
     entries: &'a [Entry],
     records: &'a [u8],
 }
@@ -59,8 +59,8 @@ impl Page {
         self.len() == 0
     }
 
-    pub(super) fn note(&self) -> u32 {
-        self.parts().note
+    pub(super) fn prefix_len(&self) -> u32 {
+        self.parts().prefix_len
     }
 
     /// Length of the page itself, without what the allocator adds.
@@ -180,7 +180,7 @@ impl Page {
         let count = old.entries.len() - removed.len() + usize::from(added.is_some());
         let records_bytes = old.records.len() - gap.len() + added_bytes;
         let page = build(FRONT_BYTES + count * ENTRY_BYTES + records_bytes, |page| {
-            page.extend_from_slice(&front(count, old.note));
+            page.extend_from_slice(&front(count, old.prefix_len));
             page.extend_from_slice(before(old.entries, removed.start).as_flattened());
             if let Some(added) = added {
                 page.extend_from_slice(&entry(added.head, gap.start + added_bytes));
@@ -205,7 +205,7 @@ impl Page {
     }
 }
 
-/// An empty page with note 0.
+/// An empty page with prefix length 0.
 impl Default for Page {
     fn default() -> Self {
         Self { bytes: Arc::from([0; FRONT_BYTES]) }
@@ -216,10 +216,10 @@ impl<'a> Parts<'a> {
     #[inline]
     fn of(bytes: &'a [u8]) -> Option<Self> {
         let (count, rest) = bytes.split_first_chunk::<4>()?;
-        let (note, rest) = rest.split_first_chunk::<4>()?;
+        let (prefix_len, rest) = rest.split_first_chunk::<4>()?;
         let count = u32::from_le_bytes(*count) as usize;
         let (entries, records) = rest.split_at_checked(count * ENTRY_BYTES)?;
-        Some(Self { note: u32::from_le_bytes(*note), entries: entries.as_chunks().0, records })
+        Some(Self { prefix_len: u32::from_le_bytes(*prefix_len), entries: entries.as_chunks().0, records })
     }
 
     #[inline]
@@ -319,9 +319,9 @@ impl PageBuilder {
     }
 
     /// Builds the page and leaves the builder empty.
-    pub(super) fn finish(&mut self, note: u32, head_of: impl Fn(&[u8]) -> u32) -> Page {
+    pub(super) fn finish(&mut self, prefix_len: u32, head_of: impl Fn(&[u8]) -> u32) -> Page {
         let bytes = build(self.bytes(), |page| {
-            page.extend_from_slice(&front(self.len(), note));
+            page.extend_from_slice(&front(self.len(), prefix_len));
             let mut start = 0;
             for &end in &self.ends {
                 let record = self.records.get(start..end).and_then(split_key);
@@ -353,8 +353,8 @@ fn build(page_bytes: usize, write: impl FnOnce(&mut Vec<u8>)) -> Arc<[u8]> {
     })
 }
 
-fn front(count: usize, note: u32) -> [u8; FRONT_BYTES] {
-    (u64::from(small(count)) | u64::from(note) << 32).to_le_bytes()
+fn front(count: usize, prefix_len: u32) -> [u8; FRONT_BYTES] {
+    (u64::from(small(count)) | u64::from(prefix_len) << 32).to_le_bytes()
 }
 
 fn entry(head: u32, end: usize) -> Entry {

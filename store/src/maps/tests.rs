@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use proptest::prelude::*;
 
 use crate::data_dir::incarnation::Incarnation;
-use crate::memory::{HashedBuilder, HashedMap, MemoryTable, OrderedBuilder, OrderedMap};
+use crate::maps::{HashedBuilder, HashedMap, MemoryTable, OrderedBuilder, OrderedMap};
 use crate::os::threads::OsThreads;
 use crate::table::row::{Row, RowRef};
 
@@ -377,7 +377,7 @@ fn ends_of_an_empty_map_are_none() {
 }
 
 #[test]
-fn readers_see_whole_versions_while_the_writer_goes_on() {
+fn readers_see_whole_versions_while_the_writer_continues() {
     const RECORDS: u64 = 2000;
     const VERSIONS: u64 = 40;
     for mut table in [MemoryTable::ordered(), MemoryTable::hashed()] {

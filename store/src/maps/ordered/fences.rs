@@ -1,4 +1,4 @@
-use crate::memory::page::Page;
+use crate::maps::page::Page;
 
 /// The separators left and right of a node: `low <= key < high` for every key that a search leads there.
 ///
