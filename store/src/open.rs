@@ -7,7 +7,7 @@ use tabularaft_schema::{CopyMode, Table};
 
 use crate::apply::writer_state::{State, Unsaved};
 use crate::checkpoint::layout::{self, SavedTable};
-use crate::checkpoint::{self, DiscTable, LoadedCheckpoint, StoreFailure, TablesFile};
+use crate::checkpoint::{self, DiskTable, LoadedCheckpoint, StoreFailure, TablesFile};
 use crate::entry::position::{LogIndex, Position};
 use crate::error::StoreError;
 use crate::history::Recorder;
@@ -15,18 +15,16 @@ use crate::options::StoreOptions;
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::snapshot::retained_tables::RetainedTables;
-use crate::table::disc_records::DiscRecords;
+use crate::table::disk_records::DiskRecords;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::{Body, Saved, TableState};
 
-/// The state as of the last checkpoint, the file it came from, and its position.
-pub(crate) type Opened = (State, Option<Arc<TablesFile>>, Option<Position>);
-
+/// The state as of the last checkpoint.
 pub(crate) fn open(
     options: &StoreOptions,
     failure: &Arc<StoreFailure>,
     retained: Option<RetainedTables>,
-) -> Result<Opened, StoreError> {
+) -> Result<State, StoreError> {
     let file = options.dir.as_deref().map(|dir| open_file(dir, options, failure)).transpose()?;
     let local = LocalTables::new(options, failure);
     let loaded = file.as_ref().map(checkpoint::load).transpose()?.flatten();
@@ -34,7 +32,7 @@ pub(crate) fn open(
     if let (Some(file), Some(purged)) = (&file, options.purged_upto) {
         reaches(file.path(), cluster.applied.map(Position::log_index), purged)?;
     }
-    let mut state = State::new(options.node.clone(), cluster, file.clone(), local, options.load_buffer_bytes);
+    let mut state = State::new(options.node.clone(), cluster, file, local, options.load_buffer_bytes);
     // Tables that are newer than both log and checkpoint are dropped: the log may get other entries up to there.
     let reached = state.applied_index().max(options.replayed_upto.unwrap_or_default());
     state.retained = retained.filter(|retained| retained.upto <= reached);
@@ -47,8 +45,7 @@ pub(crate) fn open(
     }
     state.unsaved = Unsaved::default();
     state.recorder = Recorder::new(options.history_bytes > 0);
-    let checkpointed = state.cluster.applied;
-    Ok((state, file, checkpointed))
+    Ok(state)
 }
 
 fn open_file(
@@ -85,10 +82,10 @@ fn load_tables(
         let Some(mode) = table.mode_on(&state.node) else { continue };
         match (loaded.saved.get(&table.id), loaded.tables.get(&table.id)) {
             _ if table.def.options.local_content => state.create_table(table, mode, applied)?,
-            (Some(saved), Some(disc)) => {
+            (Some(saved), Some(disk)) => {
                 // Its memory is free before the records are read again.
                 drop(state.retained.as_mut().and_then(|retained| retained.take(table.id)));
-                state.insert_table(loaded_table(table, mode, saved, disc, threads)?);
+                state.insert_table(loaded_table(table, mode, saved, disk, threads)?);
             }
             _ => state.await_records(table, mode, applied),
         }
@@ -100,18 +97,18 @@ fn loaded_table(
     table: &Table,
     mode: CopyMode,
     saved: &SavedTable,
-    disc: &Arc<DiscTable>,
+    disk: &Arc<DiskTable>,
     threads: &dyn Threads,
 ) -> Result<TableState, StoreError> {
     let body = match mode {
-        CopyMode::DiscOnly => Body::Disc(DiscRecords::of(Arc::clone(disc), disc.len()?, saved.bytes)),
-        _ => Body::memory(checkpoint::load_memory(&table.def, disc, threads)?, false),
+        CopyMode::DiscOnly => Body::Disk(DiskRecords::of(Arc::clone(disk), disk.len()?, saved.bytes)),
+        _ => Body::in_memory(checkpoint::load_memory(&table.def, disk, threads)?, false),
     };
-    let on_disc = Saved { generation: Some(saved.generation), unreferred: None, in_checkpoint: true };
+    let on_disk = Saved { generation: Some(saved.generation), unreferred: None, in_checkpoint: true };
     let mut state = TableState {
         body,
         from: saved.from,
-        saved: mode.is_on_disc().then_some(on_disc),
+        saved: mode.is_on_disk().then_some(on_disk),
         ..TableState::empty(table.id, Arc::clone(&table.def), mode, saved.from, None)
     };
     state.indexes.want_all();

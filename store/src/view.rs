@@ -11,7 +11,6 @@ use crate::entry::request::{RequestId, Seen};
 use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::membership::SystemState;
 use crate::replicated::version_clock::ClockMark;
-use crate::snapshot::meta;
 use crate::table::view::TableView;
 
 /// An immutable, consistent state of all tables that this node holds. Taking and holding one costs next to nothing;
@@ -31,6 +30,11 @@ impl View {
     /// The log index of the last entry that the view includes; 0 before the first.
     pub fn applied_index(&self) -> LogIndex {
         self.cluster.applied_index()
+    }
+
+    /// The Raft group whose log the view follows; always 0 so far.
+    pub fn group(&self) -> u32 {
+        self.cluster.group
     }
 
     /// All table definitions.
@@ -101,8 +105,8 @@ impl View {
     }
 
     /// Everything but the records, to be installed on another node together with copies of the tables of this view.
-    pub fn image(&self) -> Bytes {
-        meta::encode(&self.cluster)
+    pub fn snapshot_meta(&self) -> Bytes {
+        self.cluster.seal().into()
     }
 }
 

@@ -13,6 +13,7 @@ use crate::record::field_type::FieldType;
 use crate::record::json_text::read_json;
 use crate::record::shape::RecordShape;
 use crate::record::value::Value;
+use crate::record::value_codec::finite;
 
 impl RecordShape {
     /// The record as a JSON object, its fields in order.
@@ -68,17 +69,12 @@ impl Value {
             Self::Bool(value) => Json::from(*value),
             Self::U64(value) => Json::from(*value),
             Self::I64(value) => Json::from(*value),
-            Self::F64(value) => match serde_json::Number::from_f64(*value) {
-                Some(number) => Json::Number(number),
-                None => {
-                    return Err(RecordError::NotFinite { field: String::new(), found: value.to_string() });
-                }
-            },
+            Self::F64(value) => Json::from(finite(*value)?),
             Self::String(value) => Json::from(value.as_str()),
             Self::Bytes(value) => Json::from(BASE64.encode(value)),
             Self::List(values) => {
                 let item = |(place, value): (usize, &Self)| {
-                    value.to_json().map_err(|error| error.within_place(place))
+                    value.to_json().map_err(|error| error.within_item(place))
                 };
                 Json::Array(values.iter().enumerate().map(item).collect::<Result<_, _>>()?)
             }
@@ -109,7 +105,7 @@ impl FieldType {
             (Self::Optional(_), Json::Null) => Some(Value::Null),
             (Self::Optional(inner), json) => Some(inner.from_json(json)?),
             (Self::List(item), Json::Array(items)) => {
-                let item = |(place, json)| item.from_json(json).map_err(|error| error.within_place(place));
+                let item = |(place, json)| item.from_json(json).map_err(|error| error.within_item(place));
                 Some(Value::List(items.iter().enumerate().map(item).collect::<Result<_, _>>()?))
             }
             (Self::Map(item), Json::Object(items)) => {
@@ -124,7 +120,7 @@ impl FieldType {
         value.ok_or_else(|| RecordError::Mistyped {
             field: String::new(),
             expected: self.in_json(),
-            found: found(json),
+            found: describe(json),
         })
     }
 
@@ -190,7 +186,7 @@ const fn kind_name(json: &Json) -> &'static str {
 }
 
 /// Numbers are shown, since it is their range that is most often wrong; other content is not.
-fn found(json: &Json) -> String {
+fn describe(json: &Json) -> String {
     match json {
         Json::Number(number) => format!("the number {number}"),
         _ => kind_name(json).to_owned(),

@@ -7,13 +7,13 @@ use redb::WriteTransaction;
 use tabularaft_schema::TableId;
 
 use super::database::{Generation, TablesFile};
-use super::disc_table::DiscTable;
+use super::disk_table::DiskTable;
 use super::layout::{self, SavedTable, SavedTables};
 use crate::error::StoreError;
-use crate::memory::MemoryTable;
+use crate::maps::MemoryTable;
 use crate::replicated::cluster_state::ClusterState;
-use crate::table::dirty_keys::ChangedKeys;
-use crate::table::disc_overlay::Changes;
+use crate::table::dirty_keys::DirtyKeys;
+use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
 
 /// Everything that one checkpoint writes. It shares its records with the tables and takes none of their locks.
@@ -44,15 +44,15 @@ pub(crate) enum TableWork {
     /// All records go into a new generation.
     Whole(MemoryTable),
     /// The records under these keys, or their absence.
-    Keys { changed: ChangedKeys, records: MemoryTable },
+    Keys { changed: DirtyKeys, records: MemoryTable },
     /// The changes of a disc-only table; if they replace all of its records, they go into a new generation.
-    Overlay(Changes),
+    Overlay(Overlay),
 }
 
 /// A checkpoint that is on disk.
 pub(crate) struct Checkpointed {
     pub(crate) epoch: u64,
-    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiscTable>>)>,
+    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>,
 }
 
 impl CheckpointJob {
@@ -99,8 +99,8 @@ impl CheckpointJob {
                 generation.refer();
             }
             let name = layout::table_name(table.id, table.generation);
-            let disc = if table.reopen { file.disc_table(&transaction, &name)?.map(Arc::new) } else { None };
-            tables.insert(table.id, (table.generation, disc));
+            let disk = if table.reopen { file.disk_table(&transaction, &name)?.map(Arc::new) } else { None };
+            tables.insert(table.id, (table.generation, disk));
         }
         Ok(Checkpointed { epoch: self.epoch, tables })
     }
@@ -116,11 +116,7 @@ fn write_table(file: &TablesFile, transaction: &WriteTransaction, job: &TableJob
     match &job.work {
         TableWork::Nothing => {}
         TableWork::Whole(records) => {
-            let mut sorted: Vec<_> = records.iter().collect();
-            if records.as_ordered().is_none() {
-                sorted.sort_unstable_by_key(|(key, _)| *key);
-            }
-            for (key, row) in sorted {
+            for (key, row) in records.sorted() {
                 writer.put(key, Some(row))?;
             }
         }
@@ -136,7 +132,7 @@ fn write_table(file: &TablesFile, transaction: &WriteTransaction, job: &TableJob
             for key in changes.deleted_keys() {
                 writer.put(key, None)?;
             }
-            for (key, row) in changes.puts() {
+            for (key, row) in changes.puts().iter() {
                 writer.put(key, Some(row))?;
             }
         }

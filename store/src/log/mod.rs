@@ -35,8 +35,8 @@
 mod bounds;
 mod entry;
 mod error;
-mod fields;
 mod frame;
+mod little_endian;
 mod options;
 #[cfg(feature = "test-hooks")]
 mod power_loss;
@@ -51,7 +51,7 @@ mod table;
 mod tail_marker;
 mod writer;
 
-pub use entry::{Durability, LogBounds, LogEntry, LogStats, OnDone, Recovered, SyncedMark, TornTail};
+pub use entry::{Durability, LogBounds, LogEntry, OnDone, Recovered, SyncedMark, TornTail};
 pub use error::LogError;
 pub use options::LogOptions;
 #[cfg(feature = "test-hooks")]

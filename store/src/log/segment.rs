@@ -20,8 +20,8 @@ use bytes::Bytes;
 
 use super::LogError;
 use super::bounds::Bounds;
-use super::fields::u64_at;
 use super::frame::{FORMAT_VERSION, FrameBuilder, FrameHeader};
+use super::little_endian::u64_at;
 use super::record::Record;
 use crate::entry::position::Position;
 use crate::os::checksummed::{Header, put};
@@ -152,11 +152,6 @@ pub(super) fn list(dir: &Path, files: &dyn FileSystem) -> Result<Vec<u64>, LogEr
     }
     numbers.sort_unstable();
     Ok(numbers)
-}
-
-/// Deletes a segment's file. The caller syncs the directory afterwards.
-pub(super) fn remove(segment: &Segment, files: &dyn FileSystem) -> Result<(), LogError> {
-    files.remove_file(&segment.path).map_err(|error| LogError::io(&segment.path, "remove", 0, error))
 }
 
 pub(super) fn sync_dir(dir: &Path, files: &dyn FileSystem) -> Result<(), LogError> {

@@ -17,7 +17,7 @@ use super::shared::{Change, Group, Operation, Shared, Taken};
 use super::tail_marker::{Reach, TailMarker};
 use super::{LogError, LogOptions};
 use crate::entry::position::Position;
-use crate::os::threads::{Turn, Worker};
+use crate::os::threads::{Step, Worker};
 
 /// Groups up to this size get zeros written ahead of them.
 const ZERO_AHEAD_FRAME_BYTES_MAX: u64 = 64 * 1024;
@@ -112,8 +112,7 @@ impl Writer {
     /// Writes a group and runs its callbacks in order. Returns an error only after all callbacks concerned have
     /// received it.
     fn write(&mut self, group: Group) -> Result<(), LogError> {
-        let purges =
-            group.operations.iter().any(|op| matches!(op.change, Change::Purge(_) | Change::Reset(_)));
+        let purges = group.operations.iter().any(|op| matches!(op.change, Change::Purge(_)));
         let Group { mut operations, committed } = group;
         let written = self.write_frame(&operations, committed);
         self.report(&written, &mut operations, |operation| operation.needs_sync)?;
@@ -147,14 +146,14 @@ impl Writer {
         }
         let mut all_returned = true;
         for operation in operations.drain(..ready) {
-            all_returned &= tell(operation, outcome.clone());
+            all_returned &= run_callback(operation, outcome.clone());
         }
         let failure = outcome.clone().err().or_else(|| (!all_returned).then_some(LogError::CallbackPanicked));
         let Some(error) = failure else { return Ok(()) };
         self.shared.fail(error.clone());
         let poisoned = LogError::Poisoned { cause: Arc::new(error.clone()) };
         for operation in operations.drain(..).chain(self.shared.take_all()) {
-            tell(operation, Err(poisoned.clone()));
+            run_callback(operation, Err(poisoned.clone()));
         }
         Err(error)
     }
@@ -180,7 +179,6 @@ impl Writer {
             state.table.stored(entry.operation, entry.index, self.current.segment.number, offset + entry.at);
         }
         state.table.evict(self.options.cache_bytes);
-        state.stats.entries += placed.len() as u64;
         Ok(())
     }
 
@@ -200,7 +198,6 @@ impl Writer {
                 Change::Vote(vote) => _ = self.frame.push(&Record::Vote(vote)),
                 Change::TruncateAfter(kept) => _ = self.frame.push(&Record::TruncateAfter(*kept)),
                 Change::Purge(upto) => _ = self.frame.push(&Record::Purged(*upto)),
-                Change::Reset(purged) => _ = self.frame.push(&Record::Reset(*purged)),
                 Change::Sync | Change::Close => {}
             }
         }
@@ -229,8 +226,6 @@ impl Writer {
         self.zeroed_to = self.zeroed_to.max(self.current.end);
         let mut state = self.shared.lock();
         state.segment_room = self.capacity.saturating_sub(self.current.end);
-        state.stats.groups += 1;
-        state.stats.bytes += frame_bytes;
         state.segment_bytes += frame_bytes;
         Ok(offset)
     }
@@ -265,7 +260,6 @@ impl Writer {
 
     fn publish_synced(&self) {
         let mut state = self.shared.lock();
-        state.stats.syncs += 1;
         state.synced = SyncedMark { segment: self.current.segment.number, offset: self.synced_to };
     }
 
@@ -279,12 +273,12 @@ impl Writer {
         let committed = self.shared.lock().committed;
         self.put_frame(committed, true)?;
         self.sync()?;
-        self.note_end();
+        self.write_tail_marker();
         self.tail_marker.sync();
         Ok(())
     }
 
-    fn note_end(&mut self) {
+    fn write_tail_marker(&mut self) {
         let segment = self.current.segment.number;
         let mark = |offset| SyncedMark { segment, offset };
         self.tail_marker.note(Reach { written: mark(self.current.end), synced: mark(self.synced_to) });
@@ -335,7 +329,8 @@ impl Writer {
         }
         for number in unneeded {
             let Some(span) = self.finished.remove(&number) else { continue };
-            segment::remove(&span.segment, self.options.files.as_ref())?;
+            let path = &span.segment.path;
+            self.options.files.remove_file(path).map_err(|error| LogError::io(path, "remove", 0, error))?;
             let mut state = self.shared.lock();
             state.segments.remove(&number);
             state.segment_bytes -= span.end;
@@ -352,22 +347,22 @@ pub(super) struct WriterThread {
 
 impl Worker for WriterThread {
     /// Writes the next group. Ends when the log is closed, abandoned or has failed.
-    fn turn(&mut self, waits: bool) -> Turn {
+    fn step(&mut self, waits: bool) -> Step {
         let mut taken = self.shared.take_group(false);
         if matches!(taken, Taken::Nothing) {
             // No caller waits for this. While groups follow each other the next one shows that this one was
             // written.
-            lock(&self.writer).note_end();
+            lock(&self.writer).write_tail_marker();
             taken = self.shared.take_group(waits);
         }
         let group = match taken {
             Taken::Group(group) => group,
-            Taken::Nothing => return Turn::Idle,
-            Taken::Abandoned => return Turn::Ended,
+            Taken::Nothing => return Step::Idle,
+            Taken::Abandoned => return Step::Ended,
         };
         let closing = group.operations.iter().any(|operation| matches!(operation.change, Change::Close));
         let written = lock(&self.writer).write_taken(group);
-        if written.is_err() || closing { Turn::Ended } else { Turn::Worked }
+        if written.is_err() || closing { Step::Ended } else { Step::Worked }
     }
 }
 
@@ -377,7 +372,7 @@ pub(super) fn lock(writer: &Mutex<Writer>) -> MutexGuard<'_, Writer> {
 }
 
 /// Runs a callback; false if it panicked. One caller's bug must not leave the others waiting forever.
-fn tell(operation: Operation, outcome: Result<(), LogError>) -> bool {
+fn run_callback(operation: Operation, outcome: Result<(), LogError>) -> bool {
     catch_unwind(AssertUnwindSafe(|| (operation.done)(outcome))).is_ok()
 }
 
@@ -411,7 +406,6 @@ fn follow(marks: &mut Marks, change: &Change) {
         Change::Vote(vote) => marks.vote = Some(vote.clone()),
         Change::TruncateAfter(kept) => bounds.truncate_after(*kept),
         Change::Purge(upto) => bounds.purge(*upto),
-        Change::Reset(purged) => bounds.reset(*purged),
         Change::Sync | Change::Close => {}
     }
 }

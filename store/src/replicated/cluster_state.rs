@@ -35,6 +35,8 @@ pub(crate) struct ClusterState {
     pub(crate) clock: VersionClock,
     /// The term and number of the last batch that had one: what the next batch of this term must follow.
     pub(crate) last_batch: (u64, u64),
+    /// The Raft group whose log `applied` refers to; always 0 so far. `system` names the cluster and its recoveries.
+    pub(crate) group: u32,
 }
 
 impl ClusterState {
@@ -127,7 +129,8 @@ mod tests {
     }
 
     #[test]
-    fn lives_that_are_over_and_removed_nodes_write_nothing_and_are_not_remembered_however_many_there_were() {
+    fn incarnations_that_are_over_and_removed_nodes_write_nothing_and_are_not_remembered_however_many_there_were()
+     {
         let mut state = ClusterState::default();
         let request =
             |node, start| RequestId { incarnation: Incarnation { node, start: start << 32 }, sequence: 1 };

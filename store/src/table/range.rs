@@ -1,12 +1,11 @@
 //! Iterating over the records of a table, wherever they lie.
 
-use std::cmp::Ordering;
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 
-use crate::checkpoint::DiscTable;
+use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
-use crate::memory::{OrderedRange, TableIter};
-use crate::table::disc_overlay::Changes;
+use crate::maps::{OrderedRange, TableIter, excludes_all};
+use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
 use crate::table::stored_record::StoredRecord;
 
@@ -103,17 +102,7 @@ fn as_slices(bounds: &(Bound<Vec<u8>>, Bound<Vec<u8>>)) -> KeyBounds<'_> {
 
 /// Whether a key lies between the bounds.
 pub(crate) fn contains(bounds: KeyBounds<'_>, key: &[u8]) -> bool {
-    let above = match bounds.0 {
-        Bound::Included(low) => key >= low,
-        Bound::Excluded(low) => key > low,
-        Bound::Unbounded => true,
-    };
-    let below = match bounds.1 {
-        Bound::Included(high) => key <= high,
-        Bound::Excluded(high) => key < high,
-        Bound::Unbounded => true,
-    };
-    above && below
+    RangeBounds::<[u8]>::contains(&bounds, key)
 }
 
 /// Records on disk under up to two overlays of younger changes, in key order.
@@ -125,7 +114,7 @@ pub(crate) struct Merged<'a> {
 
 struct Level<'a> {
     /// The overlay that this level's records come from; `None` for the disk.
-    changes: Option<&'a Changes>,
+    changes: Option<&'a Overlay>,
     records: Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>,
     head: Option<StoredRecord<'a>>,
 }
@@ -133,8 +122,8 @@ struct Level<'a> {
 impl<'a> Merged<'a> {
     /// `overlays` are ordered from the youngest to the oldest; `disc` is below them.
     pub(crate) fn new(
-        overlays: impl Iterator<Item = &'a Changes>,
-        disc: Option<&DiscTable>,
+        overlays: impl Iterator<Item = &'a Overlay>,
+        disk: Option<&DiskTable>,
         bounds: KeyBounds<'_>,
         reverse: bool,
     ) -> Result<Self, StoreError> {
@@ -146,8 +135,8 @@ impl<'a> Merged<'a> {
             }
             whole |= changes.is_whole();
         }
-        if let Some(disc) = disc.filter(|_| !whole) {
-            levels.push(Level::of_disc(disc, bounds, reverse)?);
+        if let Some(disk) = disk.filter(|_| !whole) {
+            levels.push(Level::of_disk(disk, bounds, reverse)?);
         }
         Ok(Self { levels, reverse })
     }
@@ -187,16 +176,17 @@ impl<'a> Iterator for Merged<'a> {
 }
 
 impl<'a> Level<'a> {
-    fn of_changes(changes: &'a Changes, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+    fn of_changes(changes: &'a Overlay, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
         let range = TableRange::ordered(changes.puts().range(bounds), reverse, None);
         Self::new(Some(changes), Box::new(range))
     }
 
-    fn of_disc(disc: &DiscTable, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+    fn of_disk(disk: &DiskTable, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+        // The database rejects such bounds.
         if excludes_all(bounds) {
             return Self::new(None, Box::new(std::iter::empty()));
         }
-        let range = disc.range(bounds)?.map(as_short_lived);
+        let range = disk.range(bounds)?.map(as_short_lived);
         match reverse {
             false => Self::new(None, Box::new(range)),
             true => Self::new(None, Box::new(range.rev())),
@@ -204,7 +194,7 @@ impl<'a> Level<'a> {
     }
 
     fn new(
-        changes: Option<&'a Changes>,
+        changes: Option<&'a Overlay>,
         records: Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>,
     ) -> Result<Self, StoreError> {
         let mut level = Self { changes, records, head: None };
@@ -223,15 +213,4 @@ fn as_short_lived<'a>(
     record: Result<StoredRecord<'static>, StoreError>,
 ) -> Result<StoredRecord<'a>, StoreError> {
     record
-}
-
-/// Whether no key can lie between the bounds; the database rejects such bounds.
-fn excludes_all(bounds: KeyBounds<'_>) -> bool {
-    let (Bound::Included(low) | Bound::Excluded(low)) = bounds.0 else { return false };
-    let (Bound::Included(high) | Bound::Excluded(high)) = bounds.1 else { return false };
-    match low.cmp(high) {
-        Ordering::Less => false,
-        Ordering::Equal => !matches!(bounds, (Bound::Included(_), Bound::Included(_))),
-        Ordering::Greater => true,
-    }
 }

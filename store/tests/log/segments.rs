@@ -12,7 +12,7 @@ use crate::support::{
 };
 
 #[test]
-fn a_log_goes_on_over_many_segments_and_reopens_whole() {
+fn a_log_continues_over_many_segments_and_reopens_whole() {
     let dir = temp_dir();
     let (log, _) = open(dir.path());
     append_each(&log, 1, 0..200);
@@ -80,34 +80,19 @@ fn purging_deletes_whole_segments_and_keeps_vote_and_position() {
 }
 
 #[test]
-fn a_purge_beyond_the_end_and_a_reset_leave_an_empty_log_that_goes_on_there() {
-    for reset in [false, true] {
-        let dir = temp_dir();
-        let (log, _) = open(dir.path());
-        append_each(&log, 1, 0..100);
-        let target = Position::new(3, 500);
-        done(|tell| if reset { log.reset(target, tell) } else { log.purge(target, tell) }).unwrap();
-        assert!(log.append(vec![(entry(3, 100, b""), Durability::Synced)], Box::new(|_| {})).is_err());
-        append_each(&log, 3, 501..510);
-        drop(log);
-        let (log, recovered) = open(dir.path());
-        assert_eq!((recovered.purged, recovered.entries), (Some(target), 9));
-        assert_eq!(segments(dir.path()).len(), 1);
-        assert_eq!(log.position_at(500), Some(target));
-    }
-}
-
-#[test]
-fn a_reset_may_also_go_back() {
+fn a_purge_beyond_the_end_leaves_an_empty_log_that_continues_there() {
     let dir = temp_dir();
     let (log, _) = open(dir.path());
     append_each(&log, 1, 0..100);
-    done(|tell| log.reset(Position::new(2, 50), tell)).unwrap();
-    append_each(&log, 2, 51..60);
+    let target = Position::new(3, 500);
+    done(|tell| log.purge(target, tell)).unwrap();
+    assert!(log.append(vec![(entry(3, 100, b""), Durability::Synced)], Box::new(|_| {})).is_err());
+    append_each(&log, 3, 501..510);
     drop(log);
     let (log, recovered) = open(dir.path());
-    assert_eq!(recovered.first, Some(Position::new(2, 51)));
-    assert_eq!(log.bounds().last, Some(Position::new(2, 59)));
+    assert_eq!((recovered.purged, recovered.entries), (Some(target), 9));
+    assert_eq!(segments(dir.path()).len(), 1);
+    assert_eq!(log.position_at(500), Some(target));
 }
 
 #[test]
@@ -186,14 +171,14 @@ fn an_interrupted_creation_of_a_segment_is_cleaned_up() {
 
 #[test]
 fn a_crash_between_two_deletions_of_a_purge_is_made_good_at_the_next_open() {
-    let (dir, disc) = (temp_dir(), Arc::new(FaultyDisk::new()));
-    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disc.clone(), ..small_options() }).unwrap();
+    let (dir, disk) = (temp_dir(), Arc::new(FaultyDisk::new()));
+    let (log, _) = RaftLog::open(dir.path(), LogOptions { files: disk.clone(), ..small_options() }).unwrap();
     append_each(&log, 1, 0..200);
     // The write of the mark, its sync, then one deletion after the other.
-    disc.die_at_step(5);
+    disk.die_at_step(5);
     drop(done(|tell| log.purge(Position::new(1, 150), tell)));
     assert!(log.close().is_err());
-    assert!(disc.is_dead());
+    assert!(disk.is_dead());
     let left = segments(dir.path()).len();
     let (_log, recovered) = open(dir.path());
     assert_eq!(recovered.purged, Some(Position::new(1, 150)));

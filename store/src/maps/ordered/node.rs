@@ -1,8 +1,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::memory::heap::{self, HeapTally};
-use crate::memory::page::{PAGE_BYTES, Page, PageBuilder};
+use crate::maps::heap::{self, HeapTally};
+use crate::maps::page::{PAGE_BYTES, Page, PageBuilder};
 use crate::table::row::{Row, RowRef};
 
 use super::fences::{Fences, head, separator};
@@ -23,7 +23,7 @@ const JOINED_BYTES_MAX: usize = PAGE_BYTES * 3 / 4;
 ///
 /// Invariants: `children.len() == page.len() + 1` and `children.len() >= 2` in an inner node; separator `i` is above all
 /// keys under child `i` and not above any under child `i + 1`; all leaves are equally deep; no leaf but the root is
-/// empty; the page's note is the number of bytes that the node's fences share.
+/// empty; the page's prefix length is the number of bytes that the node's fences share.
 #[derive(Clone, Default)]
 pub(super) struct Node {
     page: Page,
@@ -48,7 +48,7 @@ impl Node {
         fences: Fences<'_>,
     ) -> Self {
         let mut page = PageBuilder::default();
-        separators.for_each(|separator| page.push(separator, NO_ROW));
+        separators.for_each(|separator| page.push(separator, RowRef::EMPTY));
         Self { page: finish(&mut page, fences), children: Some(children.into()) }
     }
 
@@ -74,7 +74,7 @@ impl Node {
     /// The position of the key in this node's page, or where it would be inserted.
     #[inline]
     pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        self.page.find(head(key, self.page.note()), key)
+        self.page.find(head(key, self.page.prefix_len()), key)
     }
 
     /// Which child leads to the key.
@@ -113,7 +113,7 @@ impl Node {
         fences: Fences<'_>,
         tally: &mut HeapTally,
     ) -> (Option<Row>, Vec<Sibling>) {
-        let head = head(key, self.page.note());
+        let head = head(key, self.page.prefix_len());
         tally.sub(self.page.heap_bytes());
         let mut appends = false;
         let replaced = match self.page.find(head, key) {
@@ -152,7 +152,7 @@ impl Node {
         let appends = fences.is_last() && position + 1 == children.len();
         for (offset, Sibling { separator, node }) in siblings.into_iter().enumerate() {
             let position = position + offset;
-            self.page.insert(position, head(&separator, self.page.note()), &separator, NO_ROW);
+            self.page.insert(position, head(&separator, self.page.prefix_len()), &separator, RowRef::EMPTY);
             children.insert(position + 1, node);
         }
         let mut grown = Vec::new();
@@ -221,7 +221,12 @@ impl Node {
         tally.add(joined.heap_bytes());
         children.insert(left_position, joined);
         if let Some(Sibling { separator, node }) = sibling {
-            self.page.insert(left_position, head(&separator, self.page.note()), &separator, NO_ROW);
+            self.page.insert(
+                left_position,
+                head(&separator, self.page.prefix_len()),
+                &separator,
+                RowRef::EMPTY,
+            );
             tally.add(node.heap_bytes());
             children.insert(left_position + 1, node);
         }
@@ -239,7 +244,7 @@ impl Node {
     /// Checks the invariants below this node; returns its height and the heap it takes.
     #[cfg(test)]
     pub(super) fn check_and_recount_heap_bytes(&self, fences: Fences<'_>) -> (usize, usize) {
-        assert_eq!(self.page.note(), fences.shared_bytes());
+        assert_eq!(self.page.prefix_len(), fences.shared_bytes());
         assert!((0..self.page.len()).all(|position| fences.enclose(self.page.key(position))));
         assert!((1..self.page.len()).all(|position| self.page.key(position - 1) < self.page.key(position)));
         assert!(!self.page.is_oversize() || self.children.is_some());
@@ -260,9 +265,6 @@ impl Node {
 
     /// A new root above this one, which has split.
     pub(super) fn grow(self, siblings: Vec<Sibling>, tally: &mut HeapTally) -> Self {
-        if siblings.is_empty() {
-            return self;
-        }
         let mut children = vec![self];
         let (separators, nodes): (Vec<_>, Vec<_>) =
             siblings.into_iter().map(|sibling| (sibling.separator, sibling.node)).unzip();
@@ -283,9 +285,6 @@ impl Node {
         }
     }
 }
-
-/// Separators are records without a row: only the key is used.
-const NO_ROW: RowRef<'static> = RowRef::EMPTY;
 
 /// The child for writing; copies the array of children first if another version shares it.
 fn child_mut(children: &mut Option<Arc<[Node]>>, position: usize) -> &mut Node {
@@ -334,7 +333,7 @@ fn join(left: &Node, separator: &[u8], right: &Node, fences: Fences<'_>) -> (Nod
         page.extend(&right.page, 0..right.page.len());
         return (Node::leaf(finish(&mut page, fences)), None);
     };
-    page.push(separator, NO_ROW);
+    page.push(separator, RowRef::EMPTY);
     page.extend(&right.page, 0..right.page.len());
     let mut page = finish(&mut page, fences);
     let mut children = [left_children, right_children].concat();

@@ -1,5 +1,5 @@
-use crate::memory::heap::HeapTally;
-use crate::memory::page::Page;
+use crate::maps::heap::HeapTally;
+use crate::maps::page::Page;
 use crate::table::row::{Row, RowRef};
 
 use super::hashing::Hashing;
@@ -52,13 +52,13 @@ impl HashedMap {
 
     /// A map in which keys collide, since only these bits of their hashes count.
     #[cfg(test)]
-    pub(in crate::memory) fn with_hash_mask(mask: u32) -> Self {
+    pub(in crate::maps) fn with_hash_mask(mask: u32) -> Self {
         Self::with_hashing(Hashing::with_mask(mask))
     }
 
     /// Counts the heap of the map again.
     #[cfg(test)]
-    pub(in crate::memory) fn recount_heap_bytes(&self) -> usize {
+    pub(in crate::maps) fn recount_heap_bytes(&self) -> usize {
         self.root.recount_heap_bytes(0)
     }
 
@@ -90,12 +90,6 @@ impl HashedMap {
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<RowRef<'_>> {
         self.root.get(self.hashing.hash(key), key)
-    }
-
-    /// Whether there is a record under `key`.
-    #[must_use]
-    pub fn contains_key(&self, key: &[u8]) -> bool {
-        self.get(key).is_some()
     }
 
     /// Puts `row` under `key` and returns the row it replaces.
@@ -152,14 +146,5 @@ impl std::fmt::Debug for HashedMap {
             .field("len", &self.len)
             .field("heap_bytes", &self.heap_bytes())
             .finish_non_exhaustive()
-    }
-}
-
-impl<'a> IntoIterator for &'a HashedMap {
-    type Item = (&'a [u8], RowRef<'a>);
-    type IntoIter = HashedIter<'a>;
-
-    fn into_iter(self) -> HashedIter<'a> {
-        self.iter()
     }
 }

@@ -7,7 +7,7 @@ use std::sync::mpsc;
 use proptest::prelude::*;
 
 use crate::data_dir::incarnation::Incarnation;
-use crate::memory::{HashedBuilder, HashedMap, MemoryTable, OrderedBuilder, OrderedMap};
+use crate::maps::{HashedBuilder, HashedMap, MemoryTable, OrderedBuilder, OrderedMap};
 use crate::os::threads::OsThreads;
 use crate::table::row::{Row, RowRef};
 
@@ -370,14 +370,14 @@ fn a_builder_refuses_a_key_that_is_not_above_the_last() {
 #[test]
 fn ends_of_an_empty_map_are_none() {
     let map = OrderedMap::new();
-    assert_eq!(map.first(), None);
-    assert_eq!(map.last(), None);
+    assert_eq!(map.iter().next(), None);
+    assert_eq!(map.iter().next_back(), None);
     assert_eq!(map.get(b""), None);
     assert_eq!(map.range((Bound::Excluded(b"a"), Bound::Excluded(b"a"))).next(), None);
 }
 
 #[test]
-fn readers_see_whole_versions_while_the_writer_goes_on() {
+fn readers_see_whole_versions_while_the_writer_continues() {
     const RECORDS: u64 = 2000;
     const VERSIONS: u64 = 40;
     for mut table in [MemoryTable::ordered(), MemoryTable::hashed()] {

@@ -1,4 +1,4 @@
-use crate::memory::page::Page;
+use crate::maps::page::Page;
 
 /// The separators left and right of a node: `low <= key < high` for every key that a search leads there.
 ///
@@ -91,6 +91,13 @@ pub(super) fn head(key: &[u8], shared_bytes: u32) -> u32 {
         *to = *from;
     }
     u32::from_be_bytes(head)
+}
+
+/// The first eight bytes as a number that sorts as they do.
+pub(crate) fn leading_number(bytes: &[u8]) -> u64 {
+    let mut leading = [0; 8];
+    leading.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
+    u64::from_be_bytes(leading)
 }
 
 /// The shortest key that is above `left` and not above `right`, given `left < right`.
