@@ -48,10 +48,10 @@ pub mod transport;
 
 mod backup;
 mod copy;
-mod duration_text;
 mod events;
 mod indexes;
 mod membership;
+mod mutex;
 mod node;
 mod progress;
 mod raft;
@@ -63,6 +63,7 @@ mod runtime;
 mod simulation;
 mod table;
 mod tables;
+mod text;
 mod transaction;
 mod write;
 

@@ -11,7 +11,7 @@ pub struct Progress {
     pub records_total: u64,
     /// Bytes done; 0 where only records are counted.
     pub bytes: u64,
-    /// Bytes to do, as far as known.
+    /// Bytes to do; 0 if that is not known.
     pub bytes_total: u64,
 }
 

@@ -8,6 +8,7 @@ use std::future::Future;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tokio::task::JoinHandle;
+pub(crate) use tokio::time::sleep;
 
 use crate::simulation::{self, Mutation};
 
@@ -28,8 +29,17 @@ pub(crate) fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-pub(crate) async fn sleep(duration: Duration) {
-    tokio::time::sleep(duration).await;
+/// Waits until the instant; for ever without one.
+pub(crate) async fn sleep_until(at: Option<Instant>) {
+    match at {
+        Some(at) => tokio::time::sleep_until(at.into()).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Runs `future` for at most `limit`; `None` when time ran out.
+pub(crate) async fn within<F: Future>(limit: Duration, future: F) -> Option<F::Output> {
+    tokio::time::timeout(limit, future).await.ok()
 }
 
 /// Runs `future` until `deadline`; `None` when time ran out.

@@ -4,7 +4,7 @@
 //! Without the feature `test-hooks` there is never a simulation, and the compiler resolves every check in this
 //! module.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use rand::Rng;
 use rand::rngs::StdRng;
@@ -61,19 +61,18 @@ struct Simulation {
     mutation: Option<Mutation>,
     /// By the node's id.
     afflicted: BTreeSet<(Affliction, u64)>,
-    events: BTreeMap<&'static str, u64>,
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
 mod control {
     use std::cell::RefCell;
-    use std::collections::BTreeMap;
+
     use std::sync::atomic::{AtomicU8, Ordering};
 
     use rand::SeedableRng;
     use rand::rngs::StdRng;
 
-    use super::{Affliction, Mutation, Simulation};
+    use crate::simulation::{Affliction, Mutation, Simulation};
 
     thread_local! {
         static RUNNING: RefCell<Option<Simulation>> = const { RefCell::new(None) };
@@ -98,7 +97,6 @@ mod control {
             unix_ms: 0,
             mutation: None,
             afflicted: Default::default(),
-            events: BTreeMap::new(),
         }));
     }
 
@@ -127,11 +125,6 @@ mod control {
         running(|simulation| simulation.afflicted.retain(|(with, _)| *with != affliction));
     }
 
-    /// The rare events since [`begin`], with their counts.
-    pub fn counted() -> BTreeMap<&'static str, u64> {
-        running(|simulation| simulation.events.clone()).unwrap_or_default()
-    }
-
     /// Sets the time of day that nodes on this thread see, in milliseconds since 1970. It may jump.
     pub fn set_unix_ms(unix_ms: u64) {
         running(|simulation| simulation.unix_ms = unix_ms);
@@ -139,7 +132,7 @@ mod control {
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
-pub use control::{afflict, begin, counted, end, put_back, put_back_in_process, relieve, set_unix_ms};
+pub use control::{afflict, begin, end, put_back, put_back_in_process, relieve, set_unix_ms};
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
 
@@ -179,10 +172,14 @@ fn is_afflicted(affliction: Affliction, node: u64) -> bool {
     running(|simulation| simulation.afflicted.contains(&(affliction, node))).unwrap_or(false)
 }
 
-/// Counts an event that only happens when something else has gone wrong.
-pub(crate) fn count(event: &'static str) {
-    running(|simulation| *simulation.events.entry(event).or_default() += 1);
+/// A coverage mark: an event of the target `tabularaft::mark`, named for a rare path that was taken. The simulation
+/// counts them, to show that its faults reach these paths.
+macro_rules! mark {
+    ($name:literal) => {
+        tracing::event!(name: $name, target: "tabularaft::mark", tracing::Level::TRACE, "{}", $name)
+    };
 }
+pub(crate) use mark;
 
 pub(crate) fn is_running() -> bool {
     running(|_| ()).is_some()

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use serde::{Deserialize, Serialize};
 use tabularaft::admin::AdminClient;
-use tabularaft::admin::protocol::Progress;
+use tabularaft::admin::protocol::OperationStatus;
 use tabularaft::schema::TableOption;
 use tabularaft::store::View;
 use tabularaft::{
@@ -123,8 +123,8 @@ impl BackedUp {
         let file = self.file.clone();
         let (loading, mut has_loaded) = tokio::sync::watch::channel(false);
         let restoring = tokio::spawn(async move {
-            let tell = |progress: &Progress| {
-                loading.send_replace(progress.records_done > 0);
+            let tell = |status: &OperationStatus| {
+                loading.send_replace(status.progress.records > 0);
             };
             operator.restore(&file, &defaults(), tell).await
         });
@@ -281,7 +281,7 @@ async fn an_empty_table_to_which_somebody_writes_in_the_last_moment_is_not_repla
     let words = cluster[1].node().table::<DiscWord>().unwrap();
     words.clear().await.unwrap();
     cluster.wait_equal_copies().await;
-    let write = |progress: &Progress| {
+    let write = |progress: &OperationStatus| {
         if progress.phase == "comparing" {
             let late = DiscWord::new("late", "kept");
             tokio::task::block_in_place(|| Handle::current().block_on(words.insert(&late))).unwrap();

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use tabularaft::admin::AdminClient;
-use tabularaft::admin::protocol::Progress;
+use tabularaft::admin::protocol::OperationStatus;
 use tabularaft::schema::TableOption;
 use tabularaft::{
     CopyMode, Node, Record, Rejection, Table, TableDef, TableError, TableLimit, TableName, WriteError,
@@ -278,9 +278,8 @@ async fn a_copy_is_not_called_complete_while_it_is_still_put_into_another_mode()
     let (table, node) = ("ram_word".parse().unwrap(), cluster[0].node().name().clone());
     cluster[0].disc().delay_syncs(Duration::from_millis(700));
     let mut complete = 0;
-    let is_complete = |progress: &Progress| {
-        progress.finished.is_none()
-            && progress.records_total.is_some_and(|total| progress.records_done >= total)
+    let is_complete = |OperationStatus { progress, finished, .. }: &OperationStatus| {
+        finished.is_none() && progress.records_total > 0 && progress.records >= progress.records_total
     };
     let copied = client.copy_table(&table, &node, None, CopyMode::Disc, |progress| {
         complete += usize::from(is_complete(progress));

@@ -1,15 +1,16 @@
 //! Backups by administrative request: a held view is sent part by part. Also the requests that complete a restore:
 //! content digests and the swap of table names.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableName};
 use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError};
 
-use super::protocol::{AdminReply, ReadMode, TableRef, TableSwap};
+use super::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
 use super::response::{replica, same_table};
 use super::{AdminError, records};
+use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;
@@ -20,14 +21,8 @@ const PART_BYTES: usize = 1 << 20;
 /// How often the node checks whether a client still reads the backup.
 const SWEEP_MS: u64 = 10_000;
 
-type Answer = Result<AdminReply, AdminError>;
-
 /// A backup between two of its parts.
 pub(crate) struct HeldBackup {
-    state: Mutex<State>,
-}
-
-struct State {
     /// Dropped with the last part, which releases the view.
     source: Option<BackupSource>,
     /// The number of the part that comes next.
@@ -36,7 +31,7 @@ struct State {
     last: Option<BackupPart>,
 }
 
-pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> Answer {
+pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
     let replica = replica(node)?;
     records::wait(node, &replica, read).await?;
     let view = replica.store.view();
@@ -52,9 +47,9 @@ pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
     };
     let source = BackupSource::new(view, &header, &tables).map_err(refused)?;
     let records_total = source.records_total();
-    let state = Mutex::new(State { source: Some(source), next: 0, last: None });
+    let held = Mutex::new(HeldBackup { source: Some(source), next: 0, last: None });
     let busy = || AdminError::not_ready("too many backups are under way on this node; try again later");
-    let backup = node.admin.backups.hold(Arc::new(HeldBackup { state })).ok_or_else(busy)?;
+    let backup = node.admin.backups.hold(Arc::new(held)).ok_or_else(busy)?;
     replica.spawn(sweep(Arc::downgrade(node), backup));
     Ok(AdminReply::BackupBegun { backup, records_total })
 }
@@ -70,11 +65,11 @@ async fn sweep(node: Weak<NodeShared>, backup: u64) {
     }
 }
 
-pub(super) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> Answer {
+pub(super) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> AdminResult {
     let gone = || AdminError::not_found("this backup is not under way any more; take it again");
     let held = node.admin.backups.get(backup).ok_or_else(gone)?;
-    let read = runtime::blocking(move || held.part(part)).await;
-    let part = read.map_err(|error| AdminError::internal(error.to_string()))??;
+    let read = runtime::blocking(move || held.lock().part(part)).await;
+    let part = read.map_err(AdminError::internal)??;
     Ok(AdminReply::BackupPart {
         last: part.end.is_some(),
         records: part.records,
@@ -82,30 +77,29 @@ pub(super) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> Answ
     })
 }
 
-pub(super) fn end(node: &NodeShared, backup: u64) -> Answer {
+pub(super) fn end(node: &NodeShared, backup: u64) -> AdminResult {
     node.admin.backups.close(backup);
     Ok(AdminReply::Done)
 }
 
 impl HeldBackup {
     /// The part with this number: the next one, or the previous one again.
-    fn part(&self, number: u64) -> Result<BackupPart, AdminError> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if number + 1 == state.next
-            && let Some(last) = &state.last
+    fn part(&mut self, number: u64) -> Result<BackupPart, AdminError> {
+        if number + 1 == self.next
+            && let Some(last) = &self.last
         {
             return Ok(last.clone());
         }
         let out_of_order = || AdminError::invalid(format!("part {number} of the backup is not next"));
-        if number != state.next {
+        if number != self.next {
             return Err(out_of_order());
         }
-        let source = state.source.as_mut().ok_or_else(out_of_order)?;
+        let source = self.source.as_mut().ok_or_else(out_of_order)?;
         let part = source.next_part(PART_BYTES).map_err(refused)?.ok_or_else(out_of_order)?;
         if part.end.is_some() {
-            state.source = None;
+            self.source = None;
         }
-        (state.next, state.last) = (number + 1, Some(part.clone()));
+        (self.next, self.last) = (number + 1, Some(part.clone()));
         Ok(part)
     }
 }
@@ -123,17 +117,17 @@ fn refused(error: BackupError) -> AdminError {
 }
 
 /// The content digest of this node's copy of a table.
-pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> Answer {
+pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> AdminResult {
     let replica = replica(node)?;
     let view = replica.store.view();
     let copy = Arc::clone(records::copy(&view, table)?);
     let digest = runtime::blocking(move || copy.content_digest()).await;
-    let digest = digest.map_err(|error| AdminError::internal(error.to_string()))?;
-    digest.map(AdminReply::ContentDigest).map_err(|error| AdminError::internal(error.to_string()))
+    let digest = digest.map_err(AdminError::internal)?;
+    digest.map(AdminReply::ContentDigest).map_err(AdminError::internal)
 }
 
 /// Renames tables, all at one log index, provided that the tables in `empty` hold no record at that index.
-pub(super) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec<TableId>) -> Answer {
+pub(super) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec<TableId>) -> AdminResult {
     let replica = replica(node)?;
     let mut ops = Vec::new();
     for swap in swaps {
@@ -147,7 +141,7 @@ pub(super) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec
 
 fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> {
     let TableSwap { table, takes, replaces, options } = swap;
-    takes.check_not_reserved().map_err(|error| AdminError::refused(error.to_string()))?;
+    takes.check_not_reserved().map_err(AdminError::refused)?;
     let found = same_table(replica, table)?.def.name.clone();
     let view = replica.store.view();
     let there = view.schema().table(takes.as_str()).map(|table| table.id);

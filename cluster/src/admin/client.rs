@@ -1,24 +1,24 @@
 //! The client side of the administrative protocol.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use tabularaft_schema::{CopyMode, NodeName, TableDef, TableId, TableName};
+use tabularaft_schema::NodeName;
 use tokio::sync::Mutex;
-use tokio::time::Instant;
 
 use super::error::{AdminError, AdminErrorKind};
 use super::protocol::{
-    AdminReply, AdminRequest, Cursor, OnLocalData, OperationId, Outcome, Page, Progress, ReadMode,
-    ScanRequest, TableRef,
+    AdminReply, AdminRequest, Cursor, OperationId, OperationStatus, Outcome, Page, ReadMode, ScanRequest,
+    TableRef,
 };
-use super::{ClusterStatus, RecoveryStatus, TableInfo, TableSummary, VerifyReport};
-use crate::duration_text::duration_text;
+use super::{ClusterStatus, RecoveryStatus, VerifyReport};
+use crate::membership::LocalData;
 use crate::membership::outcome::RemoveOptions;
 use crate::rpc::client::FEATURE_LEVEL;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;
+use crate::text::duration_text;
 use crate::transport::{
     CallError, ConnectError, Connection, Hello, Lane, PeerIdentity, Role, Secret, TransportConfig,
 };
@@ -49,7 +49,7 @@ pub struct Written {
 pub struct AdminClient {
     address: String,
     config: TransportConfig,
-    timeout: Duration,
+    pub(super) timeout: Duration,
     connection: Mutex<Connection>,
 }
 
@@ -75,10 +75,6 @@ impl AdminClient {
         };
         let connection = open(address, &config).await?;
         Ok(Self { address: address.into(), config, timeout, connection: Mutex::new(connection) })
-    }
-
-    pub(super) fn timeout(&self) -> Duration {
-        self.timeout
     }
 
     /// The address of the node, as given.
@@ -111,60 +107,6 @@ impl AdminClient {
             AdminReply::Recoveries(recoveries) => Ok(recoveries),
             other => Err(self.unexpected(&other)),
         }
-    }
-
-    /// All tables.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    pub async fn tables(&self) -> Result<Vec<TableSummary>, AdminError> {
-        match self.ask(&AdminRequest::TableList).await? {
-            AdminReply::Tables(tables) => Ok(tables),
-            other => Err(self.unexpected(&other)),
-        }
-    }
-
-    /// The definition and the copies of a table.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    pub async fn table(&self, table: &TableName) -> Result<TableInfo, AdminError> {
-        match self.ask(&AdminRequest::TableInfo { table: table.clone() }).await? {
-            AdminReply::Table(info) => Ok(info),
-            other => Err(self.unexpected(&other)),
-        }
-    }
-
-    /// Creates a table. Returns its id, and false when an identical one was there already.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped the node may carry the request out all the same.
-    pub async fn create_table(&self, def: TableDef) -> Result<(TableId, bool), AdminError> {
-        match self.ask(&AdminRequest::TableCreate { def }).await? {
-            AdminReply::TableCreated { id, new } => Ok((id, new)),
-            other => Err(self.unexpected(&other)),
-        }
-    }
-
-    /// Deletes a table and all its copies.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped the node may carry the request out all the same.
-    pub async fn drop_table(&self, table: &TableName) -> Result<Written, AdminError> {
-        self.write(&AdminRequest::TableDrop { table: table.clone() }).await
-    }
-
-    /// Deletes all records of a table.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped the node may carry the request out all the same.
-    pub async fn clear_table(&self, table: &TableName) -> Result<Written, AdminError> {
-        self.write(&AdminRequest::TableClear { table: table.clone() }).await
     }
 
     /// Writes encoded records, all of them or none.
@@ -226,8 +168,8 @@ impl AdminClient {
     pub async fn join(
         &self,
         peer: &str,
-        on_local_data: OnLocalData,
-        progress: impl FnMut(&Progress),
+        on_local_data: LocalData,
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<(bool, Vec<String>), AdminError> {
         let request = AdminRequest::Join { peer: peer.into(), on_local_data };
         match self.operate(&request, progress).await? {
@@ -241,7 +183,7 @@ impl AdminClient {
     /// # Cancel safety
     ///
     /// If the future is dropped after the request has reached the node, the node completes the operation.
-    pub async fn leave(&self, progress: impl FnMut(&Progress)) -> Result<(), AdminError> {
+    pub async fn leave(&self, progress: impl FnMut(&OperationStatus)) -> Result<(), AdminError> {
         self.operate(&AdminRequest::Leave, progress).await.map(drop)
     }
 
@@ -254,7 +196,7 @@ impl AdminClient {
         &self,
         name: &NodeName,
         options: RemoveOptions,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<bool, AdminError> {
         let RemoveOptions { live, force } = options;
         match self.operate(&AdminRequest::Remove { name: name.clone(), live, force }, progress).await? {
@@ -272,43 +214,9 @@ impl AdminClient {
         &self,
         name: &NodeName,
         may_vote: bool,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
         self.operate(&AdminRequest::MayVote { name: name.clone(), may_vote }, progress).await.map(drop)
-    }
-
-    /// Gives the node `to` a copy of the table in this mode, or changes the mode of its copy. Ends with
-    /// [`Outcome::Copied`].
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped after the request has reached the node, the node completes the operation.
-    pub async fn copy_table(
-        &self,
-        table: &TableName,
-        to: &NodeName,
-        from: Option<&NodeName>,
-        mode: CopyMode,
-        progress: impl FnMut(&Progress),
-    ) -> Result<Outcome, AdminError> {
-        let request =
-            AdminRequest::CopyTable { table: table.clone(), to: to.clone(), from: from.cloned(), mode };
-        self.operate(&request, progress).await
-    }
-
-    /// Deletes the copy of the table on the node `on`.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped after the request has reached the node, the node completes the operation.
-    pub async fn delete_copy(
-        &self,
-        table: &TableName,
-        on: &NodeName,
-        progress: impl FnMut(&Progress),
-    ) -> Result<(), AdminError> {
-        let request = AdminRequest::DeleteCopy { table: table.clone(), on: on.clone() };
-        self.operate(&request, progress).await.map(drop)
     }
 
     /// Compares the copies of every table on all nodes.
@@ -316,7 +224,7 @@ impl AdminClient {
     /// # Cancel safety
     ///
     /// If the future is dropped after the request has reached the node, the node completes the operation.
-    pub async fn verify(&self, progress: impl FnMut(&Progress)) -> Result<VerifyReport, AdminError> {
+    pub async fn verify(&self, progress: impl FnMut(&OperationStatus)) -> Result<VerifyReport, AdminError> {
         self.verify_with(false, progress).await
     }
 
@@ -326,14 +234,17 @@ impl AdminClient {
     /// # Cancel safety
     ///
     /// If the future is dropped after the request has reached the node, the node completes the operation.
-    pub async fn verify_content(&self, progress: impl FnMut(&Progress)) -> Result<VerifyReport, AdminError> {
+    pub async fn verify_content(
+        &self,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<VerifyReport, AdminError> {
         self.verify_with(true, progress).await
     }
 
     async fn verify_with(
         &self,
         content: bool,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<VerifyReport, AdminError> {
         match self.operate(&AdminRequest::Verify { content }, progress).await? {
             Outcome::Verified(report) => Ok(report),
@@ -346,7 +257,7 @@ impl AdminClient {
     pub(super) async fn operate(
         &self,
         request: &AdminRequest,
-        mut progress: impl FnMut(&Progress),
+        mut progress: impl FnMut(&OperationStatus),
     ) -> Result<Outcome, AdminError> {
         let operation = match self.ask(request).await? {
             AdminReply::Started(operation) => operation,
@@ -364,7 +275,7 @@ impl AdminClient {
         }
     }
 
-    async fn progress_of(&self, operation: OperationId) -> Result<Progress, AdminError> {
+    async fn progress_of(&self, operation: OperationId) -> Result<OperationStatus, AdminError> {
         match self.ask(&AdminRequest::Progress { operation }).await {
             Ok(AdminReply::Progress(progress)) => Ok(progress),
             Ok(other) => Err(self.unexpected(&other)),
@@ -383,17 +294,12 @@ impl AdminClient {
     }
 
     pub(crate) async fn ask(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
-        let deadline = Instant::from(runtime::now() + self.timeout);
+        let deadline = runtime::now() + self.timeout;
         let call = encode_call(request);
-        loop {
-            let attempt = self.attempt(&call, deadline).await;
-            let in_time = Instant::from(runtime::now()) < deadline;
-            match attempt {
-                Ok(answer) => return self.open_answer(&answer),
-                Err(lost) if in_time && lost.may_repeat(request) => runtime::sleep(RECONNECT_INTERVAL).await,
-                Err(lost) => return Err(lost.into_error(request)),
-            }
-        }
+        let (may_repeat, attempt) =
+            (|lost: &Lost| lost.may_repeat(request), || self.attempt(&call, deadline));
+        let answer = runtime::retry_until(deadline, RECONNECT_INTERVAL, may_repeat, attempt).await;
+        self.open_answer(&answer.map_err(|lost| lost.into_error(request))?)
     }
 
     /// One attempt, over a new connection if the old one has ended.
@@ -412,10 +318,7 @@ impl AdminClient {
         match postcard::from_bytes(bytes) {
             Ok(Answer::Admin(reply)) => AdminReply::decode(&reply),
             Ok(Answer::Failed(why)) => Err(AdminError::internal(why)),
-            Ok(_) => Err(AdminError::internal(format!(
-                "the node at {} answered something else than was asked",
-                self.address
-            ))),
+            Ok(other) => Err(self.unexpected(&other)),
             Err(error) => Err(AdminError::invalid(format!(
                 "the answer of the node at {} cannot be read ({error}): use a store-admin of the node's version",
                 self.address
@@ -425,10 +328,8 @@ impl AdminClient {
 
     pub(super) fn unexpected(&self, reply: &impl std::fmt::Debug) -> AdminError {
         tracing::debug!(?reply, "unexpected administrative reply");
-        AdminError::internal(format!(
-            "the node at {} gave an answer that does not fit the request",
-            self.address
-        ))
+        let address = &self.address;
+        AdminError::internal(format!("the node at {address} gave an answer that does not fit the request"))
     }
 }
 

@@ -1,13 +1,102 @@
-//! Client requests that change tables.
+//! Client requests that list and change tables.
 
-use tabularaft_schema::{CopyMode, NodeName, RecordShape, TableName, TableOption};
+use tabularaft_schema::{CopyMode, NodeName, RecordShape, TableDef, TableId, TableName, TableOption};
 
 use super::client::{AdminClient, Written};
+use super::document::{TableInfo, TableSummary};
 use super::error::AdminError;
-use super::protocol::{AdminReply, AdminRequest, Outcome, Progress};
+use super::protocol::{AdminReply, AdminRequest, OperationStatus, Outcome};
 
-/// Changes of tables while they are in use. Errors are the same as for all requests.
+/// Tables and their copies. Errors are the same as for all requests.
 impl AdminClient {
+    /// All tables.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn tables(&self) -> Result<Vec<TableSummary>, AdminError> {
+        match self.ask(&AdminRequest::TableList).await? {
+            AdminReply::Tables(tables) => Ok(tables),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// The definition and the copies of a table.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn table(&self, table: &TableName) -> Result<TableInfo, AdminError> {
+        match self.ask(&AdminRequest::TableInfo { table: table.clone() }).await? {
+            AdminReply::Table(info) => Ok(info),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Creates a table. Returns its id, and false when an identical one was there already.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn create_table(&self, def: TableDef) -> Result<(TableId, bool), AdminError> {
+        match self.ask(&AdminRequest::TableCreate { def }).await? {
+            AdminReply::TableCreated { id, new } => Ok((id, new)),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Deletes a table and all its copies.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn drop_table(&self, table: &TableName) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::TableDrop { table: table.clone() }).await
+    }
+
+    /// Deletes all records of a table.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn clear_table(&self, table: &TableName) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::TableClear { table: table.clone() }).await
+    }
+
+    /// Gives the node `to` a copy of the table in this mode, or changes the mode of its copy. Ends with
+    /// [`Outcome::Copied`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn copy_table(
+        &self,
+        table: &TableName,
+        to: &NodeName,
+        from: Option<&NodeName>,
+        mode: CopyMode,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<Outcome, AdminError> {
+        let request =
+            AdminRequest::CopyTable { table: table.clone(), to: to.clone(), from: from.cloned(), mode };
+        self.operate(&request, progress).await
+    }
+
+    /// Deletes the copy of the table on the node `on`.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn delete_copy(
+        &self,
+        table: &TableName,
+        on: &NodeName,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        let request = AdminRequest::DeleteCopy { table: table.clone(), on: on.clone() };
+        self.operate(&request, progress).await.map(drop)
+    }
+
     /// Renames a table.
     ///
     /// # Cancel safety
@@ -39,7 +128,7 @@ impl AdminClient {
         &self,
         table: &TableName,
         mode: CopyMode,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
         self.operate(&AdminRequest::TableCopyMode { table: table.clone(), mode }, progress).await.map(drop)
     }
@@ -54,7 +143,7 @@ impl AdminClient {
         table: &TableName,
         from: &NodeName,
         to: &NodeName,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<Outcome, AdminError> {
         let request = AdminRequest::MoveCopy { table: table.clone(), from: from.clone(), to: to.clone() };
         self.operate(&request, progress).await
@@ -70,7 +159,7 @@ impl AdminClient {
         table: &TableName,
         shape: RecordShape,
         now: bool,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
         let request = AdminRequest::TableTransform { table: table.clone(), shape, now };
         self.operate(&request, progress).await.map(drop)

@@ -19,7 +19,7 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn watch(&self, request: &WatchRequest) -> Result<WatchPage, AdminError> {
         // The answer must arrive before this request times out.
-        let patience_ms = u32::try_from(self.timeout().as_millis() / 2).unwrap_or(u32::MAX);
+        let patience_ms = u32::try_from(self.timeout.as_millis() / 2).unwrap_or(u32::MAX);
         let request = WatchRequest { wait_ms: request.wait_ms.min(patience_ms), ..request.clone() };
         match self.ask(&AdminRequest::Watch(request)).await? {
             AdminReply::Watched(page) => Ok(page),

@@ -40,42 +40,42 @@ pub enum AdminErrorKind {
 
 impl AdminError {
     /// An error of `kind` with `message`.
-    pub fn new(kind: AdminErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into() }
+    pub fn new(kind: AdminErrorKind, message: impl ToString) -> Self {
+        Self { kind, message: message.to_string() }
     }
 
     /// The state of the cluster forbids it; nothing was changed.
-    pub fn refused(message: impl Into<String>) -> Self {
+    pub fn refused(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Refused, message)
     }
 
     /// The node cannot serve it now.
-    pub fn not_ready(message: impl Into<String>) -> Self {
+    pub fn not_ready(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::NotReady, message)
     }
 
     /// What was named does not exist.
-    pub fn not_found(message: impl Into<String>) -> Self {
+    pub fn not_found(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::NotFound, message)
     }
 
     /// The request itself is wrong.
-    pub fn invalid(message: impl Into<String>) -> Self {
+    pub fn invalid(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Invalid, message)
     }
 
     /// The change may have happened or may still happen.
-    pub fn unknown(message: impl Into<String>) -> Self {
+    pub fn unknown(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Unknown, message)
     }
 
     /// The node failed in a way it should not have.
-    pub fn internal(message: impl Into<String>) -> Self {
+    pub fn internal(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Internal, message)
     }
 
     /// The node could not be reached.
-    pub fn unreachable(message: impl Into<String>) -> Self {
+    pub fn unreachable(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Unreachable, message)
     }
 }

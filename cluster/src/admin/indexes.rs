@@ -7,15 +7,15 @@ use tabularaft_store::IndexState;
 
 use super::client::{AdminClient, Written};
 use super::document::IndexSummary;
-use super::protocol::{AdminReply, AdminRequest, Outcome, Progress, ScanPlan, ScanRequest};
+use super::protocol::{
+    AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, ScanPlan, ScanRequest,
+};
 use super::response::{no_table, replica};
 use super::{AdminError, operations};
 use crate::indexes::{self, IndexInfo};
 use crate::node::shared::NodeShared;
 
-type Answer = Result<AdminReply, AdminError>;
-
-pub(super) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> Answer {
+pub(super) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {
     operations::start(node, "building the index", |node, reporter| async move {
         let tell = |progress| reporter.working("copying", &table, progress);
         indexes::add(&node, &table, index, &tell).await?;
@@ -23,7 +23,7 @@ pub(super) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> 
     })
 }
 
-pub(super) fn list(node: &NodeShared, table: &TableName) -> Answer {
+pub(super) fn list(node: &NodeShared, table: &TableName) -> AdminResult {
     let view = replica(node)?.store.view();
     let known = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
     let no_copy =
@@ -56,7 +56,7 @@ impl AdminClient {
         &self,
         table: &TableName,
         index: IndexDef,
-        progress: impl FnMut(&Progress),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
         self.operate(&AdminRequest::IndexAdd { table: table.clone(), index }, progress).await.map(drop)
     }

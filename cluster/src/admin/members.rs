@@ -6,33 +6,31 @@ use tabularaft_schema::NodeName;
 
 use super::AdminError;
 use super::operations::{self, Reporter};
-use super::protocol::{AdminReply, OnLocalData, Outcome};
+use super::protocol::{AdminResult, Outcome};
 use crate::membership::outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::{self, LocalData};
 use crate::node::lifecycle::{Lifecycle, Reason};
 use crate::node::shared::NodeShared;
 
-type Answer = Result<AdminReply, AdminError>;
-
-pub(super) fn join(node: &Arc<NodeShared>, peer: String, on_local_data: OnLocalData) -> Answer {
-    operations::start(node, "joining", |node, reporter| join_and_tell(node, peer, on_local_data, reporter))
+pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) -> AdminResult {
+    operations::start(node, "joining", |node, reporter| join_and_tell(node, peer, local_data, reporter))
 }
 
-pub(super) fn leave(node: &Arc<NodeShared>) -> Answer {
+pub(super) fn leave(node: &Arc<NodeShared>) -> AdminResult {
     operations::start(node, "leaving", |node, _| async move {
         membership::leave(&node).await?;
         Ok(Outcome::Done)
     })
 }
 
-pub(super) fn remove(node: &Arc<NodeShared>, name: NodeName, options: RemoveOptions) -> Answer {
+pub(super) fn remove(node: &Arc<NodeShared>, name: NodeName, options: RemoveOptions) -> AdminResult {
     operations::start(node, "removing", |node, _| async move {
         let removed = membership::remove_member(&node, &name, options).await?;
         Ok(Outcome::Removed { changed: removed == Removed::Removed })
     })
 }
 
-pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -> Answer {
+pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -> AdminResult {
     operations::start(node, "changing the voters", |node, _| async move {
         membership::let_vote(&node, &name, may_vote).await?;
         Ok(Outcome::Done)
@@ -42,14 +40,9 @@ pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -
 async fn join_and_tell(
     node: Arc<NodeShared>,
     peer: String,
-    on_local_data: OnLocalData,
+    local_data: LocalData,
     reporter: Reporter,
 ) -> Result<Outcome, AdminError> {
-    let local_data = match on_local_data {
-        OnLocalData::Refuse => LocalData::Refuse,
-        OnLocalData::Export => LocalData::Export,
-        OnLocalData::Discard => LocalData::Discard,
-    };
     let mut events = node.hub.subscribe();
     let joining = membership::join(&node, &peer, local_data, Reason::Join);
     tokio::pin!(joining);

@@ -103,27 +103,23 @@ impl AdminReply {
     /// The error that the node returned; [`Invalid`](super::AdminErrorKind::Invalid) when the bytes are of another
     /// version or no answer.
     pub fn decode(bytes: &[u8]) -> Result<Self, AdminError> {
-        decode_reply(bytes)?
-    }
-}
-
-fn decode_reply(bytes: &[u8]) -> Result<Result<AdminReply, AdminError>, AdminError> {
-    let Some((&version, body)) = bytes.split_first() else {
-        return Err(AdminError::invalid("empty administrative reply"));
-    };
-    if version != ADMIN_VERSION {
-        return Err(AdminError::invalid(format!(
-            "administrative reply of version {version}, but this side speaks version {ADMIN_VERSION}: \
+        let Some((&version, body)) = bytes.split_first() else {
+            return Err(AdminError::invalid("empty administrative reply"));
+        };
+        if version != ADMIN_VERSION {
+            return Err(AdminError::invalid(format!(
+                "administrative reply of version {version}, but this side speaks version {ADMIN_VERSION}: \
              use a store-admin of the node's version"
-        )));
-    }
-    match postcard::take_from_bytes(body) {
-        Ok((message, [])) => Ok(message),
-        Ok((_, rest)) => {
-            Err(AdminError::invalid(format!("administrative reply with {} bytes too many", rest.len())))
+            )));
         }
-        Err(error) => Err(AdminError::invalid(format!(
-            "administrative reply that this side does not understand ({error}): use a store-admin of the node's version"
-        ))),
+        match postcard::take_from_bytes(body) {
+            Ok((answer, [])) => answer,
+            Ok((_, rest)) => {
+                Err(AdminError::invalid(format!("administrative reply with {} bytes too many", rest.len())))
+            }
+            Err(error) => Err(AdminError::invalid(format!(
+                "administrative reply that this side does not understand ({error}): use a store-admin of the node's version"
+            ))),
+        }
     }
 }

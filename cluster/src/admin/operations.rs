@@ -1,14 +1,16 @@
 //! Work that takes longer than a request: it runs in the background, and the client polls its progress.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use tabularaft_schema::TableName;
 
 use super::error::AdminError;
-use super::protocol::{AdminReply, OperationId, Outcome, Progress};
+use super::protocol::{AdminReply, OperationId, OperationStatus, Outcome};
+use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
-use crate::{progress, runtime};
+use crate::progress::Progress;
+use crate::runtime;
 
 /// Operations that are kept; the oldest finished ones are dropped first.
 const REMEMBERED_MAX: usize = 256;
@@ -21,7 +23,7 @@ pub(crate) struct Operations {
 struct State {
     /// Starts at a random number, so that a client of an earlier incarnation does not poll an unrelated operation.
     next: u64,
-    known: BTreeMap<u64, Progress>,
+    known: BTreeMap<u64, OperationStatus>,
 }
 
 impl Default for State {
@@ -38,31 +40,18 @@ pub(crate) struct Reporter {
 }
 
 impl Operations {
-    /// Runs `work` in a task of its own.
-    pub(crate) fn start<F>(&self, phase: &str, work: impl FnOnce(Reporter) -> F) -> OperationId
-    where
-        F: Future<Output = Result<Outcome, AdminError>> + Send + 'static,
-    {
-        let id = {
-            let mut state = lock(&self.state);
-            let id = state.next;
-            state.next += 1;
-            state.known.insert(id, begun(phase));
-            forget_old(&mut state.known);
-            id
-        };
-        let reporter = Reporter { state: Arc::clone(&self.state), id };
-        let work = work(reporter.clone());
-        tokio::spawn(async move {
-            let outcome = work.await;
-            reporter.change(|progress| progress.finished = Some(outcome));
-        });
-        OperationId(id)
+    fn begin(&self, phase: &str) -> Reporter {
+        let mut state = self.state.lock();
+        let id = state.next;
+        state.next += 1;
+        state.known.insert(id, OperationStatus::running(phase, Progress::default()));
+        forget_old(&mut state.known);
+        Reporter { state: Arc::clone(&self.state), id }
     }
 
     /// Answers with the progress of an operation.
     pub(super) fn answer(&self, id: OperationId) -> Result<AdminReply, AdminError> {
-        let progress = lock(&self.state).known.get(&id.0).cloned();
+        let progress = self.state.lock().known.get(&id.0).cloned();
         let unknown =
             || AdminError::not_found(format!("operation {} is not known to this node (any more)", id.0));
         progress.map(AdminReply::Progress).ok_or_else(unknown)
@@ -71,28 +60,24 @@ impl Operations {
 
 impl Reporter {
     pub(crate) fn phase(&self, phase: &str) {
-        self.change(|progress| *progress = begun(phase));
+        self.change(|status| *status = OperationStatus::running(phase, Progress::default()));
     }
 
     /// Records the progress on a table's records; `what` names the work.
-    pub(crate) fn working(&self, what: &str, table: &TableName, done: progress::Progress) {
-        self.change(|progress| {
-            progress.phase = format!("{what} {table}");
-            progress.records_done = done.records;
-            progress.records_total = Some(done.records_total.max(done.records));
-            progress.bytes_done = done.bytes;
-            progress.bytes_total = Some(done.bytes_total.max(done.bytes));
-        });
+    pub(crate) fn working(&self, what: &str, table: &TableName, mut done: Progress) {
+        done.records_total = done.records_total.max(done.records);
+        done.bytes_total = done.bytes_total.max(done.bytes);
+        self.change(|status| (status.phase, status.progress) = (format!("{what} {table}"), done));
     }
 
-    fn change(&self, change: impl FnOnce(&mut Progress)) {
-        if let Some(progress) = lock(&self.state).known.get_mut(&self.id) {
+    fn change(&self, change: impl FnOnce(&mut OperationStatus)) {
+        if let Some(progress) = self.state.lock().known.get_mut(&self.id) {
             change(progress);
         }
     }
 }
 
-/// Starts an operation of the node, and answers with its id.
+/// Starts an operation of the node in a task of its own, and answers with its id.
 pub(super) fn start<F>(
     node: &Arc<NodeShared>,
     phase: &str,
@@ -101,22 +86,17 @@ pub(super) fn start<F>(
 where
     F: Future<Output = Result<Outcome, AdminError>> + Send + 'static,
 {
-    let id = node.admin.operations.start(phase, |reporter| work(Arc::clone(node), reporter));
+    let reporter = node.admin.operations.begin(phase);
+    let id = OperationId(reporter.id);
+    let work = work(Arc::clone(node), reporter.clone());
+    tokio::spawn(async move {
+        let outcome = work.await;
+        reporter.change(|status| status.finished = Some(outcome));
+    });
     Ok(AdminReply::Started(id))
 }
 
-fn begun(phase: &str) -> Progress {
-    Progress {
-        phase: phase.to_owned(),
-        records_done: 0,
-        records_total: None,
-        bytes_done: 0,
-        bytes_total: None,
-        finished: None,
-    }
-}
-
-fn forget_old(known: &mut BTreeMap<u64, Progress>) {
+fn forget_old(known: &mut BTreeMap<u64, OperationStatus>) {
     while known.len() > REMEMBERED_MAX {
         let Some(oldest) = known.iter().find(|(_, progress)| progress.finished.is_some()).map(|(id, _)| *id)
         else {
@@ -124,8 +104,4 @@ fn forget_old(known: &mut BTreeMap<u64, Progress>) {
         };
         known.remove(&oldest);
     }
-}
-
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

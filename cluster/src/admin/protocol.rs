@@ -26,6 +26,8 @@ pub use super::watch_request::{
     WATCH_WAIT_MAX_MS, WatchPage, WatchPlace, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
+use crate::membership::LocalData;
+use crate::progress::Progress;
 
 /// Version of the bytes made here; the first byte of every request and reply.
 ///
@@ -51,7 +53,7 @@ pub enum AdminRequest {
         /// Address of any member, `host:port`.
         peer: String,
         /// What happens to the records that the node has now.
-        on_local_data: OnLocalData,
+        on_local_data: LocalData,
     },
     /// The node leaves its cluster and serves alone. An operation that ends in [`Outcome::Done`].
     Leave,
@@ -296,7 +298,7 @@ pub enum AdminReply {
     /// To requests that start an operation.
     Started(OperationId),
     /// To [`AdminRequest::Progress`].
-    Progress(Progress),
+    Progress(OperationStatus),
     /// To [`AdminRequest::BackupBegin`].
     BackupBegun {
         /// Its number on this node.
@@ -329,6 +331,8 @@ pub enum AdminReply {
     Recoveries(Vec<RecoveryStatus>),
 }
 
+pub(super) type AdminResult = Result<AdminReply, AdminError>;
+
 /// A table that is renamed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableSwap {
@@ -342,21 +346,6 @@ pub struct TableSwap {
     pub options: Vec<TableOption>,
 }
 
-/// What happens to the records a node has when it joins a cluster.
-///
-/// Persistent: add, never change or reuse.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum OnLocalData {
-    /// The join is refused and names the tables.
-    #[default]
-    Refuse,
-    /// They are written to files that `load` reads back.
-    Export,
-    /// They are discarded.
-    Discard,
-}
-
 /// An operation on the answering node. Ids are not reused while the node runs; a finished operation is kept for a
 /// while.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -364,19 +353,19 @@ pub struct OperationId(pub u64);
 
 /// The progress of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Progress {
+pub struct OperationStatus {
     /// What is being done, in a few words for a human.
     pub phase: String,
-    /// Records done in this phase.
-    pub records_done: u64,
-    /// Records to do in this phase, if known. It may grow while the table is written to.
-    pub records_total: Option<u64>,
-    /// Bytes done in this phase.
-    pub bytes_done: u64,
-    /// Bytes to do in this phase, if known.
-    pub bytes_total: Option<u64>,
+    /// How much of this phase is done.
+    pub progress: Progress,
     /// Present when the operation has ended.
     pub finished: Option<Result<Outcome, AdminError>>,
+}
+
+impl OperationStatus {
+    pub(crate) fn running(phase: &str, progress: Progress) -> Self {
+        Self { phase: phase.to_owned(), progress, finished: None }
+    }
 }
 
 /// The result of an operation that succeeded.

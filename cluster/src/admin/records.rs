@@ -12,8 +12,8 @@ use tabularaft_store::{
 
 use super::access::{self, Access};
 use super::protocol::{
-    AdminReply, BATCH_RECORDS_MAX, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanRequest,
-    TableRef,
+    AdminReply, AdminResult, BATCH_RECORDS_MAX, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode,
+    ScanRequest, TableRef,
 };
 use super::response::{no_table, replica, same_table, written};
 use super::{AdminError, RecordFilter};
@@ -26,9 +26,7 @@ use crate::write::{Op, Request};
 /// caller times out.
 const LOOKED_AT_MAX: usize = 200_000;
 
-type Answer = Result<AdminReply, AdminError>;
-
-pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: Vec<Bytes>) -> Answer {
+pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: Vec<Bytes>) -> AdminResult {
     if records.len() > BATCH_RECORDS_MAX {
         return Err(AdminError::invalid(format!(
             "{} records in one request, at most {BATCH_RECORDS_MAX} are taken",
@@ -51,18 +49,23 @@ pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: 
 fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError> {
     def.check_record(&record)
         .map_err(|error| AdminError::invalid(format!("table {}: {error}", table.name)))?;
-    let key = def.key_of_record(&record).map_err(|error| AdminError::invalid(error.to_string()))?;
+    let key = def.key_of_record(&record).map_err(AdminError::invalid)?;
     Ok(Op::Put { table: table.id, key: key.into_bytes().into(), value: record })
 }
 
-pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, key: Bytes) -> Answer {
+pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, key: Bytes) -> AdminResult {
     let replica = replica(node)?;
     same_table(&replica, table)?;
     let request = Request::one(Op::Delete { table: table.id, key });
     Ok(written(&node.write(request, runtime::now() + node.config.write_timeout()).await?))
 }
 
-pub(super) async fn get(node: &Arc<NodeShared>, table: &TableRef, key: &Bytes, read: ReadMode) -> Answer {
+pub(super) async fn get(
+    node: &Arc<NodeShared>,
+    table: &TableRef,
+    key: &Bytes,
+    read: ReadMode,
+) -> AdminResult {
     let replica = replica(node)?;
     wait(node, &replica, read).await?;
     let view = replica.store.view();
@@ -71,10 +74,10 @@ pub(super) async fn get(node: &Arc<NodeShared>, table: &TableRef, key: &Bytes, r
         // The records of a key may not fit into one message, so they are returned in pages.
         return scan(node, ScanRequest::of_key(table.clone(), key.clone(), ReadMode::Local)).await;
     }
-    let records = copy.get_all(key).map_err(|error| AdminError::not_ready(error.to_string()))?;
+    let records = copy.get_all(key).map_err(AdminError::not_ready)?;
     let bytes = |record| copy.record_bytes(record).map(|record| Bytes::copy_from_slice(&record));
     let records = records.iter().map(bytes).collect::<Result<_, _>>();
-    let records = records.map_err(|error| AdminError::internal(error.to_string()))?;
+    let records = records.map_err(AdminError::internal)?;
     Ok(AdminReply::Page(Page { records, next: None, log_index: view.applied_index().0 }))
 }
 
@@ -121,7 +124,7 @@ pub(crate) struct HeldScan {
     sorted: OnceLock<Vec<Vec<u8>>>,
 }
 
-pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> Answer {
+pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResult {
     let replica = replica(node)?;
     let resumed = scan.after.as_ref().map(|cursor| resume(node, cursor)).transpose()?;
     if resumed.is_none() {
@@ -132,7 +135,7 @@ pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> Answer {
         Some((held, place)) => page(&inner, &held, Some(place), &scan),
         None => page(&inner, &Arc::new(HeldScan::begin(replica.store.view())), None, &scan),
     });
-    page.await.map_err(|error| AdminError::internal(error.to_string()))?.map(AdminReply::Page)
+    page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
 
 fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCursor), AdminError> {
@@ -185,7 +188,7 @@ impl HeldScan {
         }
         let keys = copy.in_key_order(bounds, false, None);
         let keys = keys.map(|stored| stored.map(|stored| stored.key().to_vec())).collect::<Result<_, _>>();
-        let keys = keys.map_err(|error: StoreError| AdminError::internal(error.to_string()))?;
+        let keys = keys.map_err(AdminError::internal)?;
         Ok(self.sorted.get_or_init(|| keys))
     }
 }
@@ -202,8 +205,7 @@ fn page(
     let copy = copy(&held.view, &scan.table)?;
     let filter = RecordFilter::new(copy.def(), &scan.filters)?;
     let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
-    let (access, _) =
-        Access::choose(copy, &filter).map_err(|error| AdminError::internal(error.to_string()))?;
+    let (access, _) = Access::choose(copy, &filter).map_err(AdminError::internal)?;
     let prefix = match &access {
         Access::KeyPrefix(prefix) => Some(prefix.as_slice()),
         _ => None,
@@ -219,13 +221,13 @@ fn page(
         Access::KeyPrefix(_) | Access::All => held.records(copy, (low, high), scan.reverse, few)?,
     };
     for (looked_at, stored) in found.enumerate() {
-        let stored = stored.map_err(|error| AdminError::internal(error.to_string()))?;
+        let stored = stored.map_err(AdminError::internal)?;
         if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
             let token = place.map(|place| place.view);
             return Ok(Page { records, next: next(node, held, token, last)?, log_index });
         }
         last = Some(stored.key().to_vec());
-        let record = copy.record_bytes(&stored).map_err(|error| AdminError::internal(error.to_string()))?;
+        let record = copy.record_bytes(&stored).map_err(AdminError::internal)?;
         if filter.passes(copy.def(), &record) {
             bytes += record.len();
             records.push(Bytes::copy_from_slice(&record));
@@ -244,7 +246,7 @@ fn keyed<'a>(
     bounds: KeyBounds<'_>,
     reverse: bool,
 ) -> Result<Box<dyn Iterator<Item = Found<'a>> + 'a>, AdminError> {
-    let mut found = copy.get_all(key).map_err(|error| AdminError::internal(error.to_string()))?;
+    let mut found = copy.get_all(key).map_err(AdminError::internal)?;
     found.retain(|stored| RangeBounds::<[u8]>::contains(&bounds, stored.key()));
     found.sort_by(|a, b| a.key().cmp(b.key()));
     let found = found.into_iter().map(Ok);
@@ -271,11 +273,11 @@ fn indexed<'a>(
     Box::new(index.entries(&bounds, reverse).filter_map(find))
 }
 
-pub(super) fn explain(node: &NodeShared, scan: &ScanRequest) -> Answer {
+pub(super) fn explain(node: &NodeShared, scan: &ScanRequest) -> AdminResult {
     let view = replica(node)?.store.view();
     let copy = copy(&view, &scan.table)?;
     let filter = RecordFilter::new(copy.def(), &scan.filters)?;
-    let plan = access::plan(copy, &filter).map_err(|error| AdminError::internal(error.to_string()))?;
+    let plan = access::plan(copy, &filter).map_err(AdminError::internal)?;
     Ok(AdminReply::Plan(plan))
 }
 
@@ -288,8 +290,7 @@ fn next(
     let Some(key) = last else { return Ok(None) };
     let busy = || AdminError::not_ready("too many scans are open on this node; try again later");
     let view = token.or_else(|| node.admin.scans.hold(Arc::clone(held))).ok_or_else(busy)?;
-    let bytes = postcard::to_stdvec(&ScanCursor { view, key })
-        .map_err(|error| AdminError::internal(error.to_string()))?;
+    let bytes = postcard::to_stdvec(&ScanCursor { view, key }).map_err(AdminError::internal)?;
     Ok(Some(Cursor(bytes.into())))
 }
 

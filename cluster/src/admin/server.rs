@@ -7,12 +7,13 @@ use tabularaft_schema::SchemaChange;
 
 use super::backups::{self, HeldBackup};
 use super::operations::Operations;
-use super::protocol::{AdminReply, AdminRequest};
+use super::protocol::{AdminReply, AdminRequest, AdminResult};
 use super::records::{self, HeldScan};
 use super::table_changes::{self, changed};
-use super::{AdminError, indexes, members, status, verify, watch};
+use super::{indexes, members, status, verify, watch};
 use crate::copy::view_leases::HeldViews;
 use crate::membership::outcome::RemoveOptions;
+use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
 use crate::runtime;
 
@@ -27,7 +28,7 @@ const BACKUPS_MAX: usize = 8;
 pub(crate) struct AdminState {
     pub(super) operations: Operations,
     pub(super) scans: HeldViews<Arc<HeldScan>>,
-    pub(super) backups: HeldViews<Arc<HeldBackup>>,
+    pub(super) backups: HeldViews<Arc<Mutex<HeldBackup>>>,
 }
 
 impl Default for AdminState {
@@ -53,8 +54,6 @@ impl AdminState {
     }
 }
 
-type Answer = Result<AdminReply, AdminError>;
-
 /// Serves one encoded request.
 pub(crate) async fn serve(node: &Arc<NodeShared>, request: &[u8]) -> Bytes {
     let answer = match AdminRequest::decode(request) {
@@ -65,7 +64,7 @@ pub(crate) async fn serve(node: &Arc<NodeShared>, request: &[u8]) -> Bytes {
 }
 
 /// Answers one request.
-pub(crate) async fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> Answer {
+pub(crate) async fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> AdminResult {
     use AdminRequest as Ask;
     if !matches!(request, Ask::Progress { .. }) {
         let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);

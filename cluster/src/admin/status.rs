@@ -17,10 +17,10 @@ use crate::membership::{Candidate, why_no_vote};
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
+use crate::rpc::client::KnownMember;
 use crate::rpc::error::PeerError;
 use crate::rpc::message::{Answer, Call, Description};
 use crate::rpc::server;
-use crate::runtime;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
@@ -47,9 +47,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
     let known = status.as_ref().map_or(0, |status| status.committed).max(view.applied_index().0);
     let committed =
         descriptions.values().filter_map(Said::applied).max().map_or(known, |most| known.max(most));
-    let hearing = replica.raft().map(|raft| raft.hearing(replica.config.election_ms));
-    let leader =
-        hearing.and_then(|hearing| hearing.leader(replica.node())).and_then(|id| system.members.get(&id));
+    let leader = replica.hearing().leader(replica.node()).and_then(|id| system.members.get(&id));
     let tables = readiness::not_loaded(&replica, &[]);
     let no_leader = readiness::reason(node, &replica).await;
     // Without a leader this node does not know what the other nodes have committed.
@@ -64,7 +62,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
     });
     let voters: BTreeSet<NodeId> = match replica.raft() {
         Some(raft) => raft.membership().voters,
-        None => crate::raft::voters_of(&view).into_iter().map(|(id, _)| id).collect(),
+        None => crate::raft::voters_of(&view).into_keys().collect(),
     };
     let nodes = system.members.iter().map(|(id, member)| {
         let said = descriptions.get(id).unwrap_or(&Said::Unreachable);
@@ -172,14 +170,11 @@ impl Said {
 
 /// Asks every member to describe itself.
 async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
-    let view = replica.store.view();
-    let asked = view.system().members.iter().map(|(id, member)| async move {
-        if *id == replica.node() {
-            return (*id, Said::Description(Box::new(server::describe(replica))));
+    let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
+        if id == replica.node() {
+            return (id, Said::Description(Box::new(server::describe(replica))));
         }
-        let deadline = runtime::now() + runtime::ms(DESCRIBE_MS);
-        let address = replica.peers.address_of(*id).unwrap_or_else(|| member.address.clone());
-        (*id, Said::by(*id, replica.peers.call_until(&address, &Call::Describe, deadline).await))
+        (id, Said::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
     });
     futures::future::join_all(asked).await.into_iter().collect()
 }

@@ -4,36 +4,34 @@ use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeName, RecordShape, SchemaChange, TableDef, TableName, TableOption};
 
-use super::protocol::{AdminReply, Outcome};
+use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::{no_table, replica, written};
 use super::verify::hex;
 use super::{AdminError, operations};
 use crate::node::shared::NodeShared;
-use crate::runtime;
 use crate::tables::copies::{self, Copied};
 use crate::tables::transform;
 use crate::write::Op;
 
-type Answer = Result<AdminReply, AdminError>;
-
 /// Sets the options one after the other. If one is refused, those before it stay changed, and the error names it.
-pub(super) async fn set_options(node: &NodeShared, table: TableName, options: Vec<TableOption>) -> Answer {
-    let mut answer = Ok(AdminReply::Written { records: 0, log_index: 0 });
+pub(super) async fn set_options(
+    node: &NodeShared,
+    table: TableName,
+    options: Vec<TableOption>,
+) -> AdminResult {
+    let mut answer = AdminReply::Written { records: 0, log_index: 0 };
     for option in options {
-        answer = changed(node, SchemaChange::SetOption { table: table.clone(), option }).await;
-        if answer.is_err() {
-            break;
-        }
+        answer = changed(node, SchemaChange::SetOption { table: table.clone(), option }).await?;
     }
-    answer
+    Ok(answer)
 }
 
-pub(super) async fn create(node: &NodeShared, def: TableDef) -> Answer {
+pub(super) async fn create(node: &NodeShared, def: TableDef) -> AdminResult {
     let name = def.name.clone();
     created(node, &name, node.create(def).await?)
 }
 
-pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> Answer {
+pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> AdminResult {
     let name = def.name.clone();
     if name.check_not_reserved().is_ok() {
         return Err(AdminError::invalid(format!("{name} is no name of the store's own")));
@@ -41,20 +39,18 @@ pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> Answer 
     created(node, &name, node.create_reserved(def).await?)
 }
 
-fn created(node: &NodeShared, name: &TableName, new: bool) -> Answer {
+fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
     let id = replica(node)?.store.view().schema().table(name.as_str()).map(|table| table.id);
     let id = id.ok_or_else(|| AdminError::not_found(format!("table {name} was dropped at once")))?;
     Ok(AdminReply::TableCreated { id, new })
 }
 
-pub(super) async fn clear(node: &NodeShared, table: &TableName) -> Answer {
-    let id = replica(node)?.store.view().schema().table(table.as_str()).map(|table| table.id);
-    let id = id.ok_or_else(|| no_table(table))?;
-    let deadline = runtime::now() + node.config.write_timeout();
-    Ok(written(&node.write_op(Op::Clear { table: id }, deadline).await?))
+pub(super) async fn clear(node: &NodeShared, table: &TableName) -> AdminResult {
+    let id = replica(node)?.table_id(table)?;
+    Ok(written(&node.write_op(Op::Clear { table: id }).await?))
 }
 
-pub(super) async fn changed(node: &NodeShared, change: SchemaChange) -> Answer {
+pub(super) async fn changed(node: &NodeShared, change: SchemaChange) -> AdminResult {
     let index = node.change_schema(change).await?;
     Ok(AdminReply::Written { records: 0, log_index: index.0 })
 }
@@ -65,21 +61,26 @@ pub(super) fn copy(
     to: NodeName,
     from: Option<NodeName>,
     mode: CopyMode,
-) -> Answer {
+) -> AdminResult {
     operations::start(node, "copying", |node, reporter| async move {
         let tell = |progress| reporter.working("copying", &table, progress);
         Ok(copied(copies::copy_table(&node, &table, &to, from.as_ref(), mode, &tell).await?))
     })
 }
 
-pub(super) fn delete_copy(node: &Arc<NodeShared>, table: TableName, on: NodeName) -> Answer {
+pub(super) fn delete_copy(node: &Arc<NodeShared>, table: TableName, on: NodeName) -> AdminResult {
     operations::start(node, "deleting the copy", |node, _| async move {
         copies::delete_copy(&node, &table, &on).await?;
         Ok(Outcome::Done)
     })
 }
 
-pub(super) fn move_copy(node: &Arc<NodeShared>, table: TableName, from: NodeName, to: NodeName) -> Answer {
+pub(super) fn move_copy(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    from: NodeName,
+    to: NodeName,
+) -> AdminResult {
     operations::start(node, "moving the copy", |node, reporter| async move {
         let tell = |progress| reporter.working("copying", &table, progress);
         Ok(copied(copies::move_copy(&node, &table, &from, &to, &tell).await?))
@@ -91,7 +92,7 @@ fn copied(copy: Copied) -> Outcome {
     Outcome::Copied { records, bytes, digest: hex(&digest), from }
 }
 
-pub(super) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: CopyMode) -> Answer {
+pub(super) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: CopyMode) -> AdminResult {
     operations::start(node, "changing the mode", |node, reporter| async move {
         let tell = |progress| reporter.working("copying", &table, progress);
         copies::set_default_copy(&node, &table, mode, &tell).await?;
@@ -99,7 +100,12 @@ pub(super) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: Copy
     })
 }
 
-pub(super) fn transform(node: &Arc<NodeShared>, table: TableName, shape: RecordShape, now: bool) -> Answer {
+pub(super) fn transform(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    shape: RecordShape,
+    now: bool,
+) -> AdminResult {
     operations::start(node, "checking the records", |node, reporter| async move {
         let (checking, checked) = (reporter.clone(), table.clone());
         let tell = Arc::new(move |progress| checking.working("checking", &checked, progress));
@@ -112,7 +118,7 @@ pub(super) fn transform(node: &Arc<NodeShared>, table: TableName, shape: RecordS
     })
 }
 
-pub(super) fn former_shapes(node: &NodeShared, table: &TableName) -> Answer {
+pub(super) fn former_shapes(node: &NodeShared, table: &TableName) -> AdminResult {
     let view = replica(node)?.store.view();
     let found = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
     Ok(AdminReply::FormerShapes(found.former.clone()))

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use tabularaft_schema::{Key, RecordError, TableDef, TableKind};
+use tabularaft_schema::{Key, RecordError, TableKind};
 use tabularaft_store::{Change, View};
 
 use super::AdminError;
@@ -17,7 +17,6 @@ use crate::events::{
     ChangeKind, ClusterPosition, Feed, Given, MemberEvent, Selector, SubscribeError, check_followed,
 };
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
 use crate::runtime;
 
 pub(super) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Result<AdminReply, AdminError> {
@@ -39,7 +38,8 @@ pub(super) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Resu
             // Changes outside the watched scope advance the place, too.
             let next =
                 if place.given == 0 { WatchPlace { position: feed.position(), given: 0 } } else { place };
-            check_still_there(node, &request.scope)?;
+            // If the table was dropped before the cursor, no change after the cursor reports that.
+            check_there(&super::response::replica(node)?.store.view(), &request.scope)?;
             Ok(AdminReply::Watched(page(next)))
         }
     }
@@ -83,7 +83,8 @@ fn selector(view: &View, scope: &WatchScope) -> Selector {
     match scope {
         WatchScope::Members => Selector::Members,
         WatchScope::Table { table, records } => {
-            let is_bag = view.schema().table_by_id(table.id).is_some_and(|table| is_bag(&table.def));
+            let is_bag =
+                view.schema().table_by_id(table.id).is_some_and(|table| table.def.kind == TableKind::Bag);
             let (low, high) = match records {
                 WatchRecords::All => (Bound::Unbounded, Bound::Unbounded),
                 WatchRecords::Key(key) if !is_bag => {
@@ -99,14 +100,10 @@ fn selector(view: &View, scope: &WatchScope) -> Selector {
     }
 }
 
-fn is_bag(def: &TableDef) -> bool {
-    def.kind == TableKind::Bag
-}
-
 /// Whether the table can be watched here.
 fn check_there(view: &View, scope: &WatchScope) -> Result<(), AdminError> {
     let WatchScope::Table { table, .. } = scope else { return Ok(()) };
-    check_followed(view, table.id).map_err(|error| AdminError::refused(error.to_string()))?;
+    check_followed(view, table.id).map_err(AdminError::refused)?;
     match view.table(table.id) {
         Some(copy) if copy.is_ready() => Ok(()),
         Some(_) => {
@@ -124,12 +121,6 @@ fn no_copy(view: &View, table: &TableRef) -> AdminError {
         )),
         None => no_table(&table.name),
     }
-}
-
-/// Checks that the table still exists: if it was dropped before the place, no change after the place reports that.
-fn check_still_there(node: &NodeShared, scope: &WatchScope) -> Result<(), AdminError> {
-    let replica: Arc<Replica> = replica(node)?;
-    check_there(&replica.store.view(), scope)
 }
 
 fn refusal(error: SubscribeError) -> AdminError {

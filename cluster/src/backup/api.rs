@@ -14,7 +14,7 @@ use super::report::{BackupReport, RestoreReport};
 use super::restore::{self, Tell};
 use super::take;
 use crate::admin::AdminClient;
-use crate::admin::protocol::{Progress, ReadMode};
+use crate::admin::protocol::{OperationStatus, ReadMode};
 use crate::node::handle::Node;
 use crate::runtime;
 use tabularaft_schema::TableName;
@@ -137,7 +137,7 @@ impl AdminClient {
         &self,
         file: &Path,
         options: &BackupOptions,
-        mut progress: impl FnMut(&Progress) + Send,
+        mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<BackupReport, BackupFailure> {
         to_file(Asked::There(self), file, options, &mut progress).await
     }
@@ -154,7 +154,7 @@ impl AdminClient {
         &self,
         file: &Path,
         options: &RestoreOptions,
-        mut progress: impl FnMut(&Progress) + Send,
+        mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<RestoreReport, BackupFailure> {
         from_file(Asked::There(self), file, options, false, &mut progress).await
     }
@@ -188,7 +188,7 @@ impl AdminClient {
         source: &AdminClient,
         table: &TableName,
         options: &RestoreOptions,
-        mut progress: impl FnMut(&Progress) + Send,
+        mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<RestoreReport, BackupFailure> {
         import(Asked::There(self), source, table, options, &mut progress).await
     }
@@ -212,10 +212,10 @@ async fn to_file(
     options: &BackupOptions,
     tell: Tell<'_>,
 ) -> Result<BackupReport, BackupFailure> {
-    let file =
-        blocking(path.to_owned(), |path| BackupFile::create(&path).map_err(BackupFailure::from)).await?;
+    let created = path.to_owned();
+    let file = blocking(move || BackupFile::create(&created)).await??;
     let (file, report) = take::take(asked, path.display().to_string(), file, options, tell).await?;
-    blocking(file, |file| file.finish().map_err(BackupFailure::from)).await?;
+    blocking(move || file.finish()).await??;
     Ok(report)
 }
 
@@ -229,13 +229,13 @@ async fn from_file(
     tell: Tell<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let checked: PathBuf = path.to_owned();
-    let report = blocking(checked, |path| BackupReport::of_file(&path)).await?;
+    let report = blocking(move || BackupReport::of_file(&checked)).await??;
     let (items, taken) = mpsc::channel(WAITING_MAX);
     let feeding = feed::from_file(path.to_owned(), items);
     if dry_run {
         return futures::join!(feeding, restore::dry_run(asked, taken, options)).1;
     }
-    let restoring = restore::restore(asked, taken, options, Some(report.records), tell);
+    let restoring = restore::restore(asked, taken, options, report.records, tell);
     futures::join!(feeding, restoring).1
 }
 
@@ -250,13 +250,10 @@ async fn import(
     let (records_total, name) = (pull.records_total, format!("what {} sent", source.address()));
     let (items, taken) = mpsc::channel(WAITING_MAX);
     let feeding = feed::from_node(pull, name, items);
-    let restoring = restore::restore(asked, taken, options, Some(records_total), tell);
+    let restoring = restore::restore(asked, taken, options, records_total, tell);
     futures::join!(feeding, restoring).1
 }
 
-async fn blocking<A: Send + 'static, T: Send + 'static>(
-    with: A,
-    work: impl FnOnce(A) -> Result<T, BackupFailure> + Send + 'static,
-) -> Result<T, BackupFailure> {
-    runtime::blocking(move || work(with)).await.map_err(|_| BackupFailure::Panicked)?
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, BackupFailure> {
+    runtime::blocking(work).await.map_err(|_| BackupFailure::Panicked)
 }

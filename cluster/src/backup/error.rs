@@ -4,6 +4,7 @@ use tabularaft_schema::{Difference, SchemaError, TableName};
 use tabularaft_store::BackupError;
 
 use crate::admin::AdminError;
+use crate::text::joined;
 
 /// Why a backup, restore or import failed. A failed restore has changed no table, unless
 /// [`RestoreOptions`](super::RestoreOptions) asked for a merge.
@@ -28,7 +29,7 @@ pub enum BackupFailure {
         records: String,
     },
     /// A table exists with another definition.
-    #[error("table {table} exists with another definition: {}; --replace puts the backup's table in its place", differing(.differences))]
+    #[error("table {table} exists with another definition: {}; --replace puts the backup's table in its place", joined(.differences, "; "))]
     Definition {
         /// The table.
         table: TableName,
@@ -77,8 +78,4 @@ pub enum BackupFailure {
     /// A thread that reads or writes the file panicked.
     #[error("a thread of the backup panicked: this is a bug, please report it")]
     Panicked,
-}
-
-fn differing(differences: &[Difference]) -> String {
-    differences.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }

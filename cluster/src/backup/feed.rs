@@ -19,6 +19,7 @@ pub(super) const WAITING_MAX: usize = 4;
 
 /// Items of a backup, in order.
 pub(super) type Items = mpsc::Receiver<Result<BackupItem, BackupFailure>>;
+type ItemSender = mpsc::Sender<Result<BackupItem, BackupFailure>>;
 
 const READ_BYTES: u64 = 256 * 1024;
 
@@ -79,11 +80,7 @@ impl Drop for Pull<'_> {
 }
 
 /// Reads a table from a node, item by item, until the receiver is dropped.
-pub(super) async fn from_node(
-    mut pull: Pull<'_>,
-    name: String,
-    items: mpsc::Sender<Result<BackupItem, BackupFailure>>,
-) {
+pub(super) async fn from_node(mut pull: Pull<'_>, name: String, items: ItemSender) {
     let mut decoder = BackupDecoder::new(name);
     let ended = loop {
         let pulled = match pull.next().await {
@@ -101,14 +98,12 @@ pub(super) async fn from_node(
     };
     pull.end().await;
     if let Err(failure) = ended {
-        give_up(&items, failure).await;
+        // The receiver may have been dropped already.
+        let _ = items.send(Err(failure)).await;
     }
 }
 
-async fn pass_on(
-    decoder: &mut BackupDecoder,
-    items: &mpsc::Sender<Result<BackupItem, BackupFailure>>,
-) -> Result<bool, BackupFailure> {
+async fn pass_on(decoder: &mut BackupDecoder, items: &ItemSender) -> Result<bool, BackupFailure> {
     while let Some(item) = decoder.next_item()? {
         if items.send(Ok(item)).await.is_err() {
             return Ok(false);
@@ -118,7 +113,7 @@ async fn pass_on(
 }
 
 /// Reads a file item by item, until the receiver is dropped.
-pub(super) async fn from_file(path: PathBuf, items: mpsc::Sender<Result<BackupItem, BackupFailure>>) {
+pub(super) async fn from_file(path: PathBuf, items: ItemSender) {
     let mut reading = FileItems::new(path);
     loop {
         let read = runtime::blocking(move || reading.some().map(|some| (reading, some)));
@@ -127,8 +122,8 @@ pub(super) async fn from_file(path: PathBuf, items: mpsc::Sender<Result<BackupIt
                 reading = going_on;
                 some
             }
-            Ok(Err(error)) => return give_up(&items, error.into()).await,
-            Err(_) => return give_up(&items, BackupFailure::Panicked).await,
+            Ok(Err(error)) => return drop(items.send(Err(error.into())).await),
+            Err(_) => return drop(items.send(Err(BackupFailure::Panicked)).await),
         };
         if some.is_empty() {
             return;
@@ -137,11 +132,6 @@ pub(super) async fn from_file(path: PathBuf, items: mpsc::Sender<Result<BackupIt
             let Ok(()) = items.send(Ok(item)).await else { return };
         }
     }
-}
-
-async fn give_up(items: &mpsc::Sender<Result<BackupItem, BackupFailure>>, failure: BackupFailure) {
-    // The receiver may have been dropped already.
-    let _ = items.send(Err(failure)).await;
 }
 
 /// A file that is read block by block, with blocking calls.

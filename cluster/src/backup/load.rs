@@ -1,7 +1,5 @@
 //! Loading records through the log, in bounded batches of which several are under way.
 
-use std::time::Instant;
-
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
@@ -74,20 +72,10 @@ impl<'a> Loader<'a> {
 /// there; a merge may overwrite concurrent writes in any case.
 async fn write(asked: Asked<'_>, table: TableRef, records: Vec<Bytes>) -> Result<(), AdminError> {
     let give_up = runtime::now() + runtime::ms(PATIENCE_MS);
-    loop {
-        let request = AdminRequest::PutMany { table: table.clone(), records: records.clone() };
-        match asked.ask(request).await {
-            Ok(_) => return Ok(()),
-            Err(error) if may_repeat(&error, give_up) => runtime::sleep(runtime::ms(RETRY_MS)).await,
-            Err(error) => return Err(error),
-        }
-    }
+    let put = || asked.ask(AdminRequest::PutMany { table: table.clone(), records: records.clone() });
+    runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, put).await.map(drop)
 }
 
-fn may_repeat(error: &AdminError, give_up: Instant) -> bool {
-    let later = matches!(
-        error.kind,
-        AdminErrorKind::NotReady | AdminErrorKind::Unknown | AdminErrorKind::Unreachable
-    );
-    later && runtime::now() < give_up
+fn may_repeat(error: &AdminError) -> bool {
+    matches!(error.kind, AdminErrorKind::NotReady | AdminErrorKind::Unknown | AdminErrorKind::Unreachable)
 }

@@ -18,10 +18,11 @@ use super::options::RestoreOptions;
 use super::plan::{Existing, How, Planned, plan};
 use super::report::{RestoreReport, Restored, RestoredTable};
 use crate::admin::AdminErrorKind;
-use crate::admin::protocol::{AdminReply, AdminRequest, Progress, TableRef, TableSwap};
+use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, TableRef, TableSwap};
+use crate::progress::Progress;
 
 /// Receives the progress.
-pub(super) type Tell<'a> = &'a mut (dyn FnMut(&Progress) + Send);
+pub(super) type Tell<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
 
 /// A restore that is under way.
 struct Restore<'a> {
@@ -37,7 +38,7 @@ pub(super) async fn restore(
     asked: Asked<'_>,
     mut items: Items,
     options: &RestoreOptions,
-    records_total: Option<u64>,
+    records_total: u64,
     tell: Tell<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let Definitions { header, tables, first } = definitions(&mut items).await?;
@@ -153,21 +154,21 @@ impl Restore<'_> {
         &mut self,
         first: Option<BackupItem>,
         items: &mut Items,
-        records_total: Option<u64>,
+        records_total: u64,
         tell: Tell<'_>,
     ) -> Result<(), BackupFailure> {
         let mut loader = Loader::new(self.asked);
-        let (mut records_done, mut bytes_done) = (0, 0);
+        let mut done = Progress::of_records(0, records_total);
         let mut next = first;
         while let Some(item) = next {
             match item {
                 BackupItem::Records { table, records } => {
-                    records_done += records.len() as u64;
-                    bytes_done += records.iter().map(|record| record.record.len() as u64).sum::<u64>();
+                    done.records += records.len() as u64;
+                    done.bytes += records.iter().map(|record| record.record.len() as u64).sum::<u64>();
                     if let Some(target) = self.targets.get(&table) {
                         loader.push(target, records).await?;
                     }
-                    tell(&progress("loading", records_done, records_total, bytes_done));
+                    tell(&OperationStatus::running("loading", done));
                 }
                 BackupItem::TableEnd { table, summary } => {
                     self.summaries.insert(table, summary);
@@ -177,7 +178,7 @@ impl Restore<'_> {
             next = items.recv().await.transpose()?;
         }
         loader.finish().await?;
-        tell(&progress("comparing", records_done, records_total, bytes_done));
+        tell(&OperationStatus::running("comparing", done));
         Ok(())
     }
 
@@ -300,11 +301,6 @@ fn options_to_set(options: &TableOptions) -> Vec<TableOption> {
     ];
     let filled = while_loading(options);
     all.into_iter().filter(|option| filled.with(*option) != filled).collect()
-}
-
-fn progress(phase: &str, records_done: u64, records_total: Option<u64>, bytes_done: u64) -> Progress {
-    let phase = phase.to_owned();
-    Progress { phase, records_done, records_total, bytes_done, bytes_total: None, finished: None }
 }
 
 #[cfg(test)]

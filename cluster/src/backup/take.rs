@@ -9,7 +9,8 @@ use super::error::BackupFailure;
 use super::feed::Pull;
 use super::options::BackupOptions;
 use super::report::BackupReport;
-use crate::admin::protocol::Progress;
+use crate::admin::protocol::OperationStatus;
+use crate::progress::Progress;
 use crate::runtime;
 
 /// Takes a backup and writes its bytes to `out`, each part while the next one is being fetched. Checksums and
@@ -19,7 +20,7 @@ pub(super) async fn take<W: Write + Send + 'static>(
     name: String,
     out: W,
     options: &BackupOptions,
-    progress: &mut (dyn FnMut(&Progress) + Send),
+    progress: &mut (dyn FnMut(&OperationStatus) + Send),
 ) -> Result<(W, BackupReport), BackupFailure> {
     let mut pull = Pull::begin(asked, options.tables.clone(), options.read).await?;
     let taken = take_parts(&mut pull, Writing::new(name, out), progress).await;
@@ -30,21 +31,15 @@ pub(super) async fn take<W: Write + Send + 'static>(
 async fn take_parts<W: Write + Send + 'static>(
     pull: &mut Pull<'_>,
     writing: Writing<W>,
-    progress: &mut (dyn FnMut(&Progress) + Send),
+    progress: &mut (dyn FnMut(&OperationStatus) + Send),
 ) -> Result<(W, BackupReport), BackupFailure> {
-    let mut bytes_done = 0;
+    let mut done = Progress::of_records(0, pull.records_total);
     let mut under_way = runtime::blocking(move || Ok(writing));
     loop {
         let part = pull.next().await?;
-        bytes_done += part.bytes.len() as u64;
-        progress(&Progress {
-            phase: "writing".to_owned(),
-            records_done: part.records,
-            records_total: Some(pull.records_total),
-            bytes_done,
-            bytes_total: None,
-            finished: None,
-        });
+        done.records = part.records;
+        done.bytes += part.bytes.len() as u64;
+        progress(&OperationStatus::running("writing", done));
         let writing = under_way.await.map_err(|_| BackupFailure::Panicked)??;
         under_way = runtime::blocking(move || writing.part(&part.bytes));
         if part.last {

@@ -1,8 +1,10 @@
 //! Digests of tables that other nodes copy: computed once for each view of a table, however many nodes copy it.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use tabularaft_store::{StoreError, TableDigest, TableView};
+
+use crate::mutex::Mutex;
 
 /// A digest, or `None` until it is computed. The lock is held meanwhile, so that it is computed only once.
 type Shared<T> = Arc<Mutex<Option<T>>>;
@@ -28,7 +30,7 @@ impl Digests {
 impl<C, T: Copy> Digests<C, T> {
     fn once<E>(&self, copy: &Arc<C>, compute: impl FnOnce(&C) -> Result<T, E>) -> Result<T, E> {
         let shared = self.entry(copy);
-        let mut known = shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = shared.lock();
         if let Some(known) = *known {
             return Ok(known);
         }
@@ -38,7 +40,7 @@ impl<C, T: Copy> Digests<C, T> {
     }
 
     fn entry(&self, copy: &Arc<C>) -> Shared<T> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         known.retain(|(content, _)| content.strong_count() > 0);
         let found = known.iter().find(|(content, _)| std::ptr::eq(content.as_ptr(), Arc::as_ptr(copy)));
         if let Some((_, shared)) = found {
@@ -68,7 +70,7 @@ mod tests {
         assert_eq!(digests.once(&second, |_| Ok::<_, ()>(7)), Ok(7), "an equal content is another one");
         drop(first);
         assert_eq!(digests.once(&second, |_| Err(())), Ok(7));
-        assert_eq!(digests.known.lock().unwrap().len(), 1);
+        assert_eq!(digests.known.lock().len(), 1);
     }
 
     #[test]

@@ -11,5 +11,5 @@ pub(crate) mod view_leases;
 
 pub(crate) use digests::Digests;
 pub(crate) use message::{BulkAnswer, BulkCall, OfferedTable};
-pub(crate) use receiver::{CopyError, OpenedCopy};
+pub(crate) use receiver::{CopyError, OpenedCopy, blocking};
 pub(crate) use source::BulkSession;

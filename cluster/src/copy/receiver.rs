@@ -26,7 +26,6 @@ const SLOW_CALL: Duration = Duration::from_secs(120);
 
 /// Why a copy failed. What was received so far is discarded.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub(crate) enum CopyError {
     #[error("the source {address} is out of reach: {source}")]
     Source { address: String, source: PeerError },
@@ -40,9 +39,9 @@ pub(crate) enum CopyError {
 
 /// A view held at a source, and what is in it.
 pub(crate) struct OpenedCopy {
-    peers: Arc<Peers>,
-    address: String,
-    token: u64,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) address: String,
+    pub(crate) token: u64,
     /// The index of the view.
     pub(crate) at: LogIndex,
     /// Schema, members and windows as of the view.
@@ -66,18 +65,6 @@ impl OpenedCopy {
             }
             other => Err(unexpected(&address, other)),
         }
-    }
-
-    /// A view that a source has offered without being asked.
-    pub(crate) fn offered(
-        peers: Arc<Peers>,
-        address: String,
-        token: u64,
-        at: LogIndex,
-        image: Bytes,
-        tables: Vec<OfferedTable>,
-    ) -> Self {
-        Self { peers, address, token, at, image, tables }
     }
 
     pub(crate) fn offers(&self, table: TableId) -> Option<&OfferedTable> {
@@ -113,10 +100,10 @@ impl OpenedCopy {
         let digest = if simulation::has(Mutation::CopyUnchecked) { built.digest() } else { digest? };
         let checked = blocking(move || built.check(digest)).await;
         if let Err(CopyError::Store(StoreError::CopyDiffers { .. })) = &checked {
-            simulation::count("copy refused for its digest");
+            simulation::mark!("copy refused for its digest");
         }
         if checked.is_ok() {
-            simulation::count("table copied");
+            simulation::mark!("table copied");
         }
         checked
     }
@@ -176,7 +163,7 @@ impl OpenedCopy {
         let call = BulkCall::Close { token: self.token };
         let patience = Duration::from_secs(1);
         let closing = once(&self.peers, &self.address, &call, patience);
-        let _ = runtime::until(runtime::now() + patience, closing).await;
+        let _ = runtime::within(patience, closing).await;
     }
 }
 
@@ -189,23 +176,16 @@ async fn call(
     patience: Duration,
 ) -> Result<BulkAnswer, CopyError> {
     let give_up = runtime::now() + PATIENCE;
-    loop {
-        match once(peers, address, call, patience).await {
-            Ok(answer) => return Ok(answer),
-            Err(source) if runtime::now() >= give_up || is_in_vain(&source) => {
-                return Err(CopyError::Source { address: address.to_owned(), source });
-            }
-            Err(error) => tracing::debug!(%error, address, "a bulk call is repeated"),
-        }
-        runtime::sleep(runtime::ms(100)).await;
-    }
+    let attempt = || once(peers, address, call, patience);
+    let answer = runtime::retry_until(give_up, runtime::ms(100), may_repeat, attempt).await;
+    answer.map_err(|source| CopyError::Source { address: address.to_owned(), source })
 }
 
-fn is_in_vain(error: &PeerError) -> bool {
+fn may_repeat(error: &PeerError) -> bool {
     match error {
-        PeerError::Connect(error) => error.says_process_is_gone(),
-        PeerError::Call(error) => error.is_too_large(),
-        PeerError::Message(_) | PeerError::TimedOut(_) => false,
+        PeerError::Connect(error) => !error.says_process_is_gone(),
+        PeerError::Call(error) => !error.is_too_large(),
+        PeerError::Message(_) | PeerError::TimedOut(_) => true,
     }
 }
 
@@ -229,7 +209,8 @@ fn unexpected(address: &str, answer: BulkAnswer) -> CopyError {
     }
 }
 
-async fn blocking<T: Send + 'static>(
+/// Runs work on the store on a thread for blocking work.
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, tabularaft_store::StoreError> + Send + 'static,
 ) -> Result<T, CopyError> {
     match runtime::blocking(work).await {

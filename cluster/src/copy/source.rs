@@ -37,10 +37,7 @@ impl Session for BulkSession {
                 (None, Ok(_)) => BulkAnswer::Failed("this node is restarting".to_owned()),
                 (_, Err(error)) => BulkAnswer::Failed(error.to_string()),
             };
-            match message::encode(&answer) {
-                Ok(bytes) => reply.send(bytes),
-                Err(error) => tracing::error!(%error, "a bulk answer cannot be encoded"),
-            }
+            reply.send_encoded(&answer);
         });
     }
 }
@@ -79,11 +76,8 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
         );
     }
     let mut applied = replica.applied.clone();
-    let deadline = runtime::now() + runtime::ms(APPLY_WAIT_MS);
-    if !matches!(
-        runtime::until(deadline, applied.wait_for(|applied| *applied >= at_least.0)).await,
-        Some(Ok(_))
-    ) {
+    let reached = applied.wait_for(|applied| *applied >= at_least.0);
+    if !matches!(runtime::within(runtime::ms(APPLY_WAIT_MS), reached).await, Some(Ok(_))) {
         return BulkAnswer::Failed(format!("this node has not applied index {at_least} yet"));
     }
     let view = replica.store.view();

@@ -1,11 +1,12 @@
 //! Views that are held for other nodes, which copy from this one, and for clients that page through a table.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tabularaft_store::View;
 
+use crate::mutex::Mutex;
 use crate::runtime;
 
 /// A view that was not used for this long is released.
@@ -31,7 +32,7 @@ impl<T: Clone> HeldViews<T> {
     pub(crate) fn hold(&self, view: T) -> Option<u64> {
         let token = runtime::random_u64();
         let now = runtime::now();
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         held.retain(|_, view| now.saturating_duration_since(view.used) < IDLE);
         if held.len() >= self.limit {
             return None;
@@ -43,7 +44,7 @@ impl<T: Clone> HeldViews<T> {
     /// Whether the view was used lately; if not, it is released.
     pub(crate) fn is_in_use(&self, token: u64) -> bool {
         let now = runtime::now();
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         held.retain(|_, view| now.saturating_duration_since(view.used) < IDLE);
         held.contains_key(&token)
     }
@@ -51,12 +52,12 @@ impl<T: Clone> HeldViews<T> {
     /// Whether any view was used lately.
     pub(crate) fn are_in_use(&self) -> bool {
         let now = runtime::now();
-        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let held = self.held.lock();
         held.values().any(|view| now.saturating_duration_since(view.used) < IDLE)
     }
 
     pub(crate) fn get(&self, token: u64) -> Option<T> {
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         let view = held.get_mut(&token)?;
         view.used = runtime::now();
         Some(view.view.clone())
@@ -64,10 +65,10 @@ impl<T: Clone> HeldViews<T> {
 
     /// Releases all views, because their store is stopped.
     pub(crate) fn close_all(&self) {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.held.lock().clear();
     }
 
     pub(crate) fn close(&self, token: u64) {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).remove(&token);
+        self.held.lock().remove(&token);
     }
 }

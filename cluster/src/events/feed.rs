@@ -138,16 +138,9 @@ impl Feed {
         loop {
             // Marked as seen before reading: an entry that is published meanwhile notifies this task again.
             self.applied.borrow_and_update();
-            while !self.ended {
-                if let Some(given) = self.give() {
-                    return Ok(Some(given));
-                }
-                if !self.read_on()? {
-                    break;
-                }
-            }
-            if self.ended {
-                return Ok(None);
+            let given = self.try_next()?;
+            if given.is_some() || self.ended {
+                return Ok(given);
             }
             self.applied.changed().await.map_err(|_| ReadError::Stopped)?;
         }

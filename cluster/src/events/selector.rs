@@ -1,6 +1,6 @@
 //! Which changes a subscriber wants.
 
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 
 use tabularaft_schema::TableId;
 use tabularaft_store::{Change, Incarnation, MemberChange, TableEvent};
@@ -43,7 +43,8 @@ impl Selector {
                 // A subscription to a table begins with a complete copy, so it does not report that the copy was
                 // loaded.
                 let news = !matches!(change, Change::Table { event: TableEvent::CopyLoaded, .. });
-                let within = |key: &[u8]| lies_above(low, key) && lies_below(high, key);
+                let bounds = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
+                let within = |key: &[u8]| RangeBounds::<[u8]>::contains(&bounds, key);
                 change.table() == Some(*id) && news && change.storage_key().is_none_or(|key| within(key))
             }
         }
@@ -54,21 +55,5 @@ impl Selector {
         let Selector::Table { id, .. } = self else { return false };
         let end = |event: &TableEvent| matches!(event, TableEvent::Dropped | TableEvent::CopyGivenUp);
         matches!(change, Change::Table { table, event, .. } if table == id && end(event))
-    }
-}
-
-fn lies_above(low: &Bound<Vec<u8>>, key: &[u8]) -> bool {
-    match low {
-        Bound::Included(low) => key >= low.as_slice(),
-        Bound::Excluded(low) => key > low.as_slice(),
-        Bound::Unbounded => true,
-    }
-}
-
-fn lies_below(high: &Bound<Vec<u8>>, key: &[u8]) -> bool {
-    match high {
-        Bound::Included(high) => key <= high.as_slice(),
-        Bound::Excluded(high) => key < high.as_slice(),
-        Bound::Unbounded => true,
     }
 }

@@ -112,23 +112,8 @@ impl Node {
         timeout: Duration,
     ) -> Result<(), ReadError> {
         let deadline = runtime::now() + timeout;
-        loop {
-            match self.readable(table, index) {
-                Err(error) if error.is_retryable() && runtime::now() < deadline => {
-                    runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
-                }
-                outcome => return outcome,
-            }
-        }
-    }
-
-    fn readable(&self, table: &TableName, index: &str) -> Result<(), ReadError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
-        let view = replica.store.view();
-        let known =
-            view.schema().table(table.as_str()).ok_or_else(|| ReadError::NoSuchTable(table.clone()))?;
-        let copy = view.table(known.id).ok_or_else(|| ReadError::NoCopy(table.clone()))?;
-        Ok(copy.index(index).map(drop)?)
+        let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
+        runtime::retry_until(deadline, runtime::ms(LOOK_EVERY_MS), ReadError::is_retryable, readable).await
     }
 }
 
@@ -140,10 +125,7 @@ pub(crate) async fn add(
     tell: &Tell<'_>,
 ) -> Result<(), TableError> {
     let name = index.name.clone();
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    let id = replica.store.view().schema().table(table.as_str()).map(|table| table.id);
-    let id = id.ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-    drop(replica);
+    let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
     node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
@@ -182,9 +164,8 @@ async fn all_have_built(
     for (member, state) in report::of_members(replica, id, index).await {
         match state {
             ReportedState::Ready => {}
-            ReportedState::Building { records, records_total } => {
-                let progress = Progress::of_records(records, records_total);
-                if furthest_behind.is_none_or(|behind| records < behind.records) {
+            ReportedState::Building(progress) => {
+                if furthest_behind.is_none_or(|behind| progress.records < behind.records) {
                     furthest_behind = Some(progress);
                 }
             }

@@ -1,5 +1,7 @@
 //! The state of a node's indexes.
 
+use std::sync::Arc;
+
 use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::{IndexState, TableView};
 
@@ -42,11 +44,14 @@ impl Node {
     ///
     /// When there is no such table, or this node holds no copy.
     pub fn indexes(&self, table: &TableName) -> Result<Vec<IndexInfo>, ReadError> {
+        Ok(IndexInfo::all(&*self.copy_named(table)?))
+    }
+
+    pub(super) fn copy_named(&self, table: &TableName) -> Result<Arc<TableView>, ReadError> {
         let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
         let view = replica.store.view();
         let known =
             view.schema().table(table.as_str()).ok_or_else(|| ReadError::NoSuchTable(table.clone()))?;
-        let copy = view.table(known.id).ok_or_else(|| ReadError::NoCopy(table.clone()))?;
-        Ok(IndexInfo::all(copy))
+        view.table(known.id).cloned().ok_or_else(|| ReadError::NoCopy(table.clone()))
     }
 }

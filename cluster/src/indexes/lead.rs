@@ -15,7 +15,6 @@ use crate::write::{Op, Rejection, Request};
 
 /// How long the node that added an index has to activate it, before the leader does so.
 const ADDER_MS: u64 = 10_000;
-const WRITE_MS: u64 = 5_000;
 
 type IndexName = (TableId, String);
 
@@ -55,22 +54,17 @@ fn building(replica: &Replica) -> Vec<(IndexName, TableName)> {
 }
 
 async fn finish(replica: &Arc<Replica>, table: &TableName, index: &str) {
-    let (table_name, index_name) = (table.clone(), index.to_owned());
-    let activation = SchemaChange::ActivateIndex { table: table_name, index: index_name };
-    match write(replica, activation).await {
-        Ok(()) => tracing::info!(%table, index, "an index was activated in place of its adder"),
+    let write = |change| replica.write_for_task(Request::one(Op::Schema(change)));
+    let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
+    match write(activation).await {
+        Ok(_) => tracing::info!(%table, index, "an index was activated in place of its adder"),
         Err(WriteError::Rejected(Rejection::Duplicates { values, .. })) => {
             tracing::warn!(%table, index, values, "an index cannot be unique and is dropped again");
             let dropped = SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() };
-            if let Err(error) = write(replica, dropped).await {
+            if let Err(error) = write(dropped).await {
                 tracing::debug!(%error, %table, index, "the index is not dropped yet");
             }
         }
         Err(error) => tracing::debug!(%error, %table, index, "an index is not activated yet"),
     }
-}
-
-async fn write(replica: &Arc<Replica>, change: SchemaChange) -> Result<(), WriteError> {
-    let request = Request::one(Op::Schema(change));
-    replica.write(request, runtime::now() + runtime::ms(WRITE_MS)).await.map(drop)
 }

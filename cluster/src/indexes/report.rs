@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::IndexState;
 
+use crate::progress::Progress;
 use crate::replica::Replica;
+use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call};
-use crate::runtime;
 
 const ANSWER_MS: u64 = 1_000;
 
@@ -23,7 +24,7 @@ pub(crate) struct IndexReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ReportedState {
     Ready,
-    Building { records: u64, records_total: u64 },
+    Building(Progress),
     Unavailable { why: String },
 }
 
@@ -37,9 +38,9 @@ pub(crate) fn reports(replica: &Replica, table: TableId) -> Vec<IndexReport> {
             IndexState::Ready => ReportedState::Ready,
             IndexState::Unavailable { why } => ReportedState::Unavailable { why: why.to_string() },
             IndexState::Building { records, records_total } => {
-                ReportedState::Building { records, records_total }
+                ReportedState::Building(Progress::of_records(records, records_total))
             }
-            _ => ReportedState::Building { records: 0, records_total: 0 },
+            _ => ReportedState::Building(Progress::default()),
         },
     };
     copy.indexes().iter().map(report).collect()
@@ -54,14 +55,10 @@ pub(super) async fn of_members(
 ) -> Vec<(NodeName, ReportedState)> {
     let view = replica.store.view();
     let Some(known) = view.schema().table_by_id(table) else { return Vec::new() };
-    let holders = view.system().members.iter().filter(|(_, member)| known.mode_on(&member.name).is_some());
-    let holders = holders.map(|(id, member)| {
-        let address = replica.peers.address_of(*id).unwrap_or_else(|| member.address.clone());
-        (*id, member.name.clone(), address)
-    });
-    let holders: Vec<_> = holders.collect();
+    let mut holders = replica.peers.members();
+    holders.retain(|member| known.mode_on(&member.name).is_some());
     drop(view);
-    let asked = holders.into_iter().map(|(id, name, address)| async move {
+    let asked = holders.into_iter().map(|KnownMember { id, name, address }| async move {
         let reports = match id == replica.node() {
             true => reports(replica, table),
             false => ask(replica, &address, table).await,
@@ -73,8 +70,7 @@ pub(super) async fn of_members(
 }
 
 async fn ask(replica: &Replica, address: &str, table: TableId) -> Vec<IndexReport> {
-    let deadline = runtime::now() + runtime::ms(ANSWER_MS);
-    match replica.peers.call_until(address, &Call::Indexes { table }, deadline).await {
+    match replica.peers.call_within(address, &Call::Indexes { table }, ANSWER_MS).await {
         Ok(Answer::Indexes(reports)) => reports,
         _ => Vec::new(),
     }

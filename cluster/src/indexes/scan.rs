@@ -1,6 +1,5 @@
 //! Reading records in the order of an index.
 
-use std::marker::PhantomData;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 
 use tabularaft_schema::{FieldType, Key, Record, Value};
@@ -42,7 +41,6 @@ pub struct IndexScan<'t, R> {
     wanted: Wanted,
     reverse: bool,
     limit: usize,
-    record: PhantomData<fn() -> R>,
 }
 
 /// Where the records come from.
@@ -72,7 +70,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
 
     fn new(source: Source<'t, R>, index: &str) -> Self {
         let index = index.to_owned();
-        Self { source, index, wanted: Wanted::All, reverse: false, limit: usize::MAX, record: PhantomData }
+        Self { source, index, wanted: Wanted::All, reverse: false, limit: usize::MAX }
     }
 
     /// Only records with this value.

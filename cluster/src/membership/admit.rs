@@ -8,6 +8,7 @@ use tabularaft_store::MemberChange;
 use super::leader_answer::{not_leader, refusal, write};
 use super::reachability::{lives, reach};
 use super::vote_changes::take_vote;
+use crate::raft::Peer;
 use crate::replica::Replica;
 use crate::rpc::message::Answer;
 use crate::write::Op;
@@ -90,7 +91,7 @@ pub(crate) async fn finish(replica: &Arc<Replica>, node: NodeId) -> Answer {
     drop(view);
     let added = async {
         let _one_at_a_time = replica.membership.lock().await;
-        raft.add_learner(node, member.name.clone(), member.address).await
+        raft.add_learner(node, Peer { name: member.name.clone(), address: member.address }).await
     };
     if let Err(error) = added.await {
         return refusal(replica, error, "");

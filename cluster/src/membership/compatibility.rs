@@ -31,9 +31,8 @@ pub(crate) enum CheckReply {
     /// It may join; this is the cluster it would join.
     Welcome {
         cluster_id: u128,
-        cluster_name: String,
-        leader: Option<(NodeId, String)>,
-        members: usize,
+        /// The address of its leader.
+        leader: String,
     },
     /// The peer is the joiner itself.
     Yourself,
@@ -91,18 +90,13 @@ pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> C
     } else {
         replica.leadership.borrow().leader()
     };
-    if leader.is_none() {
+    let Some((_, leader)) = leader else {
         return CheckReply::NotReady("it knows no leader with a majority at the moment".to_owned());
-    }
+    };
     if let Err(why) = reach(replica, &request.name, &request.address, REACH_MS).await {
         return CheckReply::Unreachable { why };
     }
-    CheckReply::Welcome {
-        cluster_id: cluster.id,
-        cluster_name: cluster.name.clone(),
-        leader,
-        members: system.members.len(),
-    }
+    CheckReply::Welcome { cluster_id: cluster.id, leader }
 }
 
 /// The keys whose values differ between `ours` and `theirs` (the joiner's), from the joiner's point of view. A

@@ -70,8 +70,7 @@ impl Copying {
         if runtime::now() >= begins_by && !replica.sources.are_in_use() {
             return false;
         }
-        let deadline = runtime::now() + runtime::ms(ANSWER_MS);
-        let described = replica.peers.call_until(leader, &Call::Describe, deadline).await;
+        let described = replica.peers.call_within(leader, &Call::Describe, ANSWER_MS).await;
         let Ok(Answer::Describe(described)) = described else { return false };
         let view = replica.store.view();
         let is_here = |table: TableId| view.table(table).is_some_and(|copy| copy.is_ready());
@@ -142,8 +141,7 @@ async fn ask(replica: &Replica) -> Heard {
 /// What the node at this address reports about itself. `None` if it knows no voters: it is still starting.
 async fn account(replica: &Replica, id: NodeId, address: String) -> Option<(NodeId, String, Presence)> {
     let address = replica.peers.address_of(id).unwrap_or(address);
-    let deadline = runtime::now() + runtime::ms(ANSWER_MS);
-    match replica.peers.call_until(&address, &Call::Presence, deadline).await {
+    match replica.peers.call_within(&address, &Call::Presence, ANSWER_MS).await {
         Ok(Answer::Presence(presence)) if !presence.electorate.sets.is_empty() => {
             Some((id, address, presence))
         }

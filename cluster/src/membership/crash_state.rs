@@ -1,11 +1,12 @@
 //! What a replica knows of crashes: its own, and those that have cost other members their ids.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock};
 
 use tabularaft_schema::NodeId;
 
+use crate::mutex::Mutex;
 use crate::raft::Remembered;
 
 #[derive(Default)]
@@ -29,13 +30,11 @@ impl CrashState {
 
     /// Another node runs at this member's address: the member will not return under its id.
     pub(crate) fn note_gone(&self, member: NodeId) {
-        if let Ok(mut gone) = self.gone.lock() {
-            gone.insert(member);
-        }
+        self.gone.lock().insert(member);
     }
 
     pub(crate) fn gone(&self) -> BTreeSet<NodeId> {
-        self.gone.lock().map(|gone| gone.clone()).unwrap_or_default()
+        self.gone.lock().clone()
     }
 
     pub(crate) fn note_crash(&self) {

@@ -13,7 +13,6 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use crate::node::shared::NodeShared;
-use crate::raft::Hearing;
 use crate::replica::Replica;
 use crate::replica::reconcile::{Next, Reconcile};
 use crate::rpc::message::{Answer, Call};
@@ -56,10 +55,7 @@ pub(super) fn next_look(replica: &Replica) -> Next {
 
 /// Whether this node has a leader that a majority answers, and has announced this incarnation with its address.
 pub(crate) fn is_found(replica: &Replica) -> bool {
-    match replica.raft().map(|raft| raft.hearing(replica.config.election_ms)) {
-        Some(Hearing::LeadsMajority | Hearing::Majority(_)) => is_announced(replica),
-        Some(Hearing::LeadsMinority | Hearing::Minority(_) | Hearing::Silence) | None => false,
-    }
+    replica.hearing().leader(replica.node()).is_some() && is_announced(replica)
 }
 
 fn is_announced(replica: &Replica) -> bool {
@@ -77,10 +73,7 @@ async fn ask(replica: &Replica, hint: Option<&String>) -> bool {
     let mut said = known.clone();
     said.push(replica.own_address());
     let call = Call::Addresses(said);
-    let asked = places.iter().map(|address| {
-        let deadline = runtime::now() + runtime::ms(ANSWER_MS);
-        replica.peers.call_until(address, &call, deadline)
-    });
+    let asked = places.iter().map(|address| replica.peers.call_within(address, &call, ANSWER_MS));
     for answer in futures::future::join_all(asked).await {
         match answer {
             Ok(Answer::Addresses(addresses)) => {

@@ -9,7 +9,10 @@ use tabularaft_schema::TableName;
 use tabularaft_store::{TableView, View};
 
 /// What happens to records that a node has when it joins a cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+///
+/// Persistent: add, never change or reuse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum LocalData {
     /// The join is refused and names the tables with their counts.
     #[default]

@@ -1,11 +1,12 @@
 //! The state of a node before a change of its membership, and how it is restored.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tabularaft_store::{Identity, Removal, RetainedTables, Retired};
 
 use crate::error::StartError;
+use crate::mutex::Mutex;
 use crate::node::lifecycle::Reason;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
@@ -33,7 +34,7 @@ impl Former {
     }
 
     fn take_retained(&self) -> Option<RetainedTables> {
-        self.retained.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.retained.lock().take()
     }
 
     /// Moves the data away (see `Retired`); `None` without a disk. [`Former::resume`] restores it after an error.

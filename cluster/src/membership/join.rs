@@ -92,10 +92,7 @@ pub(crate) async fn join(
 async fn change_place(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, JoinError> {
     let reason = joining.reason;
     node.hub.prepare(reason).await.map_err(|HookFailed { hook, why }| JoinError::Hook { hook, why })?;
-    let exported = match joining.exports {
-        true => export_all(node).await,
-        false => Ok(Vec::new()),
-    };
+    let exported = if joining.exports { export_all(node).await } else { Ok(Vec::new()) };
     let exported = match exported {
         Ok(exported) => exported,
         Err(error) => {
@@ -171,9 +168,7 @@ async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Opt
         tables: declared_tables()?,
     };
     let peers = peers_before_admission(node, None);
-    let answer = peers
-        .call_until(peer, &Call::JoinCheck(Box::new(request)), runtime::now() + runtime::ms(10_000))
-        .await;
+    let answer = peers.call_within(peer, &Call::JoinCheck(Box::new(request)), 10_000).await;
     peers.close().await;
     let reply = match answer {
         Ok(Answer::JoinCheck(reply)) => *reply,
@@ -200,10 +195,7 @@ async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Opt
             let cluster = cluster.map(|cluster| cluster.name).unwrap_or_default();
             Err(JoinError::AlreadyInCluster { cluster, members })
         }
-        CheckReply::Welcome { cluster_id, leader, .. } => {
-            let leader = leader.map_or_else(|| peer.to_owned(), |(_, address)| address);
-            Ok(Some(Welcome { cluster_id, leader }))
-        }
+        CheckReply::Welcome { cluster_id, leader } => Ok(Some(Welcome { cluster_id, leader })),
     }
 }
 
@@ -223,7 +215,7 @@ fn peers_before_admission(node: &NodeShared, cluster_id: Option<u128>) -> Peers 
 pub(crate) async fn has_other_id(node: &NodeShared, peer: &str) -> Option<bool> {
     let peers = peers_before_admission(node, node.home.identity().map(|identity| identity.cluster_id));
     let call = Call::Place { name: node.name.clone(), address: node.advertise.clone() };
-    let answer = peers.call_until(peer, &call, runtime::now() + runtime::ms(2_000)).await;
+    let answer = peers.call_within(peer, &call, 2_000).await;
     peers.close().await;
     match answer {
         Ok(Answer::Place(id)) => Some(id.is_some()),
@@ -415,9 +407,8 @@ async fn copied(
         let copy = OpenedCopy::open(Arc::clone(&replica.peers), peer, at, 0)
             .await
             .map_err(|error| failed(&error))?;
-        let hub = node.hub.clone();
-        let tell = move |table: &TableName, progress| {
-            hub.tell(Lifecycle::Copying { table: table.clone(), progress });
+        let tell = |table: &TableName, progress| {
+            node.hub.tell(Lifecycle::Copying { table: table.clone(), progress });
         };
         let staging = copy.fetch_store(&replica.store, &tell).await;
         copy.close().await;

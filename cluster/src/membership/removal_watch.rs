@@ -82,7 +82,7 @@ fn removed_in_own_log(replica: &Replica) -> Option<LogIndex> {
 async fn told_removed(replica: &Replica, asked_next: &mut RoundRobin) -> Option<(String, LogIndex)> {
     let address = asked_next.next_of(other_members(replica))?;
     let connected = replica.peers.connect(&address, Lane::Calls, None);
-    let answer = runtime::until(runtime::now() + runtime::ms(ANSWER_MS), connected).await;
+    let answer = runtime::within(runtime::ms(ANSWER_MS), connected).await;
     let error = answer?.err()?;
     PeerError::from(error).removal().map(|at| (address, at))
 }

@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{NodeId, NodeName, SchemaChange};
+use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::MemberChange;
 
 use super::leader_answer::{not_leader, refusal, write};
@@ -24,7 +24,6 @@ use crate::raft::{RaftError, RaftHandle};
 use crate::replica::Replica;
 use crate::replica::reconcile::{Next, Reconcile};
 use crate::rpc::message::{Answer, Call};
-use crate::runtime;
 use crate::write::Op;
 
 /// How long the leader tries to notify a node of its removal.
@@ -79,12 +78,9 @@ async fn fence(replica: &Replica, raft: &RaftHandle, node: NodeId, force: bool) 
     let view = replica.store.view();
     let Some(member) = view.system().members.get(&node).cloned() else { return Ok(()) };
     drop(view);
-    write(replica, removal_ops(node, member.name)).await.map(drop).map_err(RaftError::Failed)
-}
-
-/// Fences the id of a member, and removes the settings for its name.
-pub(super) fn removal_ops(node: NodeId, name: NodeName) -> Vec<Op> {
-    vec![Op::Member(MemberChange::Remove { node }), Op::Schema(SchemaChange::ForgetNode(name))]
+    let ops =
+        vec![Op::Member(MemberChange::Remove { node }), Op::Schema(SchemaChange::ForgetNode(member.name))];
+    write(replica, ops).await.map(drop).map_err(RaftError::Failed)
 }
 
 /// The last step, for a fenced node: notifies it, and removes it from the Raft group.
@@ -104,7 +100,7 @@ async fn dismiss(
 /// Best effort: a node that is not notified learns of its removal when its next connection is refused.
 async fn tell(replica: &Replica, node: NodeId, address: &str) {
     let call = Call::Removed { node, at: replica.store.view().applied_index() };
-    let told = replica.peers.call_until(address, &call, runtime::now() + runtime::ms(TELL_MS)).await;
+    let told = replica.peers.call_within(address, &call, TELL_MS).await;
     if let Err(error) = told {
         tracing::debug!(%error, "a removed node was not notified");
     }
@@ -141,7 +137,7 @@ async fn complete_now(replica: &Replica, raft: &RaftHandle) -> Result<(), RaftEr
         tracing::info!(node, "completes a removal that a leader before this one has begun");
         take_vote(replica, raft, node, false).await?;
         dismiss(replica, raft, node, None).await?;
-        crate::simulation::count("removal completed by the next leader");
+        crate::simulation::mark!("removal completed by the next leader");
     }
     adjust(replica, raft).await
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::{Member, MemberChange};
+use tabularaft_store::{Member, MemberChange, View};
 
 use super::leader_answer::{not_leader, refusal, write};
 use super::reachability::presence_of;
@@ -100,7 +100,7 @@ pub(super) async fn step_aside(replica: &Arc<Replica>, raft: &RaftHandle) -> Ans
     drop(one_at_a_time);
     let mut leadership = replica.leadership.clone();
     let moved = leadership.wait_for(|leadership| leadership.leader().is_some());
-    let _ = runtime::until(runtime::now() + runtime::ms(HANDED_OVER_MS), moved).await;
+    let _ = runtime::within(runtime::ms(HANDED_OVER_MS), moved).await;
     not_leader(replica)
 }
 
@@ -145,9 +145,8 @@ pub(crate) async fn set_may_vote(replica: &Arc<Replica>, node: NodeId, may_vote:
 pub(crate) async fn consider(replica: &Arc<Replica>, node: NodeId) -> Answer {
     let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
     // The node may have applied its announcement before this leader has.
-    let is_known = |_: &u64| replica.store.view().system().members.get(&node).is_none_or(is_settled);
-    let mut applied = replica.applied.clone();
-    let _ = runtime::until(runtime::now() + runtime::ms(ANNOUNCEMENT_MS), applied.wait_for(is_known)).await;
+    let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_settled);
+    replica.wait_until(runtime::ms(ANNOUNCEMENT_MS), is_known).await;
     let _one_at_a_time = replica.membership.lock().await;
     match adjust(replica, raft).await {
         Ok(()) => Answer::Done,
@@ -186,7 +185,7 @@ async fn propose(
     for to in possible_steps(replica, &from, &voters, able)? {
         agreed(replica, raft, raft.set_voters(to.clone()).await, able)?;
         tracing::info!(?from, ?to, "the voters have changed");
-        crate::simulation::count("change of voters");
+        crate::simulation::mark!("change of voters");
     }
     Ok(())
 }

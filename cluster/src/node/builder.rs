@@ -10,8 +10,7 @@ use crate::error::{JoinError, StartError};
 use crate::membership::{self, LocalData};
 use crate::node::config::NodeConfig;
 use crate::node::handle::Node;
-use crate::node::lifecycle::{LifecycleHub, PrepareHook, Reason, RebootHook};
-use crate::node::listen::NodeParts;
+use crate::node::lifecycle::{LifecycleHub, Reason};
 use crate::node::shared::NodeShared;
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::node::{advertise, boot_tables};
@@ -38,14 +37,13 @@ pub struct NodeBuilder {
     name: String,
     data_dir: Option<PathBuf>,
     diskless: bool,
-    listen: String,
-    advertise: Option<String>,
-    config: NodeConfig,
-    join: Option<String>,
+    pub(super) listen: String,
+    pub(super) advertise: Option<String>,
+    pub(super) config: NodeConfig,
+    pub(super) join: Option<String>,
     local_data: LocalData,
     expected_modules: Vec<&'static str>,
-    prepare: Vec<(String, PrepareHook)>,
-    reboot: Vec<(String, RebootHook)>,
+    pub(super) hub: LifecycleHub,
     pub(super) transport: TransportConfig,
     pub(super) storage: StorageSeams,
 }
@@ -62,8 +60,7 @@ impl NodeBuilder {
             join: None,
             local_data: LocalData::Refuse,
             expected_modules: Vec::new(),
-            prepare: Vec::new(),
-            reboot: Vec::new(),
+            hub: LifecycleHub::new(),
             transport: TransportConfig::default(),
             storage: StorageSeams::default(),
         }
@@ -130,7 +127,7 @@ impl NodeBuilder {
     where
         F: Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync + 'static,
     {
-        self.prepare.push((name.into(), Arc::new(hook)));
+        self.hub.prepare.push((name.into(), Arc::new(hook)));
         self
     }
 
@@ -139,7 +136,7 @@ impl NodeBuilder {
     where
         F: Fn(Reason) -> BoxFuture<'static, ()> + Send + Sync + 'static,
     {
-        self.reboot.push((name.into(), Arc::new(hook)));
+        self.hub.reboot.push((name.into(), Arc::new(hook)));
         self
     }
 
@@ -171,35 +168,19 @@ impl NodeBuilder {
             let message = format!("two linked functions are named `{name}`; rename one of them");
             return Err(StartError::Configuration(message));
         }
-        let (dir, diskless) = (self.data_dir.clone(), self.diskless);
-        let (home_name, home_config, seams) = (name.clone(), self.config.clone(), self.storage.clone());
-        let home = crate::runtime::blocking(move || {
-            let dir = dir.as_deref().filter(|_| !diskless);
-            NodeStorage::open(home_name, home_config, dir, seams)
-        })
-        .await
-        .map_err(|error| StartError::Configuration(error.to_string()))??;
-        let parts = NodeParts {
-            name,
-            config: self.config.clone(),
-            transport: self.transport.clone(),
-            advertise: self.advertise.clone(),
-            hint: self.join.clone(),
-            home,
-            hub: LifecycleHub::new(self.prepare.clone(), self.reboot.clone()),
-        };
-        let inner = NodeShared::listen(&self.listen, parts).await?;
+        let dir = self.data_dir.clone().filter(|_| !self.diskless);
+        let (owner, config, seams) = (name.clone(), self.config.clone(), self.storage.clone());
+        let opened =
+            crate::runtime::blocking(move || NodeStorage::open(owner, config, dir.as_deref(), seams));
+        let home = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
+        let inner = NodeShared::listen(&self, name, home).await?;
         let mut starting = Starting(Some(Arc::clone(&inner)));
-        match self.bring_up(&inner).await {
-            Ok(()) => {
-                starting.0 = None;
-                Ok(Node { inner })
-            }
-            Err(error) => {
-                inner.shutdown().await;
-                Err(error)
-            }
+        if let Err(error) = self.bring_up(&inner).await {
+            inner.shutdown().await;
+            return Err(error);
         }
+        starting.0 = None;
+        Ok(Node { inner })
     }
 
     async fn bring_up(&self, inner: &Arc<NodeShared>) -> Result<(), StartError> {

@@ -93,50 +93,26 @@ impl NodeConfig {
                 self.cluster_name.len()
             ));
         }
-        if !(1..=9).contains(&self.voters_max) {
-            return refuse(format!("voters_max is {}, it must be 1 to 9", self.voters_max));
-        }
+        in_range("voters_max", self.voters_max, 1, 9)?;
         if self.heartbeat_ms == 0 || self.election_ms < self.heartbeat_ms.saturating_mul(3) {
             return refuse(format!(
                 "election_ms is {}, it must be at least 3 × heartbeat_ms ({})",
                 self.election_ms, self.heartbeat_ms
             ));
         }
-        let record_limit = RECORD_BYTES_LIMIT;
-        if self.record_bytes_max == 0 || self.record_bytes_max > record_limit {
-            return refuse(format!(
-                "record_bytes_max is {}, it must be 1 to {record_limit}",
-                self.record_bytes_max
-            ));
-        }
+        in_range("record_bytes_max", self.record_bytes_max, 1, RECORD_BYTES_LIMIT)?;
         if self.transaction_attempts_max == 0 {
             return refuse("transaction_attempts_max is 0, it must be at least 1".to_owned());
         }
-        if !(1..=1_000_000).contains(&self.transaction_records_max) {
-            return refuse(format!(
-                "transaction_records_max is {}, it must be 1 to 1000000",
-                self.transaction_records_max
-            ));
-        }
-        if !(1024..=record_limit).contains(&self.transaction_bytes_max) {
-            return refuse(format!(
-                "transaction_bytes_max is {}, it must be 1024 to {record_limit}",
-                self.transaction_bytes_max
-            ));
-        }
+        in_range("transaction_records_max", self.transaction_records_max, 1, 1_000_000)?;
+        in_range("transaction_bytes_max", self.transaction_bytes_max, 1024, RECORD_BYTES_LIMIT)?;
         if self.owner_grace_ms < self.election_ms {
             return refuse(format!(
                 "owner_grace_ms is {}, it must be at least election_ms ({})",
                 self.owner_grace_ms, self.election_ms
             ));
         }
-        let history_limit = 16 * 1024 * 1024 * 1024;
-        if self.history_bytes > history_limit {
-            return refuse(format!(
-                "history_bytes is {}, it must be 0 to {history_limit}",
-                self.history_bytes
-            ));
-        }
+        in_range("history_bytes", self.history_bytes, 0, 16 * 1024 * 1024 * 1024)?;
         if self.checkpoint_bytes < 64 * 1024 {
             return refuse(format!(
                 "checkpoint_bytes is {}, it must be at least 65536",
@@ -157,6 +133,13 @@ impl NodeConfig {
     pub(crate) fn write_timeout(&self) -> Duration {
         Duration::from_millis(self.write_timeout_ms)
     }
+}
+
+fn in_range<T: Ord + std::fmt::Display>(name: &str, value: T, min: T, max: T) -> Result<(), StartError> {
+    if value < min || value > max {
+        return Err(StartError::Configuration(format!("{name} is {value}, it must be {min} to {max}")));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::node::readiness;
 use crate::node::shared::NodeShared;
 use crate::runtime;
 use crate::table::Table;
-use crate::write::{Op, Request};
+use crate::write::{Committed, Op, Request};
 
 /// A running node. Cloning gives another handle on the same node; the node runs until [`Node::shutdown`].
 ///
@@ -266,31 +266,21 @@ impl NodeShared {
 
     /// As [`NodeShared::create`], for an internal table of the store.
     pub(crate) async fn create_reserved(&self, def: TableDef) -> Result<bool, TableError> {
-        let deadline = runtime::now() + self.config.write_timeout();
-        let results = self.write_op(Op::Schema(SchemaChange::from(def)), deadline).await?;
+        let results = self.write_op(Op::Schema(SchemaChange::from(def))).await?;
         Ok(results.results.contains(&tabularaft_store::OpResult::Found(true)))
     }
 
     pub(crate) async fn change_schema(&self, change: SchemaChange) -> Result<LogIndex, TableError> {
         change.given_name().map_or(Ok(()), TableName::check_not_reserved)?;
-        let deadline = runtime::now() + self.config.write_timeout();
-        Ok(self.write_op(Op::Schema(change), deadline).await?.index)
+        Ok(self.write_op(Op::Schema(change)).await?.index)
     }
 
-    pub(crate) async fn write_op(
-        &self,
-        op: Op,
-        deadline: Instant,
-    ) -> Result<crate::write::Committed, WriteError> {
-        self.write(Request::one(op), deadline).await
+    pub(crate) async fn write_op(&self, op: Op) -> Result<Committed, WriteError> {
+        self.write(Request::one(op), runtime::now() + self.config.write_timeout()).await
     }
 
     /// Writes, and retries while the leader is still loading the table, or building an index that the write needs.
-    pub(crate) async fn write(
-        &self,
-        request: Request,
-        deadline: Instant,
-    ) -> Result<crate::write::Committed, WriteError> {
+    pub(crate) async fn write(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
         let may_pass = |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_retryable());
         runtime::retry_until(deadline, runtime::ms(20), may_pass, || async {
             let replica = self.replica().ok_or(WriteError::Stopped)?;

@@ -19,6 +19,7 @@ use crate::node::boot_tables;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 use crate::node::storage::Opened;
+use crate::raft::Peer;
 use crate::replica::{Replica, ReplicaParts};
 use crate::rpc::client::Peers;
 use crate::runtime;
@@ -118,8 +119,8 @@ impl NodeShared {
             |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
         let Some(raft) = replica.raft() else { return Err(failed(&"raft did not start")) };
         if replica.last_position().is_none() {
-            let founded = raft.found(FIRST_NODE, self.name.clone(), self.advertise.clone());
-            founded.await.map_err(|error| failed(&error))?;
+            let peer = Peer { name: self.name.clone(), address: self.advertise.clone() };
+            raft.found(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
         }
         let founding = [
             MemberChange::Found { cluster_id, cluster_name: self.config.cluster_name.clone() },
@@ -131,8 +132,7 @@ impl NodeShared {
             },
         ];
         for change in founding {
-            let deadline = runtime::now() + self.config.write_timeout();
-            self.write_op(Op::Member(change), deadline).await.map_err(|error| failed(&error))?;
+            self.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
         }
         self.home.end_founding()?;
         boot_tables::create_tables(self).await

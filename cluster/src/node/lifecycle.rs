@@ -10,10 +10,10 @@ use tabularaft_schema::{NodeId, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
-use crate::duration_text::duration_text;
 use crate::events::AnyRecord;
 use crate::progress::Progress;
 use crate::runtime;
+use crate::text::duration_text;
 
 /// Why a node is about to stop its replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,8 +104,8 @@ const EVENTS_KEPT: usize = 1_024;
 /// The node's hooks in the order of their registration, and its event stream.
 #[derive(Clone)]
 pub(crate) struct LifecycleHub {
-    prepare: Vec<(String, PrepareHook)>,
-    reboot: Vec<(String, RebootHook)>,
+    pub(super) prepare: Vec<(String, PrepareHook)>,
+    pub(super) reboot: Vec<(String, RebootHook)>,
     events: broadcast::Sender<Lifecycle>,
 }
 
@@ -116,8 +116,8 @@ pub(crate) struct HookFailed {
 }
 
 impl LifecycleHub {
-    pub(crate) fn new(prepare: Vec<(String, PrepareHook)>, reboot: Vec<(String, RebootHook)>) -> Self {
-        Self { prepare, reboot, events: broadcast::channel(EVENTS_KEPT).0 }
+    pub(crate) fn new() -> Self {
+        Self { prepare: Vec::new(), reboot: Vec::new(), events: broadcast::channel(EVENTS_KEPT).0 }
     }
 
     pub(crate) fn subscribe(&self) -> broadcast::Receiver<Lifecycle> {
@@ -143,7 +143,7 @@ impl LifecycleHub {
     pub(crate) async fn prepare(&self, reason: Reason) -> Result<(), HookFailed> {
         self.tell(Lifecycle::Preparing(reason));
         for (name, hook) in &self.prepare {
-            let outcome = runtime::until(runtime::now() + HOOK_TIMEOUT, hook(reason)).await;
+            let outcome = runtime::within(HOOK_TIMEOUT, hook(reason)).await;
             let why = match outcome {
                 Some(Ok(())) => continue,
                 Some(Err(why)) => why,
@@ -156,7 +156,7 @@ impl LifecycleHub {
 
     pub(crate) async fn rebooted(&self, reason: Reason) {
         for (name, hook) in &self.reboot {
-            if runtime::until(runtime::now() + HOOK_TIMEOUT, hook(reason)).await.is_none() {
+            if runtime::within(HOOK_TIMEOUT, hook(reason)).await.is_none() {
                 tracing::warn!(hook = %name, "a reboot hook did not end in time");
             }
         }

@@ -1,6 +1,6 @@
 //! The listener of a node: which peers may connect, and what serves each connection.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
 use tabularaft_schema::NodeName;
@@ -8,9 +8,9 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::copy::BulkSession;
 use crate::error::StartError;
+use crate::mutex::Mutex;
 use crate::node::advertise::to_advertise;
-use crate::node::config::NodeConfig;
-use crate::node::lifecycle::LifecycleHub;
+use crate::node::builder::NodeBuilder;
 use crate::node::shared::NodeShared;
 use crate::node::storage::NodeStorage;
 use crate::raft::RaftSession;
@@ -19,42 +19,31 @@ use crate::rpc::fault_log::{FaultLog, PeerFaults};
 use crate::rpc::server::CallsSession;
 use crate::transaction::KnownTypes;
 use crate::transport::{
-    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Service, Session, TransportConfig,
+    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Service, Session,
 };
-
-/// The parts that the builder has gathered.
-pub(crate) struct NodeParts {
-    pub(crate) name: NodeName,
-    pub(crate) config: NodeConfig,
-    pub(crate) transport: TransportConfig,
-    pub(crate) advertise: Option<String>,
-    pub(crate) hint: Option<String>,
-    pub(crate) home: NodeStorage,
-    pub(crate) hub: LifecycleHub,
-}
 
 impl NodeShared {
     /// Listens first, so that a port in use is known before anything on disk is touched.
-    pub(crate) async fn listen(listen: &str, parts: NodeParts) -> Result<Arc<Self>, StartError> {
+    pub(crate) async fn listen(
+        builder: &NodeBuilder,
+        name: NodeName,
+        home: NodeStorage,
+    ) -> Result<Arc<Self>, StartError> {
         let admission = Arc::new(PeerAdmission::default());
-        let listener = Listener::bind(
-            listen,
-            parts.transport.clone(),
-            Arc::clone(&admission) as _,
-            Arc::clone(&admission) as _,
-        )
-        .await?;
+        let transport = builder.transport.clone();
+        let listener =
+            Listener::bind(&builder.listen, transport.clone(), admission.clone(), admission.clone()).await?;
         let listen_address = listener.local_addr();
-        let advertise = to_advertise(parts.advertise.as_deref(), &parts.name, listen_address)?;
+        let advertise = to_advertise(builder.advertise.as_deref(), &name, listen_address)?;
         let inner = Arc::new(Self {
-            name: parts.name,
-            config: parts.config,
-            transport: parts.transport,
+            name,
+            config: builder.config.clone(),
+            transport,
             listen_address,
             advertise,
-            hint: parts.hint,
-            home: parts.home,
-            hub: parts.hub,
+            hint: builder.join.clone(),
+            home,
+            hub: builder.hub.clone(),
             cycle: Arc::new(AsyncMutex::new(())),
             stopping: watch::Sender::new(false),
             rejoins: Mutex::default(),
@@ -63,7 +52,7 @@ impl NodeShared {
             replica: ArcSwapOption::empty(),
             listener: Mutex::new(Some(listener)),
         });
-        *admission.node.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&inner);
+        *admission.node.lock() = Arc::downgrade(&inner);
         Ok(inner)
     }
 }
@@ -78,7 +67,7 @@ struct PeerAdmission {
 
 impl PeerAdmission {
     fn node(&self) -> Option<Arc<NodeShared>> {
-        self.node.lock().unwrap_or_else(PoisonError::into_inner).upgrade()
+        self.node.lock().upgrade()
     }
 }
 
@@ -140,7 +129,7 @@ impl Admission for PeerAdmission {
 
 impl Service for PeerAdmission {
     fn open(&self, peer: Peer) -> Box<dyn Session> {
-        let node = self.node.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let node = self.node.lock().clone();
         let replica = {
             let (node, cluster_id) = (node.clone(), peer.cluster_id);
             move || node.upgrade().and_then(|node| node.replica_for(cluster_id))

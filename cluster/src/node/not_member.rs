@@ -1,7 +1,7 @@
 //! What a node does when the members do not accept its identity: it was removed, its data is an older copy, or it
 //! is the second node on the same data.
 
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -31,7 +31,7 @@ impl NodeShared {
     /// An attempt takes the node out of service for a moment, so there is a pause between two.
     pub(crate) fn rejoin_later(self: &Arc<Self>, peer: String) {
         let now = runtime::now();
-        let mut rejoins = self.rejoins.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rejoins = self.rejoins.lock();
         let pause = REJOIN_PAUSE * 2_u32.pow(rejoins.failures.min(REJOIN_DOUBLINGS_MAX));
         if rejoins.last.is_some_and(|last| now.saturating_duration_since(last) < pause) {
             return;
@@ -41,11 +41,11 @@ impl NodeShared {
         let node = Arc::clone(self);
         let change: BoxFuture<'static, ()> = Box::pin(async move {
             let joined = membership::join(&node, &peer, LocalData::Discard, Reason::Heal).await;
-            let mut rejoins = node.rejoins.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut rejoins = node.rejoins.lock();
             match joined {
                 Ok(_) => {
                     rejoins.failures = 0;
-                    crate::simulation::count("member that came back after a crash");
+                    crate::simulation::mark!("member that came back after a crash");
                 }
                 // The caller repeats the attempt, also while one is under way.
                 Err(JoinError::Busy) => {}
@@ -94,11 +94,11 @@ impl NodeShared {
                     "the data directory of this node was put back from an older copy: the cluster has more of its \
                      acknowledgements than the directory, so the node does not vote, and copies its tables again"
                 );
-                simulation::count("data directory that was found to be put back");
+                simulation::mark!("data directory that was found to be put back");
                 self.home.note_outdated(newest, term);
             }
             IncarnationStatus::Duplicate { at } => {
-                simulation::count("second node on the same data that was refused");
+                simulation::mark!("second node on the same data that was refused");
                 let reason = format!(
                     "refused, because {} already runs at {at}, on the data that this data directory is a copy of: stop that \
                      one first, or give this node another name and an empty data directory",

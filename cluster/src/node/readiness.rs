@@ -7,7 +7,7 @@ use tabularaft_schema::{NodeId, NodeName, TableName};
 
 use crate::error::NotReady;
 use crate::node::shared::NodeShared;
-use crate::raft::{Hearing, RaftHandle};
+use crate::raft::Hearing;
 use crate::replica::Replica;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;
@@ -33,17 +33,15 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
             return Ok(());
         }
         if runtime::now() >= deadline {
-            let (missing_tables, why) = match &replica {
-                Some(replica) => (not_loaded(replica, tables), reason(node, replica).await),
-                None => (Vec::new(), Some("this node is restarting".to_owned())),
-            };
-            let presence = match &replica {
-                Some(replica) => presence(replica).await,
-                None => Presence::default(),
+            let (tables, why, presence) = match &replica {
+                Some(replica) => {
+                    (not_loaded(replica, tables), reason(node, replica).await, presence(replica).await)
+                }
+                None => (Vec::new(), Some("this node is restarting".to_owned()), Presence::default()),
             };
             let why = why.unwrap_or_else(|| "tables are still being loaded".to_owned());
             let Presence { need, have, missing } = presence;
-            return Err(NotReady { waited: timeout, why, need, have, missing, tables: missing_tables });
+            return Err(NotReady { waited: timeout, why, need, have, missing, tables });
         }
         runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
     }
@@ -51,10 +49,9 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
 
 /// Whether these tables can be read here (an empty list: all of them), and writes have a leader.
 fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) -> bool {
-    let is_led = || match replica.raft().map(|raft| raft.hearing(replica.config.election_ms)) {
-        Some(Hearing::LeadsMajority) => replica.is_leading(),
-        Some(Hearing::Majority(_)) => true,
-        Some(Hearing::LeadsMinority | Hearing::Minority(_) | Hearing::Silence) | None => false,
+    let is_led = || match replica.hearing() {
+        Hearing::LeadsMajority => replica.is_leading(),
+        hearing => matches!(hearing, Hearing::Majority(_)),
     };
     not_loaded(replica, tables).is_empty() && stopped_by(node, replica).is_none() && is_led()
 }
@@ -74,7 +71,7 @@ pub(crate) async fn reason(node: &NodeShared, replica: &Replica) -> Option<Strin
     if let Some(why) = stopped_by(node, replica) {
         return Some(why);
     }
-    why_unled(replica, replica.raft()?).await
+    why_unled(replica).await
 }
 
 /// What keeps this node from participating in Raft.
@@ -103,19 +100,16 @@ fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
                 .to_owned(),
         );
     };
-    if let Some(fatal) = raft.status().fatal {
-        return Some(format!("raft stopped: {fatal}"));
-    }
-    None
+    raft.status().fatal.map(|fatal| format!("raft stopped: {fatal}"))
 }
 
 /// Why this node has had no contact with a leader that a majority answers within `election_ms`; `None` if it has.
-async fn why_unled(replica: &Replica, raft: &RaftHandle) -> Option<String> {
+async fn why_unled(replica: &Replica) -> Option<String> {
     let view = replica.store.view();
     let name = |id: NodeId| {
         view.system().members.get(&id).map_or_else(|| format!("node {id}"), |member| member.name.to_string())
     };
-    match raft.hearing(replica.config.election_ms) {
+    match replica.hearing() {
         Hearing::LeadsMajority if replica.is_leading() => None,
         Hearing::Majority(_) => None,
         Hearing::LeadsMajority => Some("no leader yet: this node was just elected".to_owned()),
@@ -141,8 +135,7 @@ async fn why_unled(replica: &Replica, raft: &RaftHandle) -> Option<String> {
 
 /// Whether that node is reachable, and reports that it leads.
 async fn is_led_by(replica: &Replica, id: NodeId, address: &str) -> bool {
-    let deadline = runtime::now() + runtime::ms(SIGN_OF_LIFE_MS);
-    let answer = replica.peers.call_until(address, &Call::Presence, deadline).await;
+    let answer = replica.peers.call_within(address, &Call::Presence, SIGN_OF_LIFE_MS).await;
     matches!(answer, Ok(Answer::Presence(presence)) if presence.node == id && presence.leads)
 }
 
@@ -167,5 +160,5 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> Presence {
 
 pub(crate) async fn is_reachable(replica: &Replica, address: &str) -> bool {
     let connected = replica.peers.connect(address, Lane::Calls, None);
-    matches!(runtime::until(runtime::now() + runtime::ms(SIGN_OF_LIFE_MS), connected).await, Some(Ok(_)))
+    matches!(runtime::within(runtime::ms(SIGN_OF_LIFE_MS), connected).await, Some(Ok(_)))
 }

@@ -1,7 +1,7 @@
 //! Stops a node for good, and runs its replica again after a change of its membership. No failure leaves a running
 //! node without a replica.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -45,7 +45,7 @@ impl NodeShared {
             }
             self.stop_replica().await;
         }
-        let listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let listener = self.listener.lock().take();
         if let Some(listener) = listener {
             listener.shutdown().await;
         }
@@ -76,7 +76,7 @@ impl NodeShared {
                 Ok(()) => return true,
                 Err(error) => tracing::error!(%error, what, ?pause, "failed, it is tried again"),
             }
-            let _ = runtime::until(runtime::now() + pause, self.stopping()).await;
+            let _ = runtime::within(pause, self.stopping()).await;
             pause = (pause * 2).min(RETRY_MAX);
         }
         false
@@ -111,5 +111,35 @@ impl NodeShared {
         self.disconnect_all();
         self.hub.tell(Lifecycle::Stopped);
         replica
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::membership::outcome::RemoveOptions;
+    use crate::node::config::NodeConfig;
+    use crate::node::handle::Node;
+    use crate::transport::Links;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_diskless_node_that_runs_again_detects_its_removal_without_a_notification() {
+        let links = Links::new();
+        let builder = |name: &str| Node::builder(name).diskless().listen("127.0.0.1:0").links(links.clone());
+        let leader = builder("n1@localhost").start().await.unwrap();
+        let learner = builder("n2@localhost").config(NodeConfig { voter: false, ..NodeConfig::default() });
+        let learner = learner.join(leader.listen_address().to_string()).start().await.unwrap();
+        assert!(learner.inner.run_again().await);
+        learner.wait_for_tables(&[], Duration::from_secs(30)).await.unwrap();
+
+        // Neither the log entry of the removal nor the leader's notification arrives.
+        links.register(learner.listen_address().to_string(), learner.name().clone());
+        links.refuse(leader.name(), learner.name());
+        let mut events = learner.lifecycle();
+        leader.remove(learner.name(), RemoveOptions { live: true, force: false }).await.unwrap();
+        let removed = async { while !matches!(events.recv().await.unwrap(), Lifecycle::Removed { .. }) {} };
+        runtime::within(Duration::from_secs(30), removed).await.expect("the node detects its removal");
+        learner.shutdown().await;
+        leader.shutdown().await;
     }
 }

@@ -1,7 +1,7 @@
 //! What all handles on a node share.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
@@ -9,6 +9,7 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
+use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
@@ -90,14 +91,14 @@ impl NodeShared {
     }
 
     pub(crate) fn disconnect_all(&self) {
-        if let Some(listener) = self.listener.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
+        if let Some(listener) = self.listener.lock().as_ref() {
             listener.disconnect_all();
         }
     }
 
     /// See [`Listener::check_admissions`](crate::transport::Listener::check_admissions).
     pub(crate) fn check_admissions(&self) {
-        if let Some(listener) = self.listener.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
+        if let Some(listener) = self.listener.lock().as_ref() {
             listener.check_admissions();
         }
     }

@@ -1,7 +1,7 @@
 //! Where a node keeps its data and its identity: in the data directory, or only in memory.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use tabularaft_schema::{NodeId, NodeName};
@@ -15,6 +15,7 @@ use tabularaft_store::{
 use tokio::sync::watch;
 
 use crate::error::StartError;
+use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::node::lifecycle::Reason;
 use crate::replica::Replica;
@@ -97,7 +98,7 @@ impl NodeStorage {
     }
 
     pub(crate) fn identity(&self) -> Option<Identity> {
-        self.lock().clone()
+        self.identity.lock().clone()
     }
 
     /// The folder for exports. `None` on a diskless node: records must not go to a directory that others share.
@@ -168,13 +169,13 @@ impl NodeStorage {
         if let Some(dir) = self.dir() {
             identity.save(&dir)?;
         }
-        *self.lock() = Some(identity);
+        *self.identity.lock() = Some(identity);
         Ok(())
     }
 
     /// Begins an incarnation: opens the store and the log that the last one left.
     pub(crate) fn begin_incarnation(&self) -> Result<Opened, StartError> {
-        let mut identity = self.lock();
+        let mut identity = self.identity.lock();
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         let dir = self.dir();
         let machine_crashed = dir.is_some() && identity.start > 0 && identity.machine_crashed(&self.boot_id);
@@ -209,7 +210,7 @@ impl NodeStorage {
             replayed_upto: log.bounds().last.map(|last| LogIndex(last.index)),
             purged_upto: log.bounds().purged.map(|purged| LogIndex(purged.index)),
             purge_limit: log.purge_limit(),
-            retained: self.retained().clone().filter(|_| !simulation::has(Mutation::MemoryDropped)),
+            retained: self.retained.lock().clone().filter(|_| !simulation::has(Mutation::MemoryDropped)),
             on_change: Some(Arc::new(move || changed.send_replace(()))),
             ..StoreOptions::new(self.name.clone())
         })?;
@@ -220,7 +221,7 @@ impl NodeStorage {
 
     /// Begins an incarnation on the store and the log of a paused replica without a disk.
     pub(crate) fn continue_in_memory(&self, former: &Replica) -> Result<Opened, StartError> {
-        let mut identity = self.lock();
+        let mut identity = self.identity.lock();
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         count_start(identity);
         Ok(Opened {
@@ -234,16 +235,12 @@ impl NodeStorage {
 
     /// Keeps what a stopped replica held only in memory, until the next one on the same data runs.
     pub(crate) fn retain(&self, tables: Option<RetainedTables>) {
-        *self.retained() = tables;
+        *self.retained.lock() = tables;
     }
 
     /// Takes what was [retained](Self::retain), because the data that it belongs to is about to be replaced.
     pub(crate) fn take_retained(&self) -> Option<RetainedTables> {
-        self.retained().take()
-    }
-
-    fn retained(&self) -> MutexGuard<'_, Option<RetainedTables>> {
-        self.retained.lock().unwrap_or_else(PoisonError::into_inner)
+        self.retained.lock().take()
     }
 
     /// Marks a clean end: everything that was acknowledged is on disk.
@@ -308,7 +305,7 @@ impl NodeStorage {
     }
 
     fn change_on_disk(&self, change: fn(&mut Identity, &DataDir) -> Result<(), IdentityError>) {
-        if let (Some(dir), Some(identity)) = (self.dir(), self.lock().as_mut())
+        if let (Some(dir), Some(identity)) = (self.dir(), self.identity.lock().as_mut())
             && let Err(error) = change(identity, &dir)
         {
             tracing::error!(%error, "the identity file was not written");
@@ -323,7 +320,7 @@ impl NodeStorage {
 
     /// Changes the identity on disk, if there is one, and only after that in memory.
     fn try_change(&self, change: impl FnOnce(&mut Identity)) -> Result<(), IdentityError> {
-        match (self.dir(), self.lock().as_mut()) {
+        match (self.dir(), self.identity.lock().as_mut()) {
             (Some(dir), Some(identity)) => identity.change(&dir, change),
             (None, Some(identity)) if self.diskless => {
                 change(identity);
@@ -341,7 +338,7 @@ impl NodeStorage {
             Reason::Join | Reason::Shutdown => dir.retire("join"),
         };
         let retired = self.dir().map(retire).transpose()?;
-        *self.lock() = None;
+        *self.identity.lock() = None;
         Ok(retired)
     }
 
@@ -350,7 +347,7 @@ impl NodeStorage {
         if let Some(dir) = self.dir() {
             dir.undo_retirement()?;
         }
-        *self.lock() = identity;
+        *self.identity.lock() = identity;
         Ok(())
     }
 
@@ -361,10 +358,6 @@ impl NodeStorage {
             dir.discard(retired)?;
         }
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Identity>> {
-        self.identity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

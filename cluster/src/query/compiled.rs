@@ -68,20 +68,15 @@ impl Asked<'_> {
 }
 
 fn holds(condition: &Condition, value: &Value) -> bool {
-    if let Condition::Eq(wanted) = condition {
-        return value == wanted;
-    }
-    if value.is_null() {
-        return matches!(condition, Condition::In(values) if values.contains(value));
-    }
     match condition {
         Condition::Eq(wanted) => value == wanted,
+        Condition::In(values) => values.contains(value),
+        _ if value.is_null() => false,
         Condition::Lt(limit) => value < limit,
         Condition::Le(limit) => value <= limit,
         Condition::Gt(limit) => value > limit,
         Condition::Ge(limit) => value >= limit,
         Condition::Between(low, high) => low <= value && value <= high,
-        Condition::In(values) => values.contains(value),
         Condition::Prefix(prefix) => {
             matches!(value, Value::String(text) if text.starts_with(prefix.as_str()))
         }
@@ -115,13 +110,7 @@ fn type_of(copy: &TableView, subject: &Subject) -> Result<FieldType, ReadError> 
             None => Err(ReadError::Query(format!(
                 "table {} has no field `{name}`; fields are {}",
                 copy.def().name,
-                copy.def()
-                    .shape
-                    .fields
-                    .iter()
-                    .map(|field| field.name.as_str())
-                    .collect::<Vec<_>>()
-                    .join(", ")
+                copy.def().shape.field_names()
             ))),
         },
         Subject::Index(name) => match index_of(copy, name).and_then(IndexView::value_type) {

@@ -75,6 +75,7 @@ pub fn by_index(name: impl Into<String>) -> Asked {
 #[derive(Debug, Clone)]
 pub struct Asked(Subject);
 
+#[expect(clippy::wrong_self_convention, reason = "a filter reads as a sentence, which uses its field up")]
 impl Asked {
     /// It is this value; `None` for a missing one.
     #[must_use]
@@ -120,10 +121,6 @@ impl Asked {
 
     /// It is one of these.
     #[must_use]
-    #[expect(
-        clippy::wrong_self_convention,
-        reason = "a filter reads as a sentence, and a field's name is used up by it"
-    )]
     pub fn is_in<V: Into<Value>>(self, values: impl IntoIterator<Item = V>) -> Filter {
         self.test(Condition::In(values.into_iter().map(Into::into).collect()))
     }
@@ -142,10 +139,6 @@ impl Asked {
 
     /// It has no value.
     #[must_use]
-    #[expect(
-        clippy::wrong_self_convention,
-        reason = "a filter reads as a sentence, and a field's name is used up by it"
-    )]
     pub fn is_none(self) -> Filter {
         self.eq(Value::Null)
     }

@@ -66,14 +66,7 @@ impl<R: Record> Query<'_, R> {
             let joined = others.into_iter().map(|other| other.join().expect("the closures do not panic"));
             std::iter::once(own).chain(joined).collect()
         });
-        let mut merged = None;
-        for part in parts {
-            let part = part?;
-            merged = Some(match merged {
-                Some(before) => merge(before, part),
-                None => part,
-            });
-        }
-        Ok(merged.expect("there is at least one thread"))
+        let parts: Vec<A> = parts.into_iter().collect::<Result<_, _>>()?;
+        Ok(parts.into_iter().reduce(merge).expect("there is at least one thread"))
     }
 }

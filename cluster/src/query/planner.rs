@@ -1,9 +1,11 @@
 //! Chooses the access path that reads the fewest records.
 
+use std::borrow::Cow;
+
 use tabularaft_schema::{FieldType, IndexOn};
 use tabularaft_store::{IndexBounds, IndexView, TableView};
 
-use super::compiled::Compiled;
+use super::compiled::{Compiled, index_of};
 use super::filter::{Condition, Filter, Subject};
 use super::plan::{Access, Chosen, Path};
 use super::ranges;
@@ -40,8 +42,7 @@ pub(super) fn choose(copy: &TableView, filter: &Compiled, order: Option<(&str, O
 pub(super) fn is_in_order(copy: &TableView, path: &Path, field: &str) -> bool {
     match path {
         Path::Index { index, .. } => {
-            let on =
-                copy.indexes().iter().find(|known| known.def().name == *index).map(|known| &known.def().on);
+            let on = index_of(copy, index).map(|known| &known.def().on);
             matches!(on, Some(IndexOn::Field(of)) if of == field)
         }
         Path::Keys(_) | Path::KeyRanges(_) => is_first_key_field(copy, field),
@@ -62,13 +63,8 @@ fn in_order(copy: &TableView, field: &str) -> Option<Chosen> {
     let is_it = |index: &&IndexView| matches!(&index.def().on, IndexOn::Field(of) if of == field);
     let index = copy.indexes().iter().filter(|index| index.is_ready()).find(is_it)?;
     let name = index.def().name.clone();
-    Some(Chosen {
-        path: Path::Index { index: name.clone(), ranges: vec![IndexBounds::ALL], repeats: false },
-        access: Access::Index { index: name, condition: None },
-        rows: copy.len(),
-        rows_exact: true,
-        covered: Vec::new(),
-    })
+    let path = Path::Index { index: name.clone(), ranges: vec![IndexBounds::ALL], repeats: false };
+    Some(Chosen { path, access: Access::Index { index: name, condition: None }, ..scan(copy) })
 }
 
 /// By the key: its first fields equal to values, and perhaps a range of the next one.
@@ -172,16 +168,14 @@ fn by_index(index: &IndexView, conjuncts: &[&Filter]) -> Option<Chosen> {
         IndexOn::Field(field) => tests_of(conjuncts, &Subject::Field(field.clone())),
         // The index lists a record under each item of its list.
         IndexOn::Each(field) => items_of(conjuncts, field),
-        IndexOn::Function(_) => Vec::new(),
         _ => Vec::new(),
     };
     let single = matches!(index.def().on, IndexOn::Field(_));
     // A record with several values may meet two conditions with two of them, which no single range expresses.
-    let tests = if single {
-        [tests, of_index].concat()
-    } else {
-        [tests, of_index].concat().into_iter().take(1).collect()
-    };
+    let mut tests = [tests, of_index].concat();
+    if !single {
+        tests.truncate(1);
+    }
     let (ranges, covered) = ranges_of(value_type, &tests)?;
     let counted: usize =
         ranges.iter().map(|range| index.entries(range, false).take(COUNTED_MAX).count()).sum();
@@ -198,21 +192,19 @@ fn by_index(index: &IndexView, conjuncts: &[&Filter]) -> Option<Chosen> {
 }
 
 /// The conditions on this subject that all records have to meet, with their places among the conjuncts.
-fn tests_of<'f>(conjuncts: &[&'f Filter], of: &Subject) -> Vec<(usize, std::borrow::Cow<'f, Condition>)> {
+fn tests_of<'f>(conjuncts: &[&'f Filter], of: &Subject) -> Vec<(usize, Cow<'f, Condition>)> {
     let test = |(place, filter): (usize, &&'f Filter)| match filter {
-        Filter::Test(subject, condition) if subject == of => {
-            Some((place, std::borrow::Cow::Borrowed(condition)))
-        }
+        Filter::Test(subject, condition) if subject == of => Some((place, Cow::Borrowed(condition))),
         _ => None,
     };
     conjuncts.iter().enumerate().filter_map(test).collect()
 }
 
 /// The items that the list in this field has to hold.
-fn items_of<'f>(conjuncts: &[&'f Filter], field: &str) -> Vec<(usize, std::borrow::Cow<'f, Condition>)> {
+fn items_of<'f>(conjuncts: &[&'f Filter], field: &str) -> Vec<(usize, Cow<'f, Condition>)> {
     let tests = tests_of(conjuncts, &Subject::Field(field.to_owned()));
-    let item = |(place, condition): (usize, std::borrow::Cow<'f, Condition>)| match condition.as_ref() {
-        Condition::Contains(item) => Some((place, std::borrow::Cow::Owned(Condition::Eq(item.clone())))),
+    let item = |(place, condition): (usize, Cow<'f, Condition>)| match condition.as_ref() {
+        Condition::Contains(item) => Some((place, Cow::Owned(Condition::Eq(item.clone())))),
         _ => None,
     };
     tests.into_iter().filter_map(item).collect()
@@ -221,7 +213,7 @@ fn items_of<'f>(conjuncts: &[&'f Filter], field: &str) -> Vec<(usize, std::borro
 /// The ranges of the tightest conditions, and the positions of the conditions that they cover.
 fn ranges_of(
     value_type: &FieldType,
-    tests: &[(usize, std::borrow::Cow<'_, Condition>)],
+    tests: &[(usize, Cow<'_, Condition>)],
 ) -> Option<(Vec<IndexBounds>, Vec<usize>)> {
     let ranged: Vec<_> =
         tests.iter().filter_map(|(place, test)| Some((*place, ranges::of(value_type, test)?))).collect();

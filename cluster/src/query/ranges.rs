@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use tabularaft_schema::{FieldType, Value};
+use tabularaft_schema::{FieldType, Key, Value};
 use tabularaft_store::IndexBounds;
 
 use super::filter::Condition;
@@ -18,10 +18,7 @@ pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<In
             Bound::Unbounded => Some(Bound::Unbounded),
         };
         let (low, high) = (encode(low)?, encode(high)?);
-        let bounds = IndexBounds::values(
-            low.as_ref().map(tabularaft_schema::Key::as_bytes),
-            high.as_ref().map(tabularaft_schema::Key::as_bytes),
-        );
+        let bounds = IndexBounds::values(low.as_ref().map(Key::as_bytes), high.as_ref().map(Key::as_bytes));
         Some(vec![bounds])
     };
     // A missing value sorts before all others, but is not less than any of them in a filter.

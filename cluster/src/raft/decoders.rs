@@ -4,8 +4,9 @@ use bytes::Bytes;
 use tabularaft_store::Position;
 use tabularaft_store::log::LogEntry;
 
-use super::codec::{self, Stored};
+use super::codec::{self};
 use super::network::{RaftAnswer, RaftMessage};
+use super::types::EntryPayload;
 
 /// Reads the bytes as a message and as an answer.
 pub(crate) fn message(bytes: &[u8]) {
@@ -17,14 +18,13 @@ pub(crate) fn message(bytes: &[u8]) {
     }
 }
 
-/// Reads the bytes as a log entry, as both Raft and the state machine do.
+/// Reads the bytes as a log entry.
 pub(crate) fn entry(bytes: &[u8]) {
     let entry = LogEntry { position: Position::new(3, 7), payload: Bytes::copy_from_slice(bytes) };
-    let stored = codec::stored(&entry);
-    let read = codec::from_log(entry);
-    assert_eq!(stored.is_ok(), read.is_ok(), "both readers agree on what is an entry");
-    if let (Ok(Stored::Batch(batch)), Ok(entry)) = (stored, read) {
+    if let Ok(entry) = codec::from_log(entry)
+        && matches!(entry.payload, EntryPayload::Normal(_))
+    {
         let (written, _) = codec::to_log(entry).expect("what was read can be written");
-        assert_eq!(written.payload, batch);
+        assert_eq!(written.payload, bytes);
     }
 }

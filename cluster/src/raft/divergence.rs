@@ -75,7 +75,7 @@ impl DivergenceCheck {
         if simulation::has(Mutation::PlaceUnproven) {
             return false;
         }
-        simulation::count("node that had applied what the quorum forgot");
+        simulation::mark!("node that had applied what the quorum forgot");
         self.contradicted_by.send_replace(Some(leader));
         true
     }

@@ -12,7 +12,6 @@ use tabularaft_store::log::{Durability, LogEntry, LogError, OnDone, RaftLog};
 use tabularaft_store::{Batch, Effect, Position};
 
 use super::codec;
-use super::log_store::to_io;
 use super::types::{Entry, EntryPayload, Payload, Peer, Vote, log_id};
 
 /// How long the log may take to write two entries.
@@ -51,6 +50,6 @@ pub(crate) fn force(log: &RaftLog, node: NodeId, peer: Peer, effects: Vec<Effect
 
 fn wait_for(start: impl FnOnce(OnDone) -> Result<(), LogError>) -> io::Result<()> {
     let (done, wait) = sync_channel(1);
-    start(Box::new(move |result| drop(done.send(result)))).map_err(to_io)?;
-    wait.recv_timeout(WRITE_TIMEOUT).map_err(io::Error::other)?.map_err(to_io)
+    start(Box::new(move |result| drop(done.send(result)))).map_err(io::Error::other)?;
+    wait.recv_timeout(WRITE_TIMEOUT).map_err(io::Error::other)?.map_err(io::Error::other)
 }

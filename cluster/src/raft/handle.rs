@@ -15,7 +15,7 @@ use tabularaft_store::{LogIndex, Position};
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
 use super::state_machine::StateMachine;
-use super::types::{Applied, Payload, Peer, TypeConfig, position};
+use super::types::{Applied, Metrics, Payload, Peer, TypeConfig, position};
 use crate::error::ReadError;
 use crate::runtime;
 use crate::simulation::{self, Mutation};
@@ -27,7 +27,6 @@ const METRICS_MS: u64 = 1_000;
 
 /// Why Raft did not carry out a request.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub(crate) enum RaftError {
     #[error("this node does not lead")]
     NotLeader,
@@ -66,7 +65,6 @@ pub(crate) enum ProposalOutcome {
 pub(crate) struct RaftStatus {
     pub(crate) term: u64,
     pub(crate) committed: u64,
-    pub(crate) leader: Option<NodeId>,
     pub(crate) fatal: Option<String>,
 }
 
@@ -126,43 +124,29 @@ impl RaftHandle {
     }
 
     /// Initializes a cluster of one node; done exactly once per cluster.
-    pub(crate) async fn found(
-        &self,
-        node: NodeId,
-        peer_name: tabularaft_schema::NodeName,
-        address: String,
-    ) -> Result<(), RaftError> {
-        let members = BTreeMap::from([(node, Peer { name: peer_name, address })]);
-        self.raft.initialize(members).await.map_err(failed)
+    pub(crate) async fn found(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
+        self.raft.initialize(BTreeMap::from([(node, peer)])).await.map_err(failed)
     }
 
     /// Adds the node as a learner: it receives the log and has no vote.
-    pub(crate) async fn add_learner(
-        &self,
-        node: NodeId,
-        name: tabularaft_schema::NodeName,
-        address: String,
-    ) -> Result<(), RaftError> {
+    pub(crate) async fn add_learner(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
         if self.membership().has(node) {
             return Ok(());
         }
-        let added = BTreeMap::from([(node, Peer { name, address })]);
-        self.change(ChangeMembers::AddNodes(added)).await
+        self.change(ChangeMembers::AddNodes(BTreeMap::from([(node, peer)]))).await
     }
 
     /// Waits until a node has acknowledged the newest entry that this leader has now.
     pub(crate) async fn wait_for_log_on(&self, node: NodeId, within_ms: u64) -> Result<(), RaftError> {
         // The metrics may lag behind the reply that confirmed the new node.
-        let is_in = move |metrics: &openraft::RaftMetrics<TypeConfig>| {
-            metrics.membership_config.membership().get_node(&node).is_some()
-        };
+        let is_in = move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
         let _ = self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added").await;
         let newest = self.raft.metrics().borrow_watched().last_log_index;
-        let acknowledged = move |metrics: &openraft::RaftMetrics<TypeConfig>| {
+        let acknowledged = move |metrics: &Metrics| {
             let replicated = metrics.replication.as_ref();
             replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
         };
-        let is_over = move |metrics: &openraft::RaftMetrics<TypeConfig>| {
+        let is_over = move |metrics: &Metrics| {
             !metrics.state.is_leader() || !is_in(metrics) || acknowledged(metrics) >= newest
         };
         let waited = self.raft.wait(Some(runtime::ms(within_ms))).metrics(is_over, "the newest entry").await;
@@ -198,7 +182,7 @@ impl RaftHandle {
     /// openraft may never answer a leader that has been deposed.
     async fn change(&self, change: ChangeMembers<u64, Peer>) -> Result<(), RaftError> {
         let changed = self.raft.change_membership(change, true);
-        match runtime::until(runtime::now() + runtime::ms(CHANGE_MS), changed).await {
+        match runtime::within(runtime::ms(CHANGE_MS), changed).await {
             Some(changed) => changed.map(|_| ()).map_err(write_failed),
             None => {
                 Err(RaftError::Failed("a majority did not agree to the change of voters in time".to_owned()))
@@ -211,11 +195,6 @@ impl RaftHandle {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.membership().get_node(&node).map(|peer| peer.address.clone())
-    }
-
-    /// The voter, other than this leader, with the most up-to-date log.
-    pub(crate) fn furthest_other_voter(&self) -> Option<NodeId> {
-        self.furthest_of(&self.membership().voters)
     }
 
     /// The node among these, except this leader, with the most up-to-date log.
@@ -267,14 +246,8 @@ impl RaftHandle {
     pub(crate) async fn purge_behind(&self, index: u64) -> Result<(), RaftError> {
         // openraft purges only what a snapshot covers; ours is a held view, so taking one costs nothing.
         self.raft.trigger().snapshot().await.map_err(failed)?;
-        self.raft
-            .wait(Some(crate::runtime::ms(5_000)))
-            .metrics(
-                |metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= index),
-                "a snapshot to purge behind",
-            )
-            .await
-            .map_err(failed)?;
+        let covers = |metrics: &Metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= index);
+        self.raft.wait(Some(runtime::ms(5_000))).metrics(covers, "a snapshot").await.map_err(failed)?;
         self.raft.trigger().purge_log(index).await.map_err(failed)
     }
 
@@ -291,9 +264,7 @@ impl RaftHandle {
 
     /// Whether the log is replicated to no other node.
     pub(crate) fn is_alone(&self) -> bool {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.membership_config.membership().nodes().count() == 1
+        self.raft.metrics().borrow_watched().membership_config.membership().nodes().count() == 1
     }
 
     /// The voters of the newest membership, with the addresses they were admitted with: two sets in a joint
@@ -357,7 +328,6 @@ impl RaftHandle {
         RaftStatus {
             term: metrics.current_term,
             committed: metrics.local_committed.map_or(0, |id| id.index),
-            leader: metrics.current_leader,
             fatal: metrics.running_state.as_ref().err().map(ToString::to_string),
         }
     }

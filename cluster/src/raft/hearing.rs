@@ -5,17 +5,17 @@
 //! that: a leader that is cut off from a majority still sends to it for a while, and nothing of that is ever
 //! committed.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
 
-use super::types::{TypeConfig, Vote};
+use super::types::{Metrics, TypeConfig, Vote};
+use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::runtime;
 
-type Metrics = openraft::RaftMetrics<TypeConfig>;
 type MetricsReceiver = openraft::type_config::alias::WatchReceiverOf<TypeConfig, Metrics>;
 
 /// Whether a majority answers this leader, and accepts its entries: heartbeats and entries use different
@@ -57,7 +57,7 @@ impl MajorityWatch {
         }) else {
             return false;
         };
-        let mut commits = self.commits.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut commits = self.commits.lock();
         commits.waited(last, committed, runtime::now()) < self.commits_within
     }
 }
@@ -114,16 +114,11 @@ struct Heard {
 impl HeardLeaders {
     pub(super) fn note(&self, vote: &Vote, at: Instant, majority_answers: bool) {
         let leader = HeardLeader { node: vote.leader_id.voted_for, term: vote.leader_id.term, at };
-        let mut heard = self.heard();
+        let mut heard = self.0.lock();
         heard.last = Some(leader);
         if majority_answers {
             heard.with_majority = Some(leader);
         }
-    }
-
-    fn heard(&self) -> MutexGuard<'_, Heard> {
-        // No code panics while it holds the lock, so what it guards is consistent even if poisoned.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -156,7 +151,7 @@ impl Hearing {
 impl HeardLeaders {
     /// The contact that a node which does not lead has had within `within_ms`.
     pub(super) fn hearing(&self, within_ms: u64) -> Hearing {
-        let heard = self.heard();
+        let heard = self.0.lock();
         match (lately(heard.with_majority, within_ms), lately(heard.last, within_ms)) {
             (Some(leader), _) => Hearing::Majority(leader.node),
             (None, Some(leader)) => Hearing::Minority(leader.node),
@@ -166,12 +161,12 @@ impl HeardLeaders {
 
     /// When `after_ms` will have passed since the last message from a leader, if no other arrives.
     pub(super) fn silent_at(&self, after_ms: u64) -> Option<Instant> {
-        self.heard().last.map(|leader| leader.at + runtime::ms(after_ms))
+        self.0.lock().last.map(|leader| leader.at + runtime::ms(after_ms))
     }
 
     /// The term of the leader with a majority from which this node has heard within `within_ms`.
     pub(super) fn majority_term(&self, within_ms: u64) -> Option<u64> {
-        lately(self.heard().with_majority, within_ms).map(|leader| leader.term)
+        lately(self.0.lock().with_majority, within_ms).map(|leader| leader.term)
     }
 }
 

@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
-use super::types::TypeConfig;
+use super::types::{Metrics, TypeConfig};
 use crate::rpc::client::Peers;
 use crate::{runtime, simulation};
-
-type Metrics = openraft::RaftMetrics<TypeConfig>;
 
 /// Which node currently decides writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +79,7 @@ pub(super) async fn watch(
             if changed {
                 tracing::info!(leadership = ?now, "leadership changed");
                 if matches!(now, Leadership::Leading { .. }) {
-                    simulation::count("election");
+                    simulation::mark!("election");
                 }
                 *last = now;
             }

@@ -47,7 +47,7 @@ impl LogStore {
         if range.is_empty() {
             return Ok(Vec::new());
         }
-        self.log.read(range, bytes_max).map_err(to_io)?.into_iter().map(codec::from_log).collect()
+        self.log.read(range, bytes_max).map_err(io::Error::other)?.into_iter().map(codec::from_log).collect()
     }
 }
 
@@ -59,8 +59,8 @@ async fn written(
     start(Box::new(move |result| {
         let _ = done.send(result);
     }))
-    .map_err(to_io)?;
-    wait.await.map_err(|_| io::Error::other("the log writer stopped"))?.map_err(to_io)
+    .map_err(io::Error::other)?;
+    wait.await.map_err(|_| io::Error::other("the log writer stopped"))?.map_err(io::Error::other)
 }
 
 /// Makes this node vote only in later terms: it may have voted in terms up to `term`, and lost the record of that.
@@ -72,10 +72,6 @@ pub(crate) async fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> io::
     }
     let vote = codec::encode(&Vote::new(term, node))?;
     written(|done| log.save_vote(vote.into(), done)).await
-}
-
-pub(crate) fn to_io(error: LogError) -> io::Error {
-    io::Error::other(error)
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -137,8 +133,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             entries.iter_mut().for_each(|(_, durability)| *durability = Durability::Written);
         }
         self.log
-            .append(entries, Box::new(move |result| callback.io_completed(result.map_err(to_io))))
-            .map_err(to_io)
+            .append(entries, Box::new(move |result| callback.io_completed(result.map_err(io::Error::other))))
+            .map_err(io::Error::other)
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {

@@ -29,25 +29,9 @@ pub(crate) use handle::{Proposal, ProposalOutcome, RaftError, RaftHandle};
 pub(crate) use hearing::Hearing;
 pub(crate) use leadership::Leadership;
 pub(crate) use log_store::vote_only_after;
-pub(crate) use offline_apply::{Remembered, replay};
+pub(crate) use offline_apply::{Remembered, replay, voters_of};
 pub(crate) use server::RaftSession;
 pub(crate) use snapshot::{Offering, SnapshotAnswer, SnapshotOffer};
 pub(crate) use start::{RaftParts, start};
 pub(crate) use step_down::run as keep_time;
 pub(crate) use types::Peer;
-
-/// The voters of the membership that a view has applied, with the addresses they were admitted with.
-pub(crate) fn voters_of(view: &tabularaft_store::View) -> Vec<(u64, String)> {
-    match state_machine::applied_state(view) {
-        Ok((_, stored)) => {
-            let membership = stored.membership();
-            let address =
-                |id: &u64| membership.get_node(id).map(|peer| peer.address.clone()).unwrap_or_default();
-            membership.voter_ids().map(|id| (id, address(&id))).collect()
-        }
-        Err(error) => {
-            tracing::error!(%error, "the stored membership cannot be read");
-            Vec::new()
-        }
-    }
-}

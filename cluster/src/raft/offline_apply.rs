@@ -10,7 +10,6 @@ use tabularaft_store::Store;
 use tabularaft_store::log::RaftLog;
 
 use super::codec;
-use super::log_store::to_io;
 use super::state_machine::{applied_state, apply_entry};
 use super::types::{Peer, position};
 
@@ -36,7 +35,7 @@ pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<Remembered> {
     let mut next = applied.map_or(first, |applied| applied.index + 1);
     let end = last.map_or(0, |last| last.index + 1);
     while next < end {
-        let read = log.read(next..end, READ_BYTES_MAX).map_err(to_io)?;
+        let read = log.read(next..end, READ_BYTES_MAX).map_err(io::Error::other)?;
         let Some(read_last) = read.last() else { break };
         next = read_last.position.index + 1;
         let mut writer = store.writer();
@@ -72,4 +71,11 @@ pub(super) fn voter_sets(membership: &openraft::Membership<NodeId, Peer>) -> Vec
     let address = |id: &NodeId| membership.get_node(id).map(|peer| peer.address.clone()).unwrap_or_default();
     let set = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| (*id, address(id))).collect();
     membership.get_joint_config().iter().map(set).collect()
+}
+
+/// The voters of the membership that a view has applied, with the addresses they were admitted with.
+pub(crate) fn voters_of(view: &tabularaft_store::View) -> BTreeMap<NodeId, String> {
+    let state = applied_state(view)
+        .inspect_err(|error| tracing::error!(%error, "the stored membership cannot be read"));
+    state.iter().flat_map(|(_, stored)| voter_sets(stored.membership())).flatten().collect()
 }

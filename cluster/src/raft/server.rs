@@ -57,7 +57,7 @@ async fn serve(
                 let Some((payload, reply)) = message else { return };
                 let mut answer: BoxFuture<'static, ()> = match (raft(), decode(&payload, &faults)) {
                     (Some(handle), Some(message)) => Box::pin(answer(handle, message, reply)),
-                    (None, Some(_)) => Box::pin(async move { send(reply, &RaftAnswer::Stopped) }),
+                    (None, Some(_)) => Box::pin(async move { reply.send_encoded(&RaftAnswer::Stopped) }),
                     (_, None) => continue,
                 };
                 // Polled once here, so that openraft has taken the message before the next one is handled.
@@ -89,7 +89,7 @@ async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
     let answer = match message {
         RaftMessage::Append { request, majority_answers } => {
             if divergence.contradicts_entries(&request) {
-                return send(reply, &RaftAnswer::Stopped);
+                return reply.send_encoded(&RaftAnswer::Stopped);
             }
             divergence.note_leader(&request.vote);
             let (vote, at) = (request.vote, runtime::now());
@@ -107,12 +107,5 @@ async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
             raft.handle_transfer_leader(request).await.map(RaftAnswer::TransferLeader).map_err(Into::into)
         }
     };
-    send(reply, &answer.unwrap_or(RaftAnswer::Stopped));
-}
-
-fn send(reply: Reply, answer: &RaftAnswer) {
-    match codec::encode(answer) {
-        Ok(bytes) => reply.send(bytes.into()),
-        Err(error) => tracing::error!(%error, "a raft answer cannot be encoded"),
-    }
+    reply.send_encoded(&answer.unwrap_or(RaftAnswer::Stopped));
 }

@@ -18,7 +18,6 @@ use crate::copy::view_leases::HeldViews;
 use crate::copy::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy};
 use crate::replica::Replica;
 use crate::rpc::client::Peers;
-use crate::rpc::error::PeerError;
 use crate::rpc::fault_log::Report;
 use crate::rpc::message::{self, GROUP};
 use crate::transport::{Lane, Order};
@@ -87,10 +86,7 @@ pub(super) async fn offer(
             SnapshotAnswer::Failed(why) => Err(failed(&why)),
         },
         Ok(other) => Err(failed(&format!("it answered {other:?}"))),
-        Err(error) => {
-            let error: PeerError = error;
-            Err(StreamingError::Unreachable(Unreachable::new(&error)))
-        }
+        Err(error) => Err(StreamingError::Unreachable(Unreachable::new(&error))),
     }
 }
 
@@ -154,7 +150,8 @@ impl RaftHandle {
         }
         let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
         let peers = Arc::clone(&replica.peers);
-        let copy = OpenedCopy::offered(peers, offer.address, offer.token, at, offer.image, offer.tables);
+        let SnapshotOffer { address, token, image, tables, .. } = offer;
+        let copy = OpenedCopy { peers, address, token, at, image, tables };
         let staging =
             copy.fetch_store(&replica.store, &|_, _| {}).await.map_err(|error| error.to_string())?;
         let snapshot = Snapshot {

@@ -86,11 +86,11 @@ pub(super) fn apply_entry(
             };
             Ok(match writer.apply(at, &payload)? {
                 tabularaft_store::Applied::Fenced { .. } => {
-                    simulation::count("entry dropped by the term fence");
+                    simulation::mark!("entry dropped by the term fence");
                     Applied::Fenced
                 }
                 tabularaft_store::Applied::StaleBase { .. } => {
-                    simulation::count("entry dropped for one before it that was refused");
+                    simulation::mark!("entry dropped for one before it that was refused");
                     Applied::Fenced
                 }
                 _ => Applied::Accepted,
@@ -163,7 +163,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             // state.
             return Ok(());
         };
-        simulation::count("snapshot taken on");
+        simulation::mark!("snapshot taken on");
         let store = Arc::clone(&self.store);
         crate::runtime::blocking(move || store.install(*staging))
             .await

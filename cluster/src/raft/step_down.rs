@@ -83,7 +83,7 @@ async fn lead(
         if misses && std::mem::replace(&mut missed_before, true) {
             match raft.step_down(term).await {
                 Ok(()) => {
-                    simulation::count("leader that stepped down without a majority");
+                    simulation::mark!("leader that stepped down without a majority");
                     tracing::warn!(
                         term,
                         unheard_ms = ago.as_millis() as u64,

@@ -6,6 +6,7 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::{DataDirError, IdentityError};
 
 use crate::error::StartError;
+use crate::text::joined;
 
 /// Why a recovery did not happen. The data is as it was unless the variant says otherwise.
 #[derive(Debug, thiserror::Error)]
@@ -45,7 +46,7 @@ pub enum RecoverError {
         node: NodeName,
     },
     /// There is no such member.
-    #[error("{name} is not a member of the cluster; its members are {}", list(.members))]
+    #[error("{name} is not a member of the cluster; its members are {}", joined(.members, ", "))]
     NoSuchMember {
         /// The name.
         name: NodeName,
@@ -73,8 +74,4 @@ pub enum RecoverError {
         /// Why.
         why: String,
     },
-}
-
-fn list(names: &[NodeName]) -> String {
-    names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -10,7 +10,7 @@ use tabularaft_store::{CopyState, LogIndex, TableBuilder};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
-use crate::copy::{CopyError, OpenedCopy};
+use crate::copy::{CopyError, OpenedCopy, blocking};
 use crate::raft::Hearing;
 use crate::rpc::fault_log::Report;
 use crate::rpc::message::{Answer, Call, Description};
@@ -84,8 +84,7 @@ impl Asking {
 /// Before there is a leader nothing is certain: the node that is elected may have the copy. The leader recorded on
 /// this node's disk may have been replaced, so only recent contact counts.
 fn knows_leader(replica: &Replica) -> bool {
-    let hearing = replica.raft().map(|raft| raft.hearing(replica.config.election_ms));
-    replica.is_leading() || matches!(hearing, Some(Hearing::Majority(_)))
+    replica.is_leading() || matches!(replica.hearing(), Hearing::Majority(_))
 }
 
 /// The copies to load, those with the highest load order first.
@@ -105,19 +104,10 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
 
 /// What the other members report that they hold, with their addresses; and whether all of them answered.
 async fn descriptions(replica: &Replica) -> (Vec<(String, Description)>, bool) {
-    let view = replica.store.view();
-    let others: Vec<String> = view
-        .system()
-        .members
-        .iter()
-        .filter(|(id, _)| **id != replica.node())
-        .map(|(id, member)| replica.peers.address_of(*id).unwrap_or_else(|| member.address.clone()))
-        .collect();
-    drop(view);
-    let asked = others.iter().map(|address| async move {
-        let deadline = runtime::now() + runtime::ms(ANSWER_MS);
-        match replica.peers.call_until(address, &Call::Describe, deadline).await {
-            Ok(Answer::Describe(description)) => Some((address.clone(), *description)),
+    let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
+    let asked = others.map(|member| async move {
+        match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
+            Ok(Answer::Describe(description)) => Some((member.address, *description)),
             _ => None,
         }
     });
@@ -173,15 +163,13 @@ async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(
     replica.loading.ended(table.id);
     let Some(loaded) = loaded? else { return Ok(()) };
     let store = Arc::clone(&replica.store);
-    let installed = runtime::blocking(move || {
+    let installed = blocking(move || {
         let mut writer = store.writer();
         writer.install_table(loaded, at)?;
         writer.publish();
-        Ok::<(), tabularaft_store::StoreError>(())
+        Ok(())
     });
-    installed
-        .await
-        .map_err(|error| CopyError::Failed { address: "this node".to_owned(), why: error.to_string() })??;
+    installed.await?;
     tracing::info!(table = %table.def.name, %at, "copy loaded");
     Ok(())
 }
@@ -201,7 +189,7 @@ async fn restart_if_lost(
     }
     tracing::warn!(table = %table.def.name, "no live copy of this ram table is left, it starts again empty");
     let request = Request::one(Op::Restart { table: table.id });
-    if let Err(error) = replica.write(request, runtime::now() + runtime::ms(5_000)).await {
+    if let Err(error) = replica.write_for_task(request).await {
         tracing::debug!(%error, "the table was not restarted");
     }
 }

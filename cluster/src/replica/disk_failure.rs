@@ -102,31 +102,25 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
         pause = (pause * 2).min(PAUSE_MAX);
         let Some(node) = node.upgrade() else { return };
         match node.start_over(&replica, &disk_failure).await {
-            Ok(Again::Running | Again::NotWanted) => return,
+            Ok(()) => return,
             Err(error) => tracing::warn!(%error, "this node still cannot write"),
         }
     }
 }
 
-/// The outcome of an attempt to start over.
-enum Again {
-    Running,
-    /// The node was stopped meanwhile, or is another incarnation by now.
-    NotWanted,
-}
-
 impl NodeShared {
-    /// Begins another incarnation if the disk takes writes again.
+    /// Begins another incarnation if the disk takes writes again. Does nothing if the node was stopped meanwhile,
+    /// or is another incarnation by now.
     async fn start_over(
         self: &Arc<Self>,
         failed: &Weak<Replica>,
         disk_failure: &DiskFailure,
-    ) -> Result<Again, Box<dyn std::error::Error + Send + Sync>> {
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let _cycle = self.cycle.lock().await;
         let replaced =
             self.replica().is_some_and(|replica| !std::ptr::eq(Arc::as_ptr(&replica), failed.as_ptr()));
         if replaced || self.is_stopping() {
-            return Ok(Again::NotWanted);
+            return Ok(());
         }
         let (node, may_have_forgotten) = (Arc::clone(self), disk_failure.may_have_forgotten);
         runtime::blocking(move || {
@@ -141,6 +135,6 @@ impl NodeShared {
         runtime::blocking(move || node.home.drop_caches()).await??;
         self.start_replica(None).await?;
         tracing::info!("this node can write again and has rejoined");
-        Ok(Again::Running)
+        Ok(())
     }
 }

@@ -65,8 +65,7 @@ async fn gone(replica: &Weak<Replica>, leader: u64, address: &str) {
         let Some(peers) = replica.upgrade().map(|replica| std::sync::Arc::clone(&replica.peers)) else {
             return std::future::pending().await;
         };
-        match runtime::until(runtime::now() + REDIAL, peers.connect(address, Lane::Raft, Some(leader))).await
-        {
+        match runtime::within(REDIAL, peers.connect(address, Lane::Raft, Some(leader))).await {
             Some(Ok(connection)) => {
                 let _ = connection.closed().await;
             }
@@ -154,7 +153,7 @@ async fn would_elect(replica: &Replica, voter: NodeId, leader: NodeId) -> bool {
 pub(crate) async fn is_gone(replica: &Arc<Replica>, node: NodeId) -> bool {
     let Some(address) = replica.peers.address_of(node) else { return false };
     let weak = Arc::downgrade(replica);
-    runtime::until(runtime::now() + REDIAL, gone(&weak, node, &address)).await.is_some()
+    runtime::within(REDIAL, gone(&weak, node, &address)).await.is_some()
 }
 
 /// Whether no other node has replaced the leader that is gone.

@@ -12,13 +12,11 @@ use tabularaft_store::{StoreError, StoredRecord, TableView, View, bag_storage_ke
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
-use crate::error::WriteError;
 use crate::runtime;
 use crate::write::{Op, Request, Rewritten};
 
 /// Between two batches, so that callers' writes are not delayed for long.
 const PAUSE_MS: u64 = 2;
-const WRITE_MS: u64 = 5_000;
 const BATCH_RECORDS: usize = 500;
 const BATCH_BYTES: usize = 128 * 1024;
 /// How many records one batch scans at most.
@@ -44,7 +42,7 @@ impl Reconcile for Migrations {
         let next = if ids.is_empty() { Next::OnChange } else { Next::Soon };
         for id in ids {
             if let Err(why) = rewrite(replica, id).await {
-                tracing::warn!(table = id.0, why, "records of former versions are not rewritten yet");
+                tracing::warn!(table = id.0, %why, "records of former versions are not rewritten yet");
             }
         }
         next
@@ -52,7 +50,10 @@ impl Reconcile for Migrations {
 }
 
 /// One pass over the records of a view. Once nothing is found, the former shapes are removed from the schema.
-async fn rewrite(replica: &Arc<Replica>, id: TableId) -> Result<(), String> {
+async fn rewrite(
+    replica: &Arc<Replica>,
+    id: TableId,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let view = replica.store.view();
     let Some(copy) = view.table(id).filter(|copy| copy.is_ready()) else { return Ok(()) };
     let (name, record_version) = (copy.def().name.clone(), copy.def().shape.version);
@@ -60,12 +61,11 @@ async fn rewrite(replica: &Arc<Replica>, id: TableId) -> Result<(), String> {
     loop {
         let (held, after) = (Arc::clone(&view), cursor.take());
         let batch = runtime::blocking(move || batch(&held, id, after.as_deref()));
-        let Batch { records, next } =
-            batch.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        let Batch { records, next } = batch.await??;
         if !records.is_empty() {
             found = true;
             let count = records.len() as u64;
-            write(replica, Request::one(Op::Rewrite { table: id, record_version, records })).await?;
+            replica.write_for_task(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
             replica.rewriting.add(id, count);
             runtime::sleep(runtime::ms(PAUSE_MS)).await;
         }
@@ -79,12 +79,8 @@ async fn rewrite(replica: &Arc<Replica>, id: TableId) -> Result<(), String> {
     }
     replica.rewriting.forget(id);
     let forget = Op::Schema(SchemaChange::ForgetFormerShapes { table: name });
-    write(replica, Request::one(forget).with_record_version(id, record_version)).await
-}
-
-async fn write(replica: &Replica, request: Request) -> Result<(), String> {
-    let written = replica.write(request, runtime::now() + runtime::ms(WRITE_MS)).await;
-    written.map(drop).map_err(|error: WriteError| error.to_string())
+    replica.write_for_task(Request::one(forget).with_record_version(id, record_version)).await?;
+    Ok(())
 }
 
 fn batch(view: &View, id: TableId, after: Option<&[u8]>) -> Result<Batch, StoreError> {

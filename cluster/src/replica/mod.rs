@@ -15,12 +15,12 @@ pub(crate) mod read_index;
 pub(crate) mod reconcile;
 pub(crate) mod ttl;
 
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::{NodeId, NodeName, TableId, TableName};
 use tabularaft_store::log::RaftLog;
-use tabularaft_store::{Incarnation, Position, Store};
+use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
@@ -29,8 +29,9 @@ use crate::copy::Digests;
 use crate::copy::view_leases::HeldViews;
 use crate::error::{StartError, WriteError};
 use crate::membership::crash_state::CrashState;
+use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
-use crate::raft::{Leadership, Offering, RaftHandle, RaftParts};
+use crate::raft::{Hearing, Leadership, Offering, RaftHandle, RaftParts};
 use crate::replica::read_index::ReadIndex;
 use crate::rpc::address_book::NodeAddress;
 use crate::rpc::client::Peers;
@@ -39,15 +40,15 @@ use crate::rpc::message::Electorate;
 use crate::runtime;
 use crate::write::hot::HotRecords;
 use crate::write::{
-    Committed, EFFECTS_BYTES_MAX, ENTRY_BYTES, LockClient, Proposer, ProposerParts, Request, Rules,
-    Sequencer, SequencerLimits, Submitted, Work, is_local, write_local,
+    Committed, EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer, Submitted,
+    Work, is_local, write_local,
 };
 
 /// Batches that may wait for the sequencer.
 const WORK_WAITING_MAX: usize = 1_024;
 /// Views that are held for copies at once.
 const COPIES_MAX: usize = 8;
-const ENTRIES_IN_FLIGHT: usize = 8;
+const TASK_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a majority may take to confirm its leader.
 const PROOF_TIMEOUT: Duration = Duration::from_millis(700);
 /// How long a stopping leader waits until another leads.
@@ -187,7 +188,7 @@ impl Replica {
 
     /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
     pub(crate) async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
-        let Some(idle) = self.idle.lock().ok().and_then(|mut idle| idle.take()) else { return Ok(false) };
+        let Some(idle) = self.idle.lock().take() else { return Ok(false) };
         if let Some(applied) = self.store.view().applied() {
             idle.applied.send_replace(applied.index);
         }
@@ -214,14 +215,10 @@ impl Replica {
             store: Arc::clone(&self.store),
             leadership: self.leadership.clone(),
             work: idle.work,
-            limits: SequencerLimits {
-                entries_in_flight: ENTRIES_IN_FLIGHT,
-                entry_bytes: ENTRY_BYTES,
-                rules: Rules {
-                    record_bytes_max: u64::from(self.config.record_bytes_max),
-                    effects_bytes_max: EFFECTS_BYTES_MAX,
-                    is_local: false,
-                },
+            rules: Rules {
+                record_bytes_max: u64::from(self.config.record_bytes_max),
+                effects_bytes_max: EFFECTS_BYTES_MAX,
+                is_local: false,
             },
             proofs: JoinSet::new(),
         };
@@ -233,9 +230,7 @@ impl Replica {
     }
 
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        if let Ok(mut tasks) = self.tasks.lock() {
-            tasks.spawn(task);
-        }
+        self.tasks.lock().spawn(task);
     }
 
     pub(crate) fn node(&self) -> NodeId {
@@ -266,16 +261,14 @@ impl Replica {
         self.removal.get().map(String::as_str)
     }
 
-    fn check_membership(&self) -> Result<(), WriteError> {
-        match self.removal() {
-            Some(reason) => Err(WriteError::NotMember { reason: reason.to_owned() }),
-            None => Ok(()),
-        }
-    }
-
     /// Whether the entries that this node has applied are known to match the quorum's.
     pub(crate) fn has_proven_place(&self, known_term: u64) -> bool {
         self.raft().is_none_or(|raft| raft.has_proven_place(known_term, self.config.election_ms))
+    }
+
+    /// This node's contact with a leader within the election timeout.
+    pub(crate) fn hearing(&self) -> Hearing {
+        self.raft().map_or(Hearing::Silence, |raft| raft.hearing(self.config.election_ms))
     }
 
     /// A client for the current leader.
@@ -295,7 +288,12 @@ impl Replica {
     /// Asks a majority whether this node still leads.
     pub(crate) async fn proves_leadership(&self) -> bool {
         let Some(raft) = self.raft().filter(|_| self.is_leading()) else { return false };
-        matches!(runtime::until(runtime::now() + PROOF_TIMEOUT, raft.read_index()).await, Some(Ok(_)))
+        matches!(runtime::within(PROOF_TIMEOUT, raft.read_index()).await, Some(Ok(_)))
+    }
+
+    pub(crate) fn table_id(&self, name: &TableName) -> Result<TableId, WriteError> {
+        let id = self.store.view().schema().table(name.as_str()).map(|table| table.id);
+        id.ok_or_else(|| WriteError::NoSuchTable(name.clone()))
     }
 
     /// Writes, and waits until the write is applied on this node.
@@ -311,6 +309,17 @@ impl Replica {
         submitted.outcome().await.map_err(|error| self.explain(error))
     }
 
+    /// As [`Replica::write`], for a background task, which tries again at its next run.
+    pub(crate) async fn write_for_task(&self, request: Request) -> Result<Committed, WriteError> {
+        self.write(request, runtime::now() + TASK_WRITE_TIMEOUT).await
+    }
+
+    /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.
+    pub(crate) async fn wait_until(&self, limit: Duration, holds: impl Fn(&View) -> bool) -> bool {
+        let mut applied = self.applied.clone();
+        matches!(runtime::within(limit, applied.wait_for(|_| holds(&self.store.read()))).await, Some(Ok(_)))
+    }
+
     /// See [`Proposer::submit`]; for requests to replicated tables.
     pub(crate) async fn submit(
         &self,
@@ -319,7 +328,9 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Submitted, WriteError> {
         self.check_disk()?;
-        self.check_membership()?;
+        if let Some(reason) = self.removal() {
+            return Err(WriteError::NotMember { reason: reason.to_owned() });
+        }
         self.proposer.submit(request, is_droppable, deadline).await.map_err(|error| self.explain(error))
     }
 
@@ -344,14 +355,14 @@ impl Replica {
         if !self.is_leading() {
             return;
         }
-        let Some(next) = raft.furthest_other_voter() else { return };
+        let Some(next) = raft.furthest_of(&raft.membership().voters) else { return };
         if let Err(error) = raft.hand_over_to(next).await {
             tracing::debug!(%error, "leadership was not handed over");
             return;
         }
         let mut leadership = self.leadership.clone();
         let handed_over = leadership.wait_for(|leadership| leadership.leader().is_some());
-        let _ = runtime::until(runtime::now() + HAND_OVER_TIMEOUT, handed_over).await;
+        let _ = runtime::within(HAND_OVER_TIMEOUT, handed_over).await;
     }
 
     /// Raft has stopped, but entries that it has committed may still be being applied. Another replica may be
@@ -359,7 +370,7 @@ impl Replica {
     async fn wait_for_last_apply(&self) {
         let mut applied = self.applied.clone();
         let ended = applied.wait_for(|_| false);
-        if runtime::until(runtime::now() + STOP_TIMEOUT, ended).await.is_none() {
+        if runtime::within(STOP_TIMEOUT, ended).await.is_none() {
             tracing::warn!("entries are still being applied after Raft has stopped");
         }
     }
@@ -371,13 +382,9 @@ impl Replica {
             raft.stop().await;
             self.wait_for_last_apply().await;
         }
-        let tasks = self.tasks.lock().ok().map(|mut tasks| std::mem::take(&mut *tasks));
-        if let Some(mut tasks) = tasks {
-            tasks.abort_all();
-            let all = async { while tasks.join_next().await.is_some() {} };
-            if runtime::until(runtime::now() + STOP_TIMEOUT, all).await.is_none() {
-                tracing::warn!("tasks of the replica did not end in time");
-            }
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        if runtime::within(STOP_TIMEOUT, tasks.shutdown()).await.is_none() {
+            tracing::warn!("tasks of the replica did not end in time");
         }
     }
 }

@@ -30,11 +30,9 @@ impl Replica {
     /// Waits until this node has applied the entry that announces this incarnation.
     pub(crate) async fn announced(&self, within: Duration) {
         let Incarnation { node, start } = self.incarnation;
-        let is_known = |_: &u64| {
-            self.store.view().system().members.get(&node).is_some_and(|member| member.start == start)
-        };
-        let mut applied = self.applied.clone();
-        let _ = runtime::until(runtime::now() + within, applied.wait_for(is_known)).await;
+        let is_known =
+            |view: &View| view.system().members.get(&node).is_some_and(|member| member.start == start);
+        self.wait_until(within, is_known).await;
     }
 }
 
@@ -54,14 +52,9 @@ async fn announce(replica: Weak<Replica>) {
         let admitted = known.is_some();
         drop(view);
         if admitted {
-            let change = MemberChange::Started {
-                node: incarnation.node,
-                start: incarnation.start,
-                address: replica.advertise.clone(),
-            };
-            let written =
-                replica.write(Request::one(Op::Member(change)), runtime::now() + runtime::ms(5_000)).await;
-            if let Err(error) = written {
+            let Incarnation { node, start } = incarnation;
+            let change = MemberChange::Started { node, start, address: replica.advertise.clone() };
+            if let Err(error) = replica.write_for_task(Request::one(Op::Member(change))).await {
                 tracing::debug!(%error, "this incarnation is not announced yet");
             }
         }
@@ -92,10 +85,10 @@ impl Reconcile for OwnerCleanup {
             let Ok(ended) = runtime::blocking(move || orphans(&looked, &silent)).await else {
                 return Next::Soon;
             };
-            simulation::count("look for records that outlived their owners");
+            simulation::mark!("look for records that outlived their owners");
             self.clean = (ended.is_empty() && owners.is_all_there).then_some(owners);
             for request in ended {
-                if let Err(error) = replica.write(request, runtime::now() + runtime::ms(5_000)).await {
+                if let Err(error) = replica.write_for_task(request).await {
                     tracing::debug!(%error, "owned records of an ended incarnation are not deleted yet");
                 }
             }
@@ -154,14 +147,11 @@ impl Owners {
 /// may be cut off itself.
 fn silent_members(replica: &Replica, silence: &mut Silence) -> BTreeSet<NodeId> {
     let leadership = replica.leadership.borrow().clone();
-    let (Leadership::Leading { term }, Some(raft)) = (leadership, replica.raft()) else {
+    let raft = replica.raft().filter(|_| replica.leads_a_majority());
+    let (Leadership::Leading { term }, Some(raft)) = (leadership, raft) else {
         silence.not_leading();
         return BTreeSet::new();
     };
-    if !replica.leads_a_majority() {
-        silence.not_leading();
-        return BTreeSet::new();
-    }
     silence.observe(runtime::now(), term, &raft.heard_of(), runtime::ms(replica.config.owner_grace_ms))
 }
 

@@ -1,10 +1,10 @@
 //! Progress of copy loading and of record rewriting, for callers that wait.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tabularaft_schema::{NodeName, TableId};
 
+use crate::mutex::Mutex;
 use crate::progress::Progress;
 
 /// Copies that are being loaded, and the source that the operator prefers.
@@ -21,27 +21,23 @@ struct Entry {
 
 impl Loading {
     pub(super) fn tell(&self, table: TableId, progress: Progress) {
-        self.lock().entry(table).or_default().progress = Some(progress);
+        self.tables.lock().entry(table).or_default().progress = Some(progress);
     }
 
     pub(super) fn ended(&self, table: TableId) {
-        self.lock().remove(&table);
+        self.tables.lock().remove(&table);
     }
 
     pub(crate) fn progress(&self, table: TableId) -> Option<Progress> {
-        self.lock().get(&table).and_then(|entry| entry.progress)
+        self.tables.lock().get(&table).and_then(|entry| entry.progress)
     }
 
     pub(crate) fn prefer(&self, table: TableId, from: NodeName) {
-        self.lock().entry(table).or_default().preferred = Some(from);
+        self.tables.lock().entry(table).or_default().preferred = Some(from);
     }
 
     pub(super) fn preferred(&self, table: TableId) -> Option<NodeName> {
-        self.lock().get(&table).and_then(|entry| entry.preferred.clone())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<TableId, Entry>> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock().get(&table).and_then(|entry| entry.preferred.clone())
     }
 }
 
@@ -54,14 +50,14 @@ pub(crate) struct Rewriting {
 impl Rewriting {
     /// How many records of the table have been rewritten by this node.
     pub(crate) fn done(&self, table: TableId) -> Option<u64> {
-        self.done.lock().unwrap_or_else(PoisonError::into_inner).get(&table).copied()
+        self.done.lock().get(&table).copied()
     }
 
     pub(super) fn add(&self, table: TableId, records: u64) {
-        *self.done.lock().unwrap_or_else(PoisonError::into_inner).entry(table).or_default() += records;
+        *self.done.lock().entry(table).or_default() += records;
     }
 
     pub(super) fn forget(&self, table: TableId) {
-        self.done.lock().unwrap_or_else(PoisonError::into_inner).remove(&table);
+        self.done.lock().remove(&table);
     }
 }

@@ -25,7 +25,8 @@ use crate::runtime;
 use crate::simulation::{self, Mutation};
 use crate::write::{Op, Request, conditional_deletions};
 
-const WRITE_MS: u64 = 5_000;
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
 /// The time is logged, and records are scanned, this many times within the shortest time to live.
 const STEPS_PER_TTL: u64 = 8;
 const STEP_MS_MIN: u64 = 100;
@@ -77,12 +78,12 @@ impl Reconcile for Expiry {
                 let Some(written_by_ms) = now_ms.checked_sub(*ttl_ms) else { continue };
                 delete_expired(replica, &view, *table, written_by_ms, &mut self.looked).await?;
             }
-            Ok::<(), String>(())
+            Ok::<(), Failure>(())
         };
         match done.await {
             Ok(()) => next_look(&replica.store.view(), &tables, time, now),
             Err(why) => {
-                tracing::debug!(why, "records whose time has passed are not deleted yet");
+                tracing::debug!(%why, "records whose time has passed are not deleted yet");
                 Next::Soon
             }
         }
@@ -128,13 +129,13 @@ async fn log_time(
     tables: &[(TableId, u64)],
     time: &mut ClusterTime,
     now: Instant,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let at_ms = time.at(now);
     if at_ms < time_due_ms(tables, time) || !is_time_needed(view, tables) {
         return Ok(());
     }
     let op = Op::Clock { at_ms, upto: view.last_version(), after_ms: time.logged_ms() };
-    if write(replica, op).await?.first() == Some(&OpResult::Found(true))
+    if replica.write_for_task(Request::one(op)).await?.results.first() == Some(&OpResult::Found(true))
         && replica.store.view().logged_ms() == Some(at_ms)
     {
         time.logged(at_ms, now);
@@ -149,7 +150,7 @@ async fn delete_expired(
     table: TableId,
     written_by_ms: u64,
     looked: &mut BTreeMap<TableId, u64>,
-) -> Result<(), String> {
+) -> Result<(), Failure> {
     let Some(version) = view.written_by(written_by_ms) else { return Ok(()) };
     if looked.get(&table).is_some_and(|gone| version <= *gone)
         || view.table(table).is_none_or(|copy| copy.is_loading())
@@ -157,11 +158,9 @@ async fn delete_expired(
         return Ok(());
     }
     let held = Arc::clone(view);
-    let expired = runtime::blocking(move || expired(&held, table, version)).await;
-    let expired =
-        expired.map_err(|error| error.to_string())?.map_err(|error: StoreError| error.to_string())?;
+    let expired = runtime::blocking(move || expired(&held, table, version)).await??;
     for deletion in conditional_deletions(table, expired.records) {
-        write(replica, deletion).await?;
+        replica.write_for_task(Request::one(deletion)).await?;
     }
     looked.insert(table, expired.gone_upto);
     Ok(())
@@ -188,9 +187,4 @@ fn expired(view: &View, table: TableId, version: u64) -> Result<Expired, StoreEr
         }
     }
     Ok(expired)
-}
-
-async fn write(replica: &Replica, op: Op) -> Result<Vec<OpResult>, String> {
-    let written = replica.write(Request::one(op), runtime::now() + runtime::ms(WRITE_MS)).await;
-    written.map(|committed| committed.results).map_err(|error| error.to_string())
 }

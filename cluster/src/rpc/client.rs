@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tabularaft_schema::NodeId;
+use tabularaft_schema::NodeName;
 use tabularaft_store::{Incarnation, Store, View};
 use tokio::sync::watch;
 
@@ -35,6 +36,13 @@ pub(crate) struct Peers {
     /// Empty for a node that only asks whether it may join.
     store: Option<Arc<Store>>,
     book: AddressBook,
+}
+
+/// A member, with the newest address that this node knows of.
+pub(crate) struct KnownMember {
+    pub(crate) id: NodeId,
+    pub(crate) name: NodeName,
+    pub(crate) address: String,
 }
 
 /// How this node introduces itself.
@@ -73,13 +81,12 @@ impl Peers {
             wants,
         });
         let faults = Arc::new(FaultLog::default());
-        let pool = match &store {
-            Some(store) => {
-                Pool::observed(config.clone(), greeting, observer(Arc::clone(&faults), Arc::clone(store)))
-            }
+        let observer = match &store {
+            Some(store) => observer(Arc::clone(&faults), Arc::clone(store)),
             // A node that asks whether it may join learns of a failure from the answer.
-            None => Pool::new(config.clone(), greeting),
+            None => Arc::new(|_: &str, _: Result<(), &ConnectError>| ()),
         };
+        let pool = Pool::new(config.clone(), greeting, observer);
         Self { pool, faults, config, introduction, store, book: AddressBook::default() }
     }
 
@@ -106,6 +113,16 @@ impl Peers {
         let member = view.system().members.get(&node);
         let logged = member.map(|member| (member.start, member.address.as_str()));
         self.book.newest(node, logged).map(|(_, address)| address)
+    }
+
+    /// All members, this node included.
+    pub(crate) fn members(&self) -> Vec<KnownMember> {
+        let Some(view) = self.store.as_ref().map(|store| store.view()) else { return Vec::new() };
+        let members = view.system().members.iter().map(|(id, member)| {
+            let address = self.address_of(*id).unwrap_or_else(|| member.address.clone());
+            KnownMember { id: *id, name: member.name.clone(), address }
+        });
+        members.collect()
     }
 
     /// This node's address.
@@ -199,6 +216,10 @@ impl Peers {
     pub(crate) async fn call(&self, address: &str, call: &Call) -> Result<Answer, PeerError> {
         let connection = self.connect(address, Lane::Calls, None).await?;
         decode(&connection.call_patiently(call.encode()?, call.order(), CALL_PATIENCE).await?)
+    }
+
+    pub(crate) async fn call_within(&self, address: &str, call: &Call, ms: u64) -> Result<Answer, PeerError> {
+        self.call_until(address, call, runtime::now() + runtime::ms(ms)).await
     }
 
     pub(crate) async fn call_until(

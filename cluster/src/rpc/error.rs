@@ -8,7 +8,6 @@ use crate::transport::{CallError, ConnectError, Refusal};
 
 /// Why a peer gave no answer.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub(crate) enum PeerError {
     #[error(transparent)]
     Connect(#[from] ConnectError),
@@ -23,14 +22,8 @@ pub(crate) enum PeerError {
 impl PeerError {
     /// Whether the peer refuses this node because it was removed, and as of which index.
     pub(crate) fn removal(&self) -> Option<LogIndex> {
-        let refused = match self {
-            Self::Connect(ConnectError::BackingOff { last, .. }) => last.as_ref(),
-            Self::Connect(error) => error,
-            _ => return None,
-        };
-        match refused {
-            ConnectError::Refused { refusal: Refusal::Removed { at, .. }, .. } => Some(LogIndex(*at)),
-            _ => None,
-        }
+        let Self::Connect(error) = self else { return None };
+        let Refusal::Removed { at, .. } = error.refusal()? else { return None };
+        Some(LogIndex(*at))
     }
 }

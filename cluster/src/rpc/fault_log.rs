@@ -1,10 +1,11 @@
 //! Logs repeated faults at their onset, and then once a minute with the number of occurrences.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use crate::mutex::Mutex;
 use crate::runtime;
 
 /// The time between two lines about the same fault.
@@ -73,7 +74,7 @@ impl FaultLog {
     }
 
     fn note_at(&self, now: Instant, subject: &str, cause: &'static str) -> Option<Report> {
-        let mut faults = self.faults();
+        let mut faults = self.faults.lock();
         let mut key = (subject.to_owned(), cause);
         if !faults.contains_key(&key) && faults.len() >= FAULTS_MAX {
             let is_recent = |fault: &Fault| now.saturating_duration_since(fault.reported_at) < REPORT_EVERY;
@@ -113,7 +114,7 @@ impl FaultLog {
             return false;
         }
         let (mut ended, mut was_reported) = (0, false);
-        for ((of, _), fault) in self.faults().range_mut((subject.to_owned(), "")..) {
+        for ((of, _), fault) in self.faults.lock().range_mut((subject.to_owned(), "")..) {
             if of != subject {
                 break;
             }
@@ -125,11 +126,6 @@ impl FaultLog {
         }
         self.under_way.fetch_sub(ended, Ordering::Relaxed);
         was_reported
-    }
-
-    fn faults(&self) -> MutexGuard<'_, BTreeMap<(String, &'static str), Fault>> {
-        // No code panics while it holds the lock, so what it guards is consistent even if poisoned.
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -230,8 +230,6 @@ pub(crate) struct Description {
     pub(crate) name: NodeName,
     pub(crate) incarnation: Incarnation,
     pub(crate) applied: LogIndex,
-    pub(crate) term: u64,
-    pub(crate) leader: Option<NodeId>,
     pub(crate) tables: Vec<DescribedTable>,
 }
 

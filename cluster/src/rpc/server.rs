@@ -13,9 +13,7 @@ use crate::replica::Replica;
 use crate::replica::read_index::read_index;
 use crate::rpc::address_book::{ADDRESSES_MAX, NodeAddress};
 use crate::rpc::fault_log::PeerFaults;
-use crate::rpc::message::{
-    self, Answer, Call, DescribedTable, Description, GROUP, Presence, WriteBatch, that_fit,
-};
+use crate::rpc::message::{Answer, Call, DescribedTable, Description, GROUP, Presence, WriteBatch, that_fit};
 use crate::transport::{Peer, Reply, Role, Session};
 use crate::write::{Work, lock_here};
 
@@ -42,7 +40,7 @@ impl Session for CallsSession {
     fn request(&mut self, payload: Bytes, reply: Reply) {
         let call = match Call::decode(&payload) {
             Ok(call) => call,
-            Err(error) => return send(reply, &Answer::Failed(error.to_string())),
+            Err(error) => return reply.send_encoded(&Answer::Failed(error.to_string())),
         };
         match call {
             Call::Write { group: GROUP, batch } if self.peer.role == Role::Member => {
@@ -55,7 +53,7 @@ impl Session for CallsSession {
                 let node = self.node.clone();
                 tokio::spawn(async move {
                     if let Some(node) = node.upgrade() {
-                        send(reply, &Answer::Admin(crate::admin::serve(&node, &request).await));
+                        reply.send_encoded(&Answer::Admin(crate::admin::serve(&node, &request).await));
                     }
                 });
             }
@@ -63,19 +61,13 @@ impl Session for CallsSession {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
                 tokio::spawn(async move {
                     if let Some(node) = node.upgrade() {
-                        send(reply, &answer(&node, cluster_id, call).await);
+                        reply.send_encoded(&answer(&node, cluster_id, call).await);
                     }
                 });
             }
-            _ => send(reply, &Answer::Failed("a client may only send administrative requests".to_owned())),
+            _ => reply
+                .send_encoded(&Answer::Failed("a client may only send administrative requests".to_owned())),
         }
-    }
-}
-
-fn send(reply: Reply, answer: &Answer) {
-    match message::encode(answer) {
-        Ok(bytes) => reply.send(bytes),
-        Err(error) => tracing::error!(%error, "an answer cannot be encoded"),
     }
 }
 
@@ -92,7 +84,7 @@ async fn forward(
             continue;
         }
         tokio::spawn(async move {
-            send(reply, &Answer::Write(that_fit(answer.await.unwrap_or_default())));
+            reply.send_encoded(&Answer::Write(that_fit(answer.await.unwrap_or_default())));
         });
     }
 }
@@ -212,7 +204,6 @@ async fn presence(replica: &Replica, stopping: bool) -> Presence {
 
 pub(crate) fn describe(replica: &Replica) -> Description {
     let view = replica.store.view();
-    let status = replica.raft().map(crate::raft::RaftHandle::status);
     let tables = view.tables().map(|copy| DescribedTable {
         id: copy.id(),
         name: copy.def().name.to_string(),
@@ -226,8 +217,6 @@ pub(crate) fn describe(replica: &Replica) -> Description {
         name: replica.name.clone(),
         incarnation: replica.incarnation,
         applied: view.applied_index(),
-        term: status.as_ref().map_or(0, |status| status.term),
-        leader: status.and_then(|status| status.leader),
         tables: tables.collect(),
     }
 }

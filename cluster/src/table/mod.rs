@@ -75,7 +75,6 @@ pub struct Versioned<R> {
 /// ```
 pub struct Table<R> {
     node: Arc<NodeShared>,
-    name: TableName,
     def: Arc<TableDef>,
     /// The id under which the table was last found; checked at each use, since a dropped table's id is never reused.
     known: Arc<TableIdCache>,
@@ -87,7 +86,6 @@ impl<R> Clone for Table<R> {
     fn clone(&self) -> Self {
         Self {
             node: Arc::clone(&self.node),
-            name: self.name.clone(),
             def: Arc::clone(&self.def),
             known: Arc::clone(&self.known),
             timeout: self.timeout,
@@ -105,12 +103,12 @@ impl<R: Record> Table<R> {
             view.schema().table(def.name.as_str()).ok_or_else(|| ReadError::NoSuchTable(def.name.clone()))?;
         check_records(&def, table)?;
         let known = Arc::new(TableIdCache::new(&view, table.id));
-        Ok(Self { name: def.name.clone(), node, def, known, timeout, record: PhantomData })
+        Ok(Self { node, def, known, timeout, record: PhantomData })
     }
 
     /// The name under which the table was opened. The handle stays with its table when that is renamed.
     pub fn name(&self) -> &TableName {
-        &self.name
+        &self.def.name
     }
 
     pub(crate) fn node(&self) -> &Arc<NodeShared> {
@@ -139,8 +137,8 @@ impl<R: Record> Table<R> {
     fn find(&self, view: &View) -> Result<TableId, ReadError> {
         let schema = view.schema();
         let known = self.known.id_in(view).and_then(|id| schema.table_by_id(id));
-        let table = known.or_else(|| schema.table(self.name.as_str()));
-        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.name.clone()))?;
+        let table = known.or_else(|| schema.table(self.def.name.as_str()));
+        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.def.name.clone()))?;
         check_records(&self.def, table)?;
         self.known.set(view, table.id);
         Ok(table.id)

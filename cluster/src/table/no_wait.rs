@@ -1,6 +1,6 @@
 //! Writes that their caller does not wait for.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use super::Table;
 use super::write::{bytes, not_writable, parts};
 use crate::error::{FailedWrite, FlushError, WriteError};
+use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
 use crate::runtime;
 use crate::write::{Op, Request};
@@ -139,7 +140,7 @@ impl<R: Record> NoWait<R> {
         // Once all permits are acquired, no write is pending.
         let all = self.room.acquire_many(WAITING_MAX as u32).await;
         drop(all);
-        let failures = std::mem::take(&mut *self.failures.lock().unwrap_or_else(PoisonError::into_inner));
+        let failures = std::mem::take(&mut *self.failures.lock());
         if failures.failed == 0 { Ok(()) } else { Err(failures) }
     }
 
@@ -213,7 +214,7 @@ impl Writer {
     }
 
     fn failed(&self, key: &[u8], error: WriteError) {
-        let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failures = self.failures.lock();
         failures.failed += 1;
         if failures.first.len() < FAILURES_MAX {
             let key = self.def.key_to_json(key).map_or_else(|_| "?".to_owned(), |key| key.to_string());

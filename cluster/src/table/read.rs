@@ -31,11 +31,12 @@ impl<R: Record> Table<R> {
         let key = key.to_key();
         self.read(|copy| {
             if copy.def().kind == TableKind::Bag {
-                return copy.prefix(key.as_bytes()).next().map(|stored| found(copy, stored)).transpose();
+                let Some(stored) = copy.prefix(key.as_bytes()).next().transpose()? else { return Ok(None) };
+                return Ok(Some(Versioned { version: stored.version(), record: decoded(copy, Ok(stored))? }));
             }
             let read = |row: RowRef<'_>| {
                 let record = copy.record_of(row)?;
-                versioned(&record, row.version())
+                Ok(Versioned { record: R::decode(&record)?, version: row.version() })
             };
             copy.get_with(key.as_bytes(), read)?.transpose()
         })
@@ -167,20 +168,8 @@ impl<R: Record> Table<R> {
             None => view.table(self.find(view)?),
             known => known,
         };
-        ready(copy, &self.name)
+        ready(copy, &self.def.name)
     }
-}
-
-fn versioned<R: Record>(record: &[u8], version: u64) -> Result<Versioned<R>, ReadError> {
-    Ok(Versioned { record: R::decode(record)?, version })
-}
-
-fn found<R: Record>(
-    copy: &TableView,
-    stored: Result<StoredRecord<'_>, StoreError>,
-) -> Result<Versioned<R>, ReadError> {
-    let stored = stored?;
-    versioned(&copy.record_bytes(&stored)?, stored.version())
 }
 
 /// Decodes a stored record.

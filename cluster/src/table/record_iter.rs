@@ -1,7 +1,6 @@
 //! Iterates over the records of one view.
 
-use std::marker::PhantomData;
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
 use tabularaft_schema::{Record, TableId};
@@ -63,7 +62,6 @@ pub struct Records<R> {
     batch: usize,
     /// There is nothing between the bounds any more.
     done: bool,
-    record: PhantomData<fn() -> R>,
 }
 
 impl<R: Record> Records<R> {
@@ -80,7 +78,6 @@ impl<R: Record> Records<R> {
             back: Vec::new(),
             batch: BATCH_RECORDS_MIN,
             done: false,
-            record: PhantomData,
         }
     }
 
@@ -105,15 +102,8 @@ impl<R: Record> Records<R> {
         }
         self.any_order = false;
         self.reversed = cursor.reversed;
-        let within = |key: &[u8]| match self.range() {
-            (Bound::Included(low), _) if key < low => false,
-            (Bound::Excluded(low), _) if key <= low => false,
-            (_, Bound::Included(high)) if key > high => false,
-            (_, Bound::Excluded(high)) if key >= high => false,
-            _ => true,
-        };
         let place = Bound::Excluded(cursor.key.clone());
-        match (within(&cursor.key), cursor.reversed) {
+        match (RangeBounds::<[u8]>::contains(&self.range(), cursor.key.as_slice()), cursor.reversed) {
             (true, false) => self.low = place,
             (true, true) => self.high = place,
             // A page with other bounds ended before the start of these, or after their end.

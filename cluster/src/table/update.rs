@@ -164,8 +164,13 @@ impl<R: Record> Table<R> {
         Ok(committed.results.into_iter().next())
     }
 
+    fn field(&self, name: &str) -> Result<u32, WriteError> {
+        let at = self.def.shape.position(name);
+        at.map(|at| at as u32).ok_or_else(|| self.not_applicable(format!("it has no field {name}")))
+    }
+
     fn not_applicable(&self, why: String) -> WriteError {
-        WriteError::Rejected(Rejection::NotApplicable { table: self.name.to_string(), why })
+        WriteError::Rejected(Rejection::NotApplicable { table: self.def.name.to_string(), why })
     }
 }
 

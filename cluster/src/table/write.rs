@@ -146,15 +146,6 @@ impl<R: Record> Table<R> {
         self.write(|table| Request::one(Op::Clear { table })).await.map(count)
     }
 
-    pub(super) fn field(&self, name: &str) -> Result<u32, WriteError> {
-        let at = self.def.shape.fields.iter().position(|field| field.name == name);
-        let unknown = || crate::Rejection::NotApplicable {
-            table: self.name.to_string(),
-            why: format!("it has no field {name}"),
-        };
-        at.map(|at| at as u32).ok_or_else(|| WriteError::Rejected(unknown()))
-    }
-
     pub(super) async fn write(
         &self,
         request: impl FnOnce(TableId) -> Request,

@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{NodeId, NodeName, TableId};
+use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::{StoreError, TableDigest, TableView};
 
 use crate::error::WriteError;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
+use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DigestOf};
 use crate::runtime;
 use crate::write::{Op, Request};
 
 /// How long a node may take to apply the barrier and digest its tables.
 const DIGEST_MS: u64 = 120_000;
-const BARRIER_LOOK_MS: u64 = 10;
 const BARRIER_WAIT_MS: u64 = 30_000;
 
 /// The digests of one member; `None` if it gave none.
@@ -39,47 +39,31 @@ pub(crate) async fn collect(
     let token = runtime::random_u64();
     let deadline = runtime::now() + node.config.write_timeout();
     let at = replica.write(Request::one(Op::Barrier { token }), deadline).await?.index;
-    let view = replica.store.view();
-    let members = view.system().members.iter().map(|(id, member)| {
-        let address = replica.peers.address_of(*id).unwrap_or_else(|| member.address.clone());
-        (*id, member.name.clone(), address)
-    });
-    let members: Vec<(NodeId, NodeName, String)> = members.collect();
-    drop(view);
-    let asked = members.into_iter().map(|(id, name, address)| {
-        let replica = Arc::clone(&replica);
-        async move {
-            let answer = if id == replica.node() {
-                own_digests(&replica, token, of).await
-            } else {
-                let deadline = runtime::now() + runtime::ms(DIGEST_MS);
-                let answer = replica.peers.call_until(&address, &Call::Digests { token, of }, deadline).await;
-                answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
-            };
-            let tables = match answer {
-                Answer::Digests(tables) => Some(tables),
-                other => {
-                    tracing::warn!(node = %name, ?other, "a member gave no digests");
-                    None
-                }
-            };
-            MemberDigests { name, tables }
-        }
+    let replica = &replica;
+    let asked = replica.peers.members().into_iter().map(|KnownMember { id, name, address }| async move {
+        let answer = if id == replica.node() {
+            own_digests(replica, token, of).await
+        } else {
+            let answer = replica.peers.call_within(&address, &Call::Digests { token, of }, DIGEST_MS).await;
+            answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
+        };
+        let tables = match answer {
+            Answer::Digests(tables) => Some(tables),
+            other => {
+                tracing::warn!(node = %name, ?other, "a member gave no digests");
+                None
+            }
+        };
+        MemberDigests { name, tables }
     });
     Ok((at.0, futures::future::join_all(asked).await))
 }
 
 /// This node's digests at the barrier, once it has applied it.
 pub(crate) async fn own_digests(replica: &Arc<Replica>, token: u64, of: DigestOf) -> Answer {
-    let deadline = runtime::now() + runtime::ms(BARRIER_WAIT_MS);
-    let view = loop {
-        if let Some(view) = replica.store.barrier_view(token) {
-            break view;
-        }
-        if runtime::now() >= deadline {
-            return Answer::Failed("this node did not apply the barrier in time".to_owned());
-        }
-        runtime::sleep(runtime::ms(BARRIER_LOOK_MS)).await;
+    replica.wait_until(runtime::ms(BARRIER_WAIT_MS), |_| replica.store.barrier_view(token).is_some()).await;
+    let Some(view) = replica.store.barrier_view(token) else {
+        return Answer::Failed("this node did not apply the barrier in time".to_owned());
     };
     let digest = move |copy: &Arc<TableView>| {
         if !copy.is_ready() {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableId, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::TableDigest;
 
 use super::compare;
@@ -10,19 +10,13 @@ use crate::error::{TableError, WriteError};
 use crate::node::shared::NodeShared;
 use crate::progress::{Progress, Tell};
 use crate::replica::Replica;
+use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DescribedTable, DigestOf};
 use crate::runtime;
 
 const LOOK_EVERY_MS: u64 = 50;
 /// How long a node may be unreachable while its copy is made.
 const PATIENCE_MS: u64 = 15_000;
-
-/// A member, as calls reach it.
-struct Target {
-    id: NodeId,
-    name: NodeName,
-    address: String,
-}
 
 /// A copy that was made and compared with the others.
 pub(crate) struct Copied {
@@ -46,11 +40,7 @@ pub(crate) async fn copy_table(
 ) -> Result<Copied, TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
-    let id = view
-        .schema()
-        .table(table.as_str())
-        .map(|table| table.id)
-        .ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+    let id = replica.table_id(table)?;
     let target = member(&replica, to)?;
     let held_before = view.schema().mode_on(table.as_str(), to).is_some();
     drop(view);
@@ -77,9 +67,7 @@ pub(crate) async fn delete_copy(
     on: &NodeName,
 ) -> Result<(), TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
-    if replica.store.view().schema().table(table.as_str()).is_none() {
-        return Err(WriteError::NoSuchTable(table.clone()).into());
-    }
+    replica.table_id(table)?;
     let target = member(&replica, on)?;
     may_be_without(&replica, &target, table)?;
     node.change_schema(SchemaChange::DeleteCopy { table: table.clone(), node: on.clone() }).await?;
@@ -122,14 +110,12 @@ pub(crate) async fn set_default_copy(
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
     let Some(id) = view.schema().table(table.as_str()).map(|table| table.id) else { return Ok(()) };
-    let names = view.system().members.values().map(|member| member.name.clone());
-    let holders: Vec<NodeName> =
-        names.filter(|name| view.schema().mode_on(table.as_str(), name).is_some()).collect();
+    let mut holders = replica.peers.members();
+    holders.retain(|member| view.schema().mode_on(table.as_str(), &member.name).is_some());
     drop(view);
-    for holder in holders {
-        let target = member(&replica, &holder)?;
+    for target in holders {
         if let Err(error) = described(&replica, &target, id).await {
-            tracing::warn!(%error, node = %holder, "a node follows a change of mode when it is back");
+            tracing::warn!(%error, node = %target.name, "a node follows a change of mode when it is back");
             continue;
         }
         let held = loaded(&replica, &target, id, mode, tell).await?;
@@ -142,7 +128,7 @@ pub(crate) async fn set_default_copy(
 }
 
 /// A voter holds every table, since it may become the leader and decide on any of them.
-fn may_be_without(replica: &Replica, target: &Target, table: &TableName) -> Result<(), TableError> {
+fn may_be_without(replica: &Replica, target: &KnownMember, table: &TableName) -> Result<(), TableError> {
     let on = &target.name;
     let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
     if voters.contains(&target.id) {
@@ -154,20 +140,15 @@ fn may_be_without(replica: &Replica, target: &Target, table: &TableName) -> Resu
     Ok(())
 }
 
-fn member(replica: &Replica, name: &NodeName) -> Result<Target, TableError> {
-    let view = replica.store.view();
-    let found = view.system().member_named(name).map(|(id, member)| (id, member.address.clone()));
-    let unknown = || {
+fn member(replica: &Replica, name: &NodeName) -> Result<KnownMember, TableError> {
+    replica.peers.members().into_iter().find(|member| member.name == *name).ok_or_else(|| {
         TableError::Copy(format!(
             "{name} is not a member of the cluster; `store-admin cluster status` lists them"
         ))
-    };
-    let (id, address) = found.ok_or_else(unknown)?;
-    let address = replica.peers.address_of(id).unwrap_or(address);
-    Ok(Target { id, name: name.clone(), address })
+    })
 }
 
-async fn call(replica: &Arc<Replica>, target: &Target, call: &Call) -> Result<Answer, TableError> {
+async fn call(replica: &Arc<Replica>, target: &KnownMember, call: &Call) -> Result<Answer, TableError> {
     match replica.peers.call(&target.address, call).await {
         Ok(Answer::Failed(why)) => Err(TableError::Copy(format!("{}: {why}", target.name))),
         Ok(answer) => Ok(answer),
@@ -177,7 +158,7 @@ async fn call(replica: &Arc<Replica>, target: &Target, call: &Call) -> Result<An
 
 async fn described(
     replica: &Arc<Replica>,
-    target: &Target,
+    target: &KnownMember,
     table: TableId,
 ) -> Result<Option<DescribedTable>, TableError> {
     match call(replica, target, &Call::Describe).await? {
@@ -186,7 +167,7 @@ async fn described(
     }
 }
 
-async fn holds(replica: &Arc<Replica>, source: &Target, table: TableId) -> Result<(), TableError> {
+async fn holds(replica: &Arc<Replica>, source: &KnownMember, table: TableId) -> Result<(), TableError> {
     match described(replica, source, table).await? {
         Some(held) if !held.loading => Ok(()),
         _ => Err(TableError::Copy(format!("{} holds no loaded copy to copy from", source.name))),
@@ -196,7 +177,7 @@ async fn holds(replica: &Arc<Replica>, source: &Target, table: TableId) -> Resul
 /// Waits until the copy is loaded in this mode.
 async fn loaded(
     replica: &Arc<Replica>,
-    target: &Target,
+    target: &KnownMember,
     table: TableId,
     mode: CopyMode,
     tell: &Tell<'_>,

@@ -126,7 +126,7 @@ pub(crate) async fn transform(
     let checking = runtime::blocking(move || check_records(&held, &next.def, &upgrade, 0, &*tell));
     checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
     let op = Op::Transform { table: table.clone(), shape, checked };
-    node.write_op(op, runtime::now() + node.config.write_timeout()).await?;
+    node.write_op(op).await?;
     Ok(())
 }
 

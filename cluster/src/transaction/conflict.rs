@@ -61,10 +61,8 @@ impl Conflict {
     /// pauses for a random time, which grows with the number of failed attempts, so that conflicting transactions
     /// spread out.
     pub(super) async fn wait(&self, replica: &Replica, attempts: u32, deadline: Instant) {
-        let mut applied = replica.applied.clone();
-        let until = deadline.min(runtime::now() + WAIT_MAX);
-        let shown = |_: &u64| replica.store.read().last_version() >= self.version;
-        let _ = runtime::until(until, applied.wait_for(shown)).await;
+        let limit = deadline.saturating_duration_since(runtime::now()).min(WAIT_MAX);
+        replica.wait_until(limit, |view| view.last_version() >= self.version).await;
         let pause_ms_max = 1_u64.checked_shl(attempts.saturating_sub(1)).map_or(PAUSE_MS_MAX, |ms| ms - 1);
         let pause_ms = runtime::random_u64() % (pause_ms_max.min(PAUSE_MS_MAX) + 1);
         if pause_ms > 0 {

@@ -110,6 +110,7 @@ impl Node {
     /// # drop(before); node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
     /// ```
     pub fn view(&self) -> Result<ReadView, ReadError> {
-        ReadView::of(&self.inner)
+        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
+        Ok(ReadView::at(&self.inner, replica.store.view()))
     }
 }

@@ -91,7 +91,7 @@ impl<'t> Reading<'t> {
     }
 
     pub(super) fn check_size(&self) -> Result<(), ReadError> {
-        self.state.map_or(Ok(()), |state| state.borrow().check_reads())
+        self.state.map_or(Ok(()), |state| state.borrow().check_size().map_err(ReadError::TooLarge))
     }
 
     /// Passes the records of the span to `visit` in key order, until it returns `Break`. Records that `visit`
@@ -105,7 +105,7 @@ impl<'t> Reading<'t> {
             return Ok(());
         }
         let (reached, outcome) = self.visit_all(span, visit);
-        self.note_range(span, reached);
+        self.note_range(Space::Primary, span, reached);
         outcome?;
         self.check_size()
     }
@@ -134,14 +134,15 @@ impl<'t> Reading<'t> {
         (None, Ok(()))
     }
 
-    fn note_range(&self, span: &Span, reached: Option<Bytes>) {
+    /// Records that the span was read, up to the key at which the visitor stopped.
+    pub(super) fn note_range(&self, space: Space, span: &Span, reached: Option<Bytes>) {
         let Some(state) = self.state else { return };
         let (low, high) = match (reached.map(Bound::Included), span.reverse) {
             (None, _) => (span.low.clone(), span.high.clone()),
             (Some(reached), false) => (span.low.clone(), reached),
             (Some(reached), true) => (reached, span.high.clone()),
         };
-        state.borrow_mut().reads.range(Range { table: self.copy.id(), space: Space::Primary, low, high });
+        state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
     }
 
     fn merge(&self, span: &Span) -> Visits<'_> {

@@ -5,10 +5,9 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 use tabularaft_schema::IndexValues;
-use tabularaft_store::{IndexBounds, IndexEntry, IndexView, TableView};
+use tabularaft_store::{IndexBounds, IndexEntry, IndexView, TableView, key_of_storage_key};
 
-use super::reading::{Next, Reading};
-use super::reads::Range;
+use super::reading::{Next, Reading, Span};
 use crate::error::ReadError;
 use crate::write::Space;
 
@@ -73,7 +72,8 @@ impl<'t> Reading<'t> {
     ) -> (Option<Vec<u8>>, Result<(), ReadError>) {
         let (touched, wiped) = self.touched();
         let is_own = |entry: &IndexEntry<'_>| {
-            touched.contains(entry.storage_key()) || wiped.contains(key_of(self.copy, entry.storage_key()))
+            touched.contains(entry.storage_key())
+                || wiped.contains(key_of_storage_key(self.copy.def(), entry.storage_key()))
         };
         let mut stored = index.entries(&span.bounds, span.reverse).filter(|entry| !is_own(entry)).peekable();
         let mut own = own.into_iter().peekable();
@@ -116,16 +116,10 @@ impl<'t> Reading<'t> {
     }
 
     fn note_entries(&self, index: &IndexView, span: &IndexSpan, reached: Option<Vec<u8>>) {
-        let Some(state) = self.state else { return };
         let (low, high) =
             (span.bounds.low.clone().map(Bytes::from), span.bounds.high.clone().map(Bytes::from));
-        let (low, high) = match (reached.map(|entry| Bound::Included(Bytes::from(entry))), span.reverse) {
-            (None, _) => (low, high),
-            (Some(reached), false) => (low, reached),
-            (Some(reached), true) => (reached, high),
-        };
         let space = Space::Index(index.def().name.as_str().into());
-        state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
+        self.note_range(space, &Span { low, high, reverse: span.reverse }, reached.map(Bytes::from));
     }
 
     /// The storage keys that the transaction has written to, and the keys of a bag that it has emptied.
@@ -189,8 +183,4 @@ fn with_record<T>(
         Ok(read(&record, row.version()))
     };
     copy.get_with(key, read).and_then(Option::transpose).map_err(ReadError::from)
-}
-
-fn key_of<'k>(copy: &TableView, storage_key: &'k [u8]) -> &'k [u8] {
-    tabularaft_store::key_of_storage_key(copy.def(), storage_key)
 }

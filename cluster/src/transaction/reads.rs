@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use tabularaft_schema::TableId;
 
-use crate::write::{Guard, Space};
+use crate::write::{Guard, Space, bound_bytes};
 
 /// The records and ranges that were read, each once.
 #[derive(Debug, Default)]
@@ -64,12 +64,5 @@ impl Reads {
         let contents = contents.map(|((table, key), record)| Guard::Content { table, key, record });
         let range = |Range { table, space, low, high }| Guard::Range { table, space, low, high, at };
         records.chain(contents).chain(self.ranges.into_iter().map(range)).collect()
-    }
-}
-
-fn bound_bytes(bound: &Bound<Bytes>) -> usize {
-    match bound {
-        Bound::Included(key) | Bound::Excluded(key) => key.len(),
-        Bound::Unbounded => 0,
     }
 }

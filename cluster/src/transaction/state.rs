@@ -58,29 +58,14 @@ impl TxState {
     }
 
     pub(super) fn check_size(&self) -> Result<(), TooLarge> {
+        let check = |what, found, setting, limit| match found > limit {
+            true => Err(TooLarge { what, found, setting, limit }),
+            false => Ok(()),
+        };
         let records = self.reads.count() + self.writes.count();
-        if records > self.limits.records_max {
-            return Err(TooLarge {
-                what: "reads and writes",
-                found: records,
-                setting: "transaction_records_max",
-                limit: self.limits.records_max,
-            });
-        }
+        check("reads and writes", records, "transaction_records_max", self.limits.records_max)?;
         let bytes = self.reads.bytes() + self.writes.bytes();
-        if bytes > self.limits.bytes_max {
-            return Err(TooLarge {
-                what: "bytes of reads and writes",
-                found: bytes,
-                setting: "transaction_bytes_max",
-                limit: self.limits.bytes_max,
-            });
-        }
-        Ok(())
-    }
-
-    pub(super) fn check_reads(&self) -> Result<(), ReadError> {
-        self.check_size().map_err(ReadError::TooLarge)
+        check("bytes of reads and writes", bytes, "transaction_bytes_max", self.limits.bytes_max)
     }
 
     /// The new contents of the leased records that the transaction changes.

@@ -2,12 +2,13 @@
 
 use std::any::TypeId;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use tabularaft_schema::{Record, TableDef};
 use tabularaft_store::{TableView, View};
 
 use crate::error::ReadError;
+use crate::mutex::Mutex;
 use crate::table::{check_records, ready};
 
 /// The definition that each record type was last found to fit.
@@ -22,7 +23,7 @@ impl KnownTypes {
         let Some(table) = view.schema().table(R::TABLE) else {
             return Err(ReadError::NoSuchTable(R::table_def().name));
         };
-        let mut fitting = self.fitting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut fitting = self.fitting.lock();
         if !fitting.get(&TypeId::of::<R>()).is_some_and(|def| Arc::ptr_eq(def, &table.def)) {
             check_records(&R::table_def(), table)?;
             fitting.insert(TypeId::of::<R>(), Arc::clone(&table.def));

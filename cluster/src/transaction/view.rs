@@ -22,11 +22,6 @@ pub struct ReadView {
 }
 
 impl ReadView {
-    pub(super) fn of(node: &Arc<NodeShared>) -> Result<Self, ReadError> {
-        let replica = node.replica().ok_or(ReadError::Stopped)?;
-        Ok(Self::at(node, replica.store.view()))
-    }
-
     pub(crate) fn at(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
         Self { node: Arc::clone(node), view }
     }

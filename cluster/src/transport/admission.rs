@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use super::{HandshakeError, Hello, PeerIdentity, Refusal};
+use super::error::HandshakeError;
+use super::{Hello, PeerIdentity, Refusal};
 
 /// The local node's identity, and its decision which peers may connect.
 ///
@@ -10,7 +11,7 @@ use super::{HandshakeError, Hello, PeerIdentity, Refusal};
 /// gives the node a new id.
 ///
 /// Implementations MUST NOT block: they are called on the runtime's threads.
-pub trait Admission: Send + Sync + 'static {
+pub(crate) trait Admission: Send + Sync + 'static {
     /// Who the local node is at this moment.
     fn identity(&self) -> PeerIdentity;
 

@@ -1,58 +1,60 @@
 //! The limits and timeouts of the transport.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::sync::Arc;
+use std::time::Duration;
 
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 #[cfg(any(test, feature = "test-hooks"))]
 use super::Links;
-use super::{KnownAddresses, Secret, network::Network};
+use super::Secret;
+use super::known_addresses::KnownAddresses;
+use super::network::Network;
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
 /// Nothing that a node sends to others, or appends to its log, may be larger.
-pub const MESSAGE_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
+pub(crate) const MESSAGE_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
 
 /// Limits and timeouts of connections, the same for both sides of one.
 ///
 /// The default has no secret, and so works on loopback only.
 #[derive(Clone)]
-pub struct TransportConfig {
+pub(crate) struct TransportConfig {
     /// The cluster's secret. Without one, only loopback addresses may be listened on or dialed. Default: none.
-    pub secret: Option<Arc<Secret>>,
+    pub(crate) secret: Option<Arc<Secret>>,
     /// The largest request or reply in bytes; both sides must agree on it. Default: [`MESSAGE_BYTES_MAX`].
-    pub message_bytes_max: usize,
+    pub(crate) message_bytes_max: usize,
     /// How many bytes may wait to be written on one connection before new requests (or, on a server, the reading of
     /// further requests) wait. A single message may exceed it. Default: 4 MiB.
-    pub queue_bytes: usize,
+    pub(crate) queue_bytes: usize,
     /// How many bytes of unanswered requests, and of large replies that are not written yet, a server keeps for
     /// one connection before it stops reading. A single message may exceed it. Default: 64 MiB.
-    pub unanswered_bytes: usize,
+    pub(crate) unanswered_bytes: usize,
     /// How many requests of one connection may be without a reply; beyond it the client waits before it sends, and
     /// the server stops reading. Default: 4,096.
-    pub max_unanswered: usize,
+    pub(crate) max_unanswered: usize,
     /// How long name resolution and the TCP connection may take. Default: 5 s.
-    pub connect_timeout: Duration,
+    pub(crate) connect_timeout: Duration,
     /// How long the handshake may take once TCP is connected. Default: 5 s.
-    pub handshake_timeout: Duration,
+    pub(crate) handshake_timeout: Duration,
     /// How long a dialer may take for each step before it has proven the secret. Default: 2 s.
-    pub proof_timeout: Duration,
+    pub(crate) proof_timeout: Duration,
     /// How long a peer may pause in the middle of a frame before it is cut off. Default: 10 s.
-    pub stall_timeout: Duration,
+    pub(crate) stall_timeout: Duration,
     /// How long the closing side waits until what it has queued is written. Default: 1 s.
-    pub close_timeout: Duration,
+    pub(crate) close_timeout: Duration,
     /// How many connections a listener serves at once. Default: 1,024.
-    pub max_connections: usize,
+    pub(crate) max_connections: usize,
     /// How many connections of a listener may be in the handshake at once, counted separately for addresses of
     /// members and for all others. A further one displaces one of them, preferably one that has sent nothing yet
     /// or has not proven the secret. Default: 256.
-    pub max_handshakes: usize,
+    pub(crate) max_handshakes: usize,
     /// The wait before a failed address is dialed again; doubles with each failure. Default: 20 ms.
-    pub backoff_initial: Duration,
+    pub(crate) backoff_initial: Duration,
     /// The longest such wait. Default: 1 s.
-    pub backoff_max: Duration,
+    pub(crate) backoff_max: Duration,
     /// Addresses of members, as this node learns them. Clones of this configuration share them.
-    #[doc(hidden)]
-    pub known_addresses: Arc<KnownAddresses>,
+    pub(crate) known_addresses: Arc<KnownAddresses>,
     /// Faults of links, for tests. Default: none.
     #[cfg(any(test, feature = "test-hooks"))]
     pub(crate) links: Option<Arc<Links>>,
@@ -82,27 +84,5 @@ impl Default for TransportConfig {
             links: None,
             network: None,
         }
-    }
-}
-
-impl TransportConfig {
-    /// The defaults, with the cluster's secret.
-    #[must_use]
-    pub fn with_secret(secret: Arc<Secret>) -> Self {
-        Self { secret: Some(secret), ..Self::default() }
-    }
-}
-
-impl fmt::Debug for TransportConfig {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TransportConfig")
-            .field("secret", &self.secret)
-            .field("message_bytes_max", &self.message_bytes_max)
-            .field("queue_bytes", &self.queue_bytes)
-            .field("max_unanswered", &self.max_unanswered)
-            .field("handshake_timeout", &self.handshake_timeout)
-            .field("stall_timeout", &self.stall_timeout)
-            .field("max_connections", &self.max_connections)
-            .finish_non_exhaustive()
     }
 }

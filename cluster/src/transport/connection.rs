@@ -1,37 +1,34 @@
 //! The dialing side of a connection, with many requests in flight at once.
 
-use std::{
-    fmt,
-    future::Future,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
+use std::fmt;
+use std::future::Future;
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
 };
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::sync::Mutex as FairMutex;
 use tracing::debug_span;
 
-use super::{
-    Accepted, Answer, CallError, Closed, ConnectError, Hello, Lane, NotSentWhy, PeerIdentity,
-    TransportConfig,
-    clock::{self, Instant},
-    handshake::{self, Halves},
-    links::{self, Gate},
-    outbox::{Order, Outbox},
-    parts::Incoming,
-    pending::{self, Calls},
-    socket::{self, Stream},
-    task::OwnedTask,
-    window::Window,
-    writer::Side,
-};
+use super::error::NotSentWhy;
+use super::handshake::{self, Halves};
+use super::hello::Accepted;
+use super::links::{self, Gate};
+use super::outbox::{Order, Outbox};
+use super::parts::Incoming;
+use super::pending::{self, Calls, PendingCall};
+use super::socket::{self, Stream};
+use super::task::OwnedTask;
+use super::window::Window;
+use super::writer::Side;
+use super::{CallError, Closed, ConnectError, Hello, PeerIdentity, TransportConfig};
+use crate::runtime;
 
 /// A connection to one peer on one lane. Clones share it; it is closed when the last one is dropped.
 #[derive(Clone)]
-pub struct Connection {
+pub(crate) struct Connection {
     link: Arc<Link>,
 }
 
@@ -39,7 +36,6 @@ pub struct Connection {
 struct Link {
     calls: Arc<Calls>,
     peer: Accepted,
-    lane: Lane,
     message_bytes_max: usize,
     /// Callers that wait for room: with requests that keep their order, and with those that need not.
     in_order: Waiters,
@@ -67,13 +63,17 @@ impl Connection {
     /// # Cancel safety
     ///
     /// Dropping the future cancels the attempt.
-    pub async fn open(addr: &str, hello: Hello, config: &TransportConfig) -> Result<Self, ConnectError> {
+    pub(crate) async fn open(
+        addr: &str,
+        hello: Hello,
+        config: &TransportConfig,
+    ) -> Result<Self, ConnectError> {
         let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
-        let stream = clock::within(config.connect_timeout, connect(addr, &hello, config))
+        let stream = runtime::within(config.connect_timeout, connect(addr, &hello, config))
             .await
             .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
         let (halves, accepted) =
-            clock::within(config.handshake_timeout, handshake::dial(addr, stream, &hello, config))
+            runtime::within(config.handshake_timeout, handshake::dial(addr, stream, &hello, config))
                 .await
                 .ok_or_else(|| timed_out("handshake", config.handshake_timeout))??;
         Ok(Self::start_tasks(addr, halves, &hello, accepted, config))
@@ -98,7 +98,6 @@ impl Connection {
         let link = Link {
             calls,
             peer,
-            lane: hello.lane,
             message_bytes_max: config.message_bytes_max,
             in_order: Waiters::default(),
             in_any_order: Waiters::default(),
@@ -106,20 +105,6 @@ impl Connection {
             writer: Some(OwnedTask::spawn(span, writing)),
         };
         Self { link: Arc::new(link) }
-    }
-
-    /// Sends a request if there is room for it now. Requests arrive in the order in which they were started.
-    ///
-    /// # Errors
-    ///
-    /// [`CallError::NotSent`] or [`CallError::TooLarge`]: the peer will not see it.
-    pub fn try_start(&self, payload: Bytes) -> Result<Answer, CallError> {
-        self.check_size(&payload)?;
-        if self.link.has_room(Order::Kept) {
-            self.link.calls.begin(payload, Order::Kept)
-        } else {
-            Err(self.link.calls.not_sent(NotSentWhy::QueueFull))
-        }
     }
 
     /// Sends a request as soon as there is room for it. Requests arrive in the order in which they were started,
@@ -132,8 +117,11 @@ impl Connection {
     /// # Cancel safety
     ///
     /// Safe: a request whose start was dropped is not sent.
-    pub async fn start(&self, payload: Bytes, order: Order) -> Result<Answer, CallError> {
-        self.check_size(&payload)?;
+    pub(crate) async fn start(&self, payload: Bytes, order: Order) -> Result<PendingCall, CallError> {
+        let (bytes, limit) = (payload.len(), self.link.message_bytes_max);
+        if bytes > limit {
+            return Err(CallError::TooLarge { bytes, limit });
+        }
         if !self.link.has_room(order) {
             let waiters = self.link.waiters(order);
             let _place = PlaceInQueue::take(&waiters.queueing);
@@ -153,15 +141,15 @@ impl Connection {
     /// # Cancel safety
     ///
     /// A dropped call may or may not have been sent.
-    pub async fn call(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, CallError> {
-        let began = clock::now();
-        let Some(started) = clock::before(deadline, self.start(payload, Order::Kept)).await else {
-            return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: began.elapsed() }));
+    pub(crate) async fn call(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, CallError> {
+        let began = runtime::now();
+        let Some(started) = runtime::until(deadline, self.start(payload, Order::Kept)).await else {
+            return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: runtime::now() - began }));
         };
         let peer = || self.addr().to_owned();
-        match clock::before(deadline, started?).await {
+        match runtime::until(deadline, started?).await {
             Some(result) => result,
-            None => Err(CallError::TimedOut { peer: peer(), after: began.elapsed() }),
+            None => Err(CallError::TimedOut { peer: peer(), after: runtime::now() - began }),
         }
     }
 
@@ -175,7 +163,7 @@ impl Connection {
     /// # Cancel safety
     ///
     /// A dropped call may or may not have been sent.
-    pub async fn call_patiently(
+    pub(crate) async fn call_patiently(
         &self,
         payload: Bytes,
         order: Order,
@@ -196,7 +184,11 @@ impl Connection {
     /// # Cancel safety
     ///
     /// Dropping the future abandons the reply, not the request.
-    pub async fn reply_of(&self, started: Answer, patience: Duration) -> Result<Bytes, CallError> {
+    pub(crate) async fn reply_of(
+        &self,
+        started: PendingCall,
+        patience: Duration,
+    ) -> Result<Bytes, CallError> {
         let timed_out = || CallError::TimedOut { peer: self.addr().to_owned(), after: patience };
         self.while_moving(patience, started).await.unwrap_or_else(|| Err(timed_out()))
     }
@@ -204,9 +196,9 @@ impl Connection {
     /// Runs `work` until no part of a message has arrived on this connection for `patience`.
     async fn while_moving<F: Future>(&self, patience: Duration, work: F) -> Option<F::Output> {
         let mut work = std::pin::pin!(work);
-        let mut since = clock::now();
+        let mut since = runtime::now();
         loop {
-            if let Some(done) = clock::before(since + patience, &mut work).await {
+            if let Some(done) = runtime::until(since + patience, &mut work).await {
                 return Some(done);
             }
             let moved_at = self.link.calls.outbox.moved_at();
@@ -217,24 +209,18 @@ impl Connection {
         }
     }
 
-    fn check_size(&self, payload: &Bytes) -> Result<(), CallError> {
-        let (bytes, limit) = (payload.len(), self.link.message_bytes_max);
-        if bytes > limit { Err(CallError::TooLarge { bytes, limit }) } else { Ok(()) }
-    }
-
     /// Waits for the end of the connection. A peer whose process dies is noticed at once, because the operating
     /// system closes its sockets.
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
-    pub async fn closed(&self) -> Closed {
+    pub(crate) async fn closed(&self) -> Closed {
         self.link.calls.outbox.closed().await
     }
 
     /// Whether the connection has ended, or is about to.
-    #[must_use]
-    pub fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.link.calls.outbox.has_ended()
     }
 
@@ -243,43 +229,25 @@ impl Connection {
     /// # Cancel safety
     ///
     /// Dropping the future closes the connection at once, without sending what is queued.
-    pub async fn close(&self) {
+    pub(crate) async fn close(&self) {
         self.link.calls.outbox.finish();
         self.closed().await;
     }
 
     /// The node at the other end.
-    #[must_use]
-    pub fn peer(&self) -> &PeerIdentity {
+    pub(crate) fn peer(&self) -> &PeerIdentity {
         &self.link.peer.identity
     }
 
-    /// The newest set of features the node at the other end understands.
-    #[must_use]
-    pub fn peer_feature_level(&self) -> u32 {
-        self.link.peer.feature_level
-    }
-
     /// The address that was dialed.
-    #[must_use]
-    pub fn addr(&self) -> &str {
+    pub(crate) fn addr(&self) -> &str {
         self.link.calls.addr()
-    }
-
-    /// What the connection is for.
-    #[must_use]
-    pub fn lane(&self) -> Lane {
-        self.link.lane
     }
 }
 
 impl fmt::Debug for Connection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Connection")
-            .field("addr", &self.addr())
-            .field("lane", &self.link.lane)
-            .field("closed", &self.is_closed())
-            .finish_non_exhaustive()
+        f.debug_struct("Connection").field("addr", &self.addr()).finish_non_exhaustive()
     }
 }
 

@@ -5,10 +5,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::frame::FrameDecoder;
+use super::hello::Accepted;
 use super::parts::Incoming;
 use super::preamble::{PREAMBLE_BYTES, Preamble};
 use super::record::{Opener, Protection, Sealer};
-use super::{Accepted, CallRefusal, Hello, Refusal};
+use super::refusal::CallRefusal;
+use super::{Hello, Refusal};
 
 /// Small limits, so that the fuzzer often exceeds them.
 const FRAME_BYTES_MAX: usize = 64;

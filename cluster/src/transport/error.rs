@@ -1,11 +1,15 @@
 //! Errors of connections, and whether a request may have reached the peer.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{CallRefusal, Refusal};
-use crate::duration_text::duration_text;
+use super::Refusal;
+use super::refusal::CallRefusal;
+use crate::text::duration_text;
 
 /// Why a listener could not start.
 #[derive(Debug, Error)]
@@ -169,8 +173,7 @@ impl ConnectError {
 
 /// Why an accepted socket did not become a connection, as seen by the listener.
 #[derive(Clone, Debug, Error)]
-#[non_exhaustive]
-pub enum HandshakeError {
+pub(crate) enum HandshakeError {
     /// The dialer was refused, and the reason was sent to it.
     #[error("refused: {0}")]
     Refused(Refusal),
@@ -245,8 +248,7 @@ pub enum Closed {
 
 /// Why a call has no reply.
 #[derive(Clone, Debug, Error)]
-#[non_exhaustive]
-pub enum CallError {
+pub(crate) enum CallError {
     /// The request certainly did not reach the peer.
     #[error("the request was not sent to {peer}: {why}")]
     NotSent {
@@ -293,8 +295,7 @@ pub enum CallError {
 
 impl CallError {
     /// Whether the request or its reply is larger than a message may be: asking again brings the same.
-    #[must_use]
-    pub fn is_too_large(&self) -> bool {
+    pub(crate) fn is_too_large(&self) -> bool {
         matches!(
             self,
             Self::TooLarge { .. } | Self::Refused { refusal: CallRefusal::ReplyTooLarge { .. }, .. }
@@ -302,22 +303,17 @@ impl CallError {
     }
 
     /// Whether the peer may have seen the request. `false` is a promise: it has not, and will not.
-    #[must_use]
-    pub fn may_have_arrived(&self) -> bool {
+    pub(crate) fn may_have_arrived(&self) -> bool {
         !matches!(self, Self::NotSent { .. } | Self::TooLarge { .. })
     }
 }
 
 /// Why a request was not even sent.
 #[derive(Clone, Debug, Error)]
-#[non_exhaustive]
-pub enum NotSentWhy {
+pub(crate) enum NotSentWhy {
     /// The connection had ended already.
     #[error("the connection has ended ({0})")]
     Closed(Closed),
-    /// As many requests or bytes as may wait do so already.
-    #[error("too much waits for this peer already")]
-    QueueFull,
     /// The deadline passed while the request waited for a place in the queue.
     #[error("no place in the queue within {}", duration_text(*.after))]
     Deadline {

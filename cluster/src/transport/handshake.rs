@@ -12,25 +12,24 @@
 //!
 //! Persistent: a step is `tag u8 | length u16 LE | body`; tag 1 is a key message, tag 2 a refusal (postcard).
 
-use std::{io, sync::Arc, time::Duration};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
-    sync::{OwnedSemaphorePermit, Semaphore},
-};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{
-    Accepted, Admission, Closed, ConnectError, HandshakeError, Hello, Refusal, Secret, TransportConfig,
-    clock,
-    frame::{Frame, FrameKind},
-    newcomers::{Slot, Stage},
-    noise,
-    preamble::{PREAMBLE_BYTES, Preamble, PreambleError},
-    reader::FrameReader,
-    record::{Opener, Protection, Sealer},
-    socket::{ReadHalf, Stream, WriteHalf},
-    writer::FrameWriter,
-};
+use super::error::HandshakeError;
+use super::frame::{Frame, FrameKind};
+use super::hello::Accepted;
+use super::newcomers::{Slot, Stage};
+use super::preamble::{Preamble, PreambleError};
+use super::reader::FrameReader;
+use super::record::{Opener, Protection, Sealer};
+use super::socket::{ReadHalf, Stream, WriteHalf};
+use super::writer::FrameWriter;
+use super::{Admission, Closed, ConnectError, Hello, Refusal, Secret, TransportConfig, noise};
+use crate::runtime;
 
 const STEP_KEY: u8 = 1;
 const STEP_REFUSAL: u8 = 2;
@@ -109,8 +108,7 @@ impl Dialed<'_> {
     }
 
     fn socket(&self, error: io::Error) -> ConnectError {
-        let ended = error.kind() == io::ErrorKind::UnexpectedEof;
-        self.broken(if ended { Closed::Vanished } else { error.into() })
+        self.broken(closed_by(error))
     }
 
     async fn secure(&self, stream: &mut Stream, secret: Option<&Secret>) -> Result<Protection, ConnectError> {
@@ -191,7 +189,7 @@ async fn secure(
     let secret = config.secret.as_deref();
     let after = config.proof_timeout;
     let ours = Preamble::ours(secret.is_some());
-    let first = clock::within(after, Preamble::read(stream)).await;
+    let first = runtime::within(after, Preamble::read(stream)).await;
     let theirs = match first.ok_or(HandshakeError::TimedOut { after })? {
         Ok(theirs) => Some(theirs),
         Err(PreambleError::NotOurProtocol) => None,
@@ -207,7 +205,7 @@ async fn secure(
     let Some(secret) = secret else {
         return Ok(Protection::Checksum);
     };
-    let step_taken = clock::within(after, read_step(stream)).await;
+    let step_taken = runtime::within(after, read_step(stream)).await;
     let (tag, body) = step_taken.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
     let offer = noise::Message::try_from(body.as_slice())
         .ok()
@@ -255,17 +253,16 @@ fn mismatch(dialer: Preamble, acceptor: Preamble) -> Option<Refusal> {
     }
 }
 
-fn prologue(dialer: Preamble, acceptor: Preamble) -> [u8; 2 * PREAMBLE_BYTES] {
-    let mut bytes = [0; 2 * PREAMBLE_BYTES];
-    let (first, second) = bytes.split_at_mut(PREAMBLE_BYTES);
-    first.copy_from_slice(&dialer.encode());
-    second.copy_from_slice(&acceptor.encode());
-    bytes
+fn prologue(dialer: Preamble, acceptor: Preamble) -> Vec<u8> {
+    [dialer.encode(), acceptor.encode()].concat()
 }
 
 fn broken(error: io::Error) -> HandshakeError {
-    let ended = error.kind() == io::ErrorKind::UnexpectedEof;
-    HandshakeError::Broken(if ended { Closed::Vanished } else { error.into() })
+    HandshakeError::Broken(closed_by(error))
+}
+
+fn closed_by(error: io::Error) -> Closed {
+    if error.kind() == io::ErrorKind::UnexpectedEof { Closed::Vanished } else { error.into() }
 }
 
 fn step(tag: u8, body: &[u8]) -> Vec<u8> {
@@ -299,5 +296,5 @@ async fn linger(source: &mut (impl AsyncRead + Unpin)) {
     let rest = async {
         let _ = tokio::io::copy(&mut source.take(LINGER_BYTES), &mut tokio::io::sink()).await;
     };
-    let _ = clock::within(LINGER, rest).await;
+    let _ = runtime::within(LINGER, rest).await;
 }

@@ -1,6 +1,7 @@
 //! The messages with which the two sides of a connection introduce themselves.
 
-use std::{fmt, net::SocketAddr};
+use std::fmt;
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
@@ -10,70 +11,53 @@ use tabularaft_store::Incarnation;
 ///
 /// Persistent: fields are only ever added at the end; never change or reuse one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hello {
+pub(crate) struct Hello {
     /// The newest set of features the dialer understands.
-    pub feature_level: u32,
+    pub(crate) feature_level: u32,
     /// The cluster the dialer belongs to, or wants to talk to.
-    pub cluster_name: String,
+    pub(crate) cluster_name: String,
     /// The identity of that cluster, when the dialer knows it: two clusters may have the same name.
-    pub cluster_id: Option<u128>,
+    pub(crate) cluster_id: Option<u128>,
     /// Who dials.
-    pub from: PeerIdentity,
+    pub(crate) from: PeerIdentity,
     /// Whether it dials as a member or as a client.
-    pub role: Role,
+    pub(crate) role: Role,
     /// What the connection is for.
-    pub lane: Lane,
+    pub(crate) lane: Lane,
     /// The id of the node the dialer expects at this address; any other node refuses.
-    pub wants: Option<u64>,
+    pub(crate) wants: Option<u64>,
 }
 
 /// The answer of a listener that accepts the connection.
 ///
 /// Persistent: fields are only ever added at the end; never change or reuse one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Accepted {
+pub(crate) struct Accepted {
     /// Who accepts.
-    pub identity: PeerIdentity,
+    pub(crate) identity: PeerIdentity,
     /// The newest set of features the acceptor understands.
-    pub feature_level: u32,
+    pub(crate) feature_level: u32,
 }
 
 /// Who one side of a connection is.
 ///
 /// Persistent: fields are only ever added at the end; never change or reuse one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PeerIdentity {
+pub(crate) struct PeerIdentity {
     /// The node's name; `None` for a client that is no node.
-    pub name: Option<NodeName>,
+    pub(crate) name: Option<NodeName>,
     /// The node's id in its Raft group; 0 for a client.
-    pub node_id: u64,
+    pub(crate) node_id: u64,
     /// Which incarnation of the node this is.
-    pub incarnation: Incarnation,
+    pub(crate) incarnation: Incarnation,
     /// The address at which others reach the node; empty for a client.
-    pub advertise: String,
+    pub(crate) advertise: String,
 }
 
 impl PeerIdentity {
     /// The identity of a client that is no node, such as an operator's tool.
-    #[must_use]
-    pub fn client() -> Self {
-        Self {
-            name: None,
-            node_id: 0,
-            incarnation: Incarnation { node: 0, start: 0 },
-            advertise: String::new(),
-        }
-    }
-}
-
-impl fmt::Display for PeerIdentity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.name {
-            Some(name) => {
-                write!(f, "{name} (node id {}, incarnation {})", self.node_id, self.incarnation.start)
-            }
-            None => f.write_str("a client"),
-        }
+    pub(crate) fn client() -> Self {
+        Self { name: None, node_id: 0, incarnation: Incarnation::default(), advertise: String::new() }
     }
 }
 
@@ -81,7 +65,7 @@ impl fmt::Display for PeerIdentity {
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Role {
+pub(crate) enum Role {
     /// A node of the cluster, or one that wants to join it.
     Member,
     /// A program outside of the cluster.
@@ -92,7 +76,7 @@ pub enum Role {
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Lane {
+pub(crate) enum Lane {
     /// Log entries.
     Raft,
     /// Table copies and snapshots.
@@ -116,24 +100,22 @@ impl fmt::Display for Lane {
 
 /// The other side of an accepted connection, as the service sees it.
 #[derive(Clone, Debug)]
-pub struct Peer {
+pub(crate) struct Peer {
     /// Who it is.
-    pub identity: PeerIdentity,
+    pub(crate) identity: PeerIdentity,
     /// The id of the cluster that it expects this node to belong to; `None` if it does not know one.
-    pub cluster_id: Option<u128>,
+    pub(crate) cluster_id: Option<u128>,
     /// Whether it connected as a member or as a client.
-    pub role: Role,
+    pub(crate) role: Role,
     /// What the connection is for.
-    pub lane: Lane,
-    /// The newest set of features it understands.
-    pub feature_level: u32,
+    pub(crate) lane: Lane,
     /// Where its end of the connection is.
-    pub remote: SocketAddr,
+    pub(crate) remote: SocketAddr,
 }
 
 impl Peer {
     /// Its name and host, for the log.
-    pub fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         match &self.identity.name {
             Some(name) => format!("{name} at {}", self.remote.ip()),
             None => self.remote.ip().to_string(),

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
+
+use crate::mutex::Mutex;
 
 /// How many addresses are remembered: those noted last.
 const ADDRESSES_MAX: usize = 1_024;
 
 /// The addresses that this node has dialed (those of members), and those from which a peer has proven the secret.
 #[derive(Debug, Default)]
-pub struct KnownAddresses {
+pub(crate) struct KnownAddresses {
     noted: Mutex<Noted>,
 }
 
@@ -21,7 +22,7 @@ struct Noted {
 
 impl KnownAddresses {
     pub(crate) fn note(&self, address: IpAddr) {
-        let mut noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut noted = self.noted.lock();
         noted.last += 1;
         let now = noted.last;
         noted.by_address.insert(address.to_canonical(), now);
@@ -32,7 +33,7 @@ impl KnownAddresses {
     }
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
-        let noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);
+        let noted = self.noted.lock();
         noted.by_address.contains_key(&address.to_canonical())
     }
 }

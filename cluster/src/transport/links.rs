@@ -4,22 +4,19 @@
 //! connection needs both directions, and hangs until its timeout while one is blocked. Only a link that refuses breaks
 //! connections, as a firewall that answers for the other side does.
 
-use std::{
-    collections::{HashMap, HashSet, VecDeque},
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use tabularaft_schema::NodeName;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::watch;
 
-use super::{
-    PeerIdentity, TransportConfig,
-    clock::{self, Instant},
-};
+use super::{PeerIdentity, TransportConfig};
+use crate::mutex::Mutex;
+use crate::runtime;
 
 /// How many bytes a link takes in while it holds them back; the rest stays with the sender, as it would with TCP.
 const HELD_BYTES_MAX: usize = 1 << 20;
@@ -28,8 +25,8 @@ const HELD_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, Default)]
 pub struct Links {
     faults: Mutex<Faults>,
-    /// Counts the changes of `faults`.
-    changes: watch::Sender<u64>,
+    /// Signals each change of `faults`.
+    changes: watch::Sender<()>,
 }
 
 type Direction = (NodeName, NodeName);
@@ -108,24 +105,20 @@ impl Links {
         });
     }
 
-    fn faults(&self) -> MutexGuard<'_, Faults> {
-        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn change<T>(&self, how: impl FnOnce(&mut Faults) -> T) {
-        how(&mut self.faults());
-        self.changes.send_modify(|count| *count += 1);
+        how(&mut self.faults.lock());
+        self.changes.send_replace(());
     }
 
     async fn passable(&self, from: &PeerIdentity, addr: &str) -> io::Result<()> {
         let Some(from) = &from.name else { return Ok(()) };
         let mut changes = self.changes.subscribe();
-        let open = |_: &u64| {
-            let faults = self.faults();
+        let open = |(): &()| {
+            let faults = self.faults.lock();
             faults.names.get(addr).is_none_or(|to| !faults.blocks(from, to) && !faults.blocks(to, from))
         };
         let _ = changes.wait_for(open).await;
-        let faults = self.faults();
+        let faults = self.faults.lock();
         match faults.names.get(addr) {
             Some(to) if faults.refuses(from, to) => Err(io::ErrorKind::ConnectionRefused.into()),
             _ => Ok(()),
@@ -152,7 +145,7 @@ pub(crate) struct Gate {
     to: NodeName,
     /// Whether this is the end that dialed.
     at_dialer: bool,
-    changes: watch::Receiver<u64>,
+    changes: watch::Receiver<()>,
     /// Received data that may not pass yet, each with the time from which it may.
     held: VecDeque<(Instant, Held)>,
     held_bytes: usize,
@@ -193,12 +186,12 @@ impl Gate {
     }
 
     fn blocked(&self) -> bool {
-        self.links.faults().blocks(&self.from, &self.to)
+        self.links.faults.lock().blocks(&self.from, &self.to)
     }
 
     fn delay(&self) -> Duration {
         let direction = (self.from.clone(), self.to.clone());
-        self.links.faults().delays.get(&direction).copied().unwrap_or_default()
+        self.links.faults.lock().delays.get(&direction).copied().unwrap_or_default()
     }
 
     /// Reads as `source` would, as soon as the link lets it.
@@ -214,7 +207,7 @@ impl Gate {
         loop {
             drop(self.changes.borrow_and_update());
             // The other end sees the connection end too.
-            if self.at_dialer && self.links.faults().refuses(&self.to, &self.from) {
+            if self.at_dialer && self.links.faults.lock().refuses(&self.to, &self.from) {
                 return Err(io::ErrorKind::ConnectionReset.into());
             }
             let open = !self.blocked();
@@ -227,14 +220,14 @@ impl Gate {
                     Held::End(how) => how.map(|()| 0),
                 };
             }
-            let due = self.held.front().map_or_else(clock::now, |(due, _)| *due);
+            let due = self.held.front().map_or_else(runtime::now, |(due, _)| *due);
             // All arms are cancel-safe: `read_buf` either appends to `arriving` or does nothing.
             tokio::select! {
                 biased;
                 result = source.read_buf(&mut self.arriving), if !self.ended && self.held_bytes < HELD_BYTES_MAX => {
                     self.hold(result);
                 }
-                () = clock::sleep_until(due), if open && !self.held.is_empty() => {}
+                () = runtime::sleep_until(Some(due)), if open && !self.held.is_empty() => {}
                 _ = self.changes.changed() => {}
             }
         }
@@ -242,7 +235,7 @@ impl Gate {
 
     fn release(&mut self, open: bool) -> Option<Held> {
         let (due, _) = self.held.front()?;
-        if !open || *due > clock::now() {
+        if !open || *due > runtime::now() {
             return None;
         }
         let (_, held) = self.held.pop_front()?;
@@ -263,6 +256,6 @@ impl Gate {
                 Held::End(end.map(|_| ()))
             }
         };
-        self.held.push_back((clock::now() + self.delay(), held));
+        self.held.push_back((runtime::now() + self.delay(), held));
     }
 }

@@ -1,21 +1,23 @@
 //! The listening side: accepts connections and serves them until it is shut down.
 
-use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
+use tokio::sync::Semaphore;
 use tokio::sync::watch;
-use tokio::{sync::Semaphore, task::JoinSet};
+use tokio::task::JoinSet;
 use tracing::{Instrument, debug, debug_span, info_span, warn};
 
 use crate::rpc::fault_log::{FaultLog, Report};
 
-use super::{
-    Admission, Closed, HandshakeError, Hello, Service, TransportConfig, TransportError, clock,
-    handshake::{self, Arrival},
-    newcomers::{Displaced, Newcomers, Slot},
-    served,
-    socket::{self, Acceptor, Stream},
-    task::OwnedTask,
-};
+use super::error::HandshakeError;
+use super::handshake::{self, Arrival};
+use super::newcomers::{Displaced, Newcomers, Slot};
+use super::socket::{self, Acceptor, Stream};
+use super::task::OwnedTask;
+use super::{Admission, Closed, Hello, Service, TransportConfig, TransportError, served};
+use crate::runtime;
 
 /// The pause after a failed accept, as when the process has no file descriptors left; it doubles up to the maximum.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
@@ -24,11 +26,10 @@ const ACCEPT_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// A bound address and all connections that were accepted there.
 ///
 /// Dropping it is like a crash: all sockets close at once, and no [`Session`](super::Session) is notified.
-pub struct Listener {
+#[derive(Debug)]
+pub(crate) struct Listener {
     addr: SocketAddr,
     orders: watch::Sender<Orders>,
-    places: Arc<Semaphore>,
-    max_connections: usize,
     accepting: OwnedTask,
 }
 
@@ -63,7 +64,7 @@ impl Listener {
     /// # Cancel safety
     ///
     /// Dropping the future releases the address.
-    pub async fn bind(
+    pub(crate) async fn bind(
         addr: &str,
         config: TransportConfig,
         admission: Arc<dyn Admission>,
@@ -73,42 +74,28 @@ impl Listener {
         let addr =
             socket.local_addr().map_err(|error| TransportError::Bind { listen: addr.to_owned(), error })?;
         let places = Arc::new(Semaphore::new(config.max_connections));
-        let max_connections = config.max_connections;
         let orders = watch::Sender::new(Orders::default());
         let newcomers = Newcomers::new(config.max_handshakes, Arc::clone(&config.known_addresses));
-        let shared = Arc::new(Shared {
-            newcomers,
-            config,
-            admission,
-            service,
-            places: Arc::clone(&places),
-            rejected: FaultLog::default(),
-        });
+        let shared =
+            Arc::new(Shared { newcomers, config, admission, service, places, rejected: FaultLog::default() });
         let accepting = accept_all(socket, shared, orders.subscribe());
         let accepting = OwnedTask::spawn(info_span!("listener", %addr), accepting);
-        Ok(Self { addr, orders, places, max_connections, accepting })
+        Ok(Self { addr, orders, accepting })
     }
 
     /// The address that is listened on, with the port that the system chose.
-    #[must_use]
-    pub fn local_addr(&self) -> SocketAddr {
+    pub(crate) fn local_addr(&self) -> SocketAddr {
         self.addr
-    }
-
-    /// How many connections are being served.
-    #[must_use]
-    pub fn connections(&self) -> usize {
-        self.max_connections - self.places.available_permits()
     }
 
     /// Closes all present connections cleanly and continues listening. Called when the local node's identity has
     /// changed, so that its peers repeat the handshake.
-    pub fn disconnect_all(&self) {
+    pub(crate) fn disconnect_all(&self) {
         self.orders.send_modify(|orders| orders.generation += 1);
     }
 
     /// Ends the connections of peers that [`Admission::admit`] no longer admits.
-    pub fn check_admissions(&self) {
+    pub(crate) fn check_admissions(&self) {
         self.orders.send_modify(|_| {});
     }
 
@@ -118,18 +105,9 @@ impl Listener {
     /// # Cancel safety
     ///
     /// Dropping the future closes what is left at once.
-    pub async fn shutdown(self) {
+    pub(crate) async fn shutdown(self) {
         self.orders.send_modify(|orders| orders.stop = true);
         self.accepting.join().await;
-    }
-}
-
-impl fmt::Debug for Listener {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Listener")
-            .field("addr", &self.addr)
-            .field("connections", &self.connections())
-            .finish()
     }
 }
 
@@ -161,7 +139,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
                 Err(error) => {
                     warn!(%error, "cannot accept a connection");
                     shared.newcomers.displace_one();
-                    let _ = clock::within(pause, ordered_to_stop(&mut stop.clone())).await;
+                    let _ = runtime::within(pause, ordered_to_stop(&mut stop.clone())).await;
                     pause = (pause * 2).min(ACCEPT_PAUSE_MAX);
                 }
             },
@@ -215,7 +193,7 @@ async fn shake_hands(stream: Stream, shared: &Shared, slot: &Slot) -> Result<Arr
     let config = &shared.config;
     let handshake = handshake::accept(stream, config, shared.admission.as_ref(), &shared.places, slot);
     let timed_out = HandshakeError::TimedOut { after: config.handshake_timeout };
-    clock::within(config.handshake_timeout, handshake).await.unwrap_or(Err(timed_out))
+    runtime::within(config.handshake_timeout, handshake).await.unwrap_or(Err(timed_out))
 }
 
 /// Rejected peers retry, some of them without a pause, so an address gets at most one log line a minute for each

@@ -1,6 +1,8 @@
 //! Authenticated, encrypted connections between nodes, and from tools to nodes.
 //!
-//! One TCP connection per peer and [`Lane`] carries pipelined requests one way and their replies the other way, so
+//! Only addresses, the secret and the errors that a node reports are public.
+//!
+//! One TCP connection per peer and lane carries pipelined requests one way and their replies the other way, so
 //! that a table copy on the bulk lane never delays a heartbeat on its own lane.
 //!
 //! ```text
@@ -15,7 +17,6 @@
 
 mod address;
 mod admission;
-mod clock;
 mod config;
 mod connection;
 #[cfg(feature = "test-hooks")]
@@ -60,28 +61,24 @@ mod links;
 mod tests;
 
 pub use address::{check_address, split_address};
-pub use admission::Admission;
-pub use config::{MESSAGE_BYTES_MAX, TransportConfig};
-pub use connection::Connection;
+pub(crate) use admission::Admission;
+pub(crate) use config::TransportConfig;
+pub(crate) use connection::Connection;
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{connection as decode_connection, handshake as decode_handshake};
-pub use error::{CallError, Closed, ConnectError, HandshakeError, NotSentWhy, TransportError};
-pub use hello::{Accepted, Hello, Lane, Peer, PeerIdentity, Role};
-#[doc(hidden)]
-pub use known_addresses::KnownAddresses;
+pub(crate) use error::CallError;
+pub use error::{Closed, ConnectError, TransportError};
+pub(crate) use hello::{Hello, Lane, Peer, PeerIdentity, Role};
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use links::Links;
-pub use listener::Listener;
+pub(crate) use listener::Listener;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use network::{Accept, ByteStream, Network};
-pub use outbox::Order;
-pub use pending::Answer;
-pub(crate) use pool::Observer;
-pub use pool::{Greeting, Pool};
-pub use preamble::PROTOCOL_VERSION;
-pub use refusal::{CallRefusal, Refusal};
-pub use reply::Reply;
+pub(crate) use outbox::Order;
+pub(crate) use pool::{Greeting, Observer, Pool};
+pub use refusal::Refusal;
+pub(crate) use reply::Reply;
 pub use secret::{Secret, SecretError};
-pub use service::{Service, Session};
+pub(crate) use service::{Service, Session};

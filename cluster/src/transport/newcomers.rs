@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
-use super::clock::{self, Instant};
 use super::known_addresses::KnownAddresses;
+use crate::mutex::Mutex;
+use crate::runtime;
 
 /// A newcomer that has waited this long has had its chance to authenticate. Among those the newest loses its slot
 /// first: a flood displaces itself, and slow dialers that connected before it keep their slots.
@@ -77,25 +78,20 @@ impl Newcomers {
     /// A slot for a newcomer from this address; never waits.
     pub(crate) fn admit(&self, from: IpAddr) -> (Slot, Displaced) {
         let slots = if self.known.contains(from) { &self.members } else { &self.strangers };
-        let (number, displaced) = slots.taken().add(clock::now(), slots.limit);
+        let (number, displaced) = slots.taken.lock().add(runtime::now(), slots.limit);
         (Slot { slots: Arc::clone(slots), number }, Displaced(displaced))
     }
 
     /// Displaces one newcomer, from a member's address only if there is no other. Called when accepting fails, as
     /// when the process has no file descriptors left.
     pub(crate) fn displace_one(&self) {
-        if !self.strangers.taken().displace(clock::now()) {
-            self.members.taken().displace(clock::now());
+        if !self.strangers.taken.lock().displace(runtime::now()) {
+            self.members.taken.lock().displace(runtime::now());
         }
     }
 }
 
-impl Slots {
-    fn taken(&self) -> MutexGuard<'_, Taken> {
-        // No code panics while it holds the lock, so what it guards is consistent even if poisoned.
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
+impl Slots {}
 
 impl Taken {
     fn add(&mut self, now: Instant, limit: usize) -> (u64, oneshot::Receiver<()>) {
@@ -123,7 +119,7 @@ impl Taken {
 impl Slot {
     /// Notes that the newcomer has reached this stage.
     pub(crate) fn has_reached(&self, stage: Stage) {
-        if let Some(newcomer) = self.slots.taken().by_number.get_mut(&self.number) {
+        if let Some(newcomer) = self.slots.taken.lock().by_number.get_mut(&self.number) {
             newcomer.stage = stage;
         }
     }
@@ -131,7 +127,7 @@ impl Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        self.slots.taken().by_number.remove(&self.number);
+        self.slots.taken.lock().by_number.remove(&self.number);
     }
 }
 
@@ -150,7 +146,7 @@ mod tests {
 
     /// The numbers of the newcomers that keep their slots, after connections at these times in milliseconds.
     fn left(came_ms: &[u64], stage_of: impl Fn(u64) -> Stage) -> Vec<u64> {
-        let (mut taken, began) = (Taken::default(), clock::now());
+        let (mut taken, began) = (Taken::default(), runtime::now());
         for at in came_ms {
             let (number, displaced) = taken.add(began + Duration::from_millis(*at), LIMIT);
             taken.by_number.get_mut(&number).unwrap().stage = stage_of(number);
@@ -188,11 +184,11 @@ mod tests {
         let (of_member, mut displaced) = newcomers.admit(member);
         let strangers: Vec<_> = (0..100).map(|_| newcomers.admit(stranger)).collect();
         assert!(displaced.0.try_recv().is_err_and(|why| why == oneshot::error::TryRecvError::Empty));
-        assert_eq!(newcomers.strangers.taken().by_number.len(), LIMIT);
+        assert_eq!(newcomers.strangers.taken.lock().by_number.len(), LIMIT);
         for (_slot, displaced) in strangers.into_iter().take(100 - LIMIT) {
             displaced.wait().await;
         }
         drop(of_member);
-        assert!(newcomers.members.taken().by_number.is_empty());
+        assert!(newcomers.members.taken.lock().by_number.is_empty());
     }
 }

@@ -5,9 +5,11 @@
 
 use std::sync::Arc;
 
-use snow::{Builder, HandshakeState, params::NoiseParams};
+use snow::params::NoiseParams;
+use snow::{Builder, HandshakeState};
 
-use super::{Secret, record::Protection};
+use super::Secret;
+use super::record::Protection;
 
 /// Persistent: belongs to the protocol version.
 const PATTERN: &str = "Noise_NNpsk0_25519_ChaChaPoly_BLAKE2s";

@@ -1,24 +1,21 @@
 //! What waits to be written on one connection.
 
-use std::{
-    collections::VecDeque,
-    mem,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::VecDeque;
+use std::mem;
+use std::time::Instant;
 
 use tokio::sync::{Notify, watch};
 
-use super::{
-    Closed, TransportConfig,
-    clock::{self, Instant},
-    frame::{FRAME_BYTES_MAX, Frame, HEADER_BYTES},
-    parts::Outgoing,
-    window::Window,
-};
+use super::frame::{FRAME_BYTES_MAX, Frame, HEADER_BYTES};
+use super::parts::Outgoing;
+use super::window::Window;
+use super::{Closed, TransportConfig};
+use crate::mutex::Mutex;
+use crate::runtime;
 
 /// Whether a message may overtake those that were sent before it on the same connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
+pub(crate) enum Order {
     /// It arrives after all earlier messages that keep their order.
     Kept,
     /// It may overtake messages that are larger than a frame.
@@ -88,7 +85,7 @@ impl Outbox {
             large: VecDeque::new(),
             large_bytes: 0,
             window,
-            moved_at: clock::now(),
+            moved_at: runtime::now(),
             unanswered: 0,
             unanswered_bytes: 0,
             taken_through: 0,
@@ -105,18 +102,13 @@ impl Outbox {
         }
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        // No code panics while it holds the lock, so a poisoned queue is still a consistent one.
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds a message even if there is no room: callers that respect the limits check [`Self::has_room`] first.
     ///
     /// # Errors
     ///
     /// Why the connection ended; the message was not and will not be sent.
     pub(crate) fn push(&self, message: Frame, order: Order) -> Result<(), Closed> {
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         if queue.ended {
             drop(queue);
             return Err(self.reason().unwrap_or(Closed::Here));
@@ -142,7 +134,7 @@ impl Outbox {
 
     /// Counts a request that needs a reply, and whose bytes are kept here until then.
     pub(crate) fn asked(&self, bytes: usize) {
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         queue.unanswered += 1;
         queue.unanswered_bytes += bytes;
     }
@@ -159,13 +151,13 @@ impl Outbox {
 
     /// Notes that a part of a reply has arrived here.
     pub(crate) fn moved(&self) {
-        self.queue().moved_at = clock::now();
+        self.queue.lock().moved_at = runtime::now();
     }
 
     /// Notes that a part of a request has arrived at the other end; `false` if none was in flight.
     pub(crate) fn arrived(&self) -> bool {
-        let mut queue = self.queue();
-        let now = clock::now();
+        let mut queue = self.queue.lock();
+        let now = runtime::now();
         queue.moved_at = now;
         let was_on_its_way = queue.window.as_mut().is_some_and(|window| window.arrived(now));
         drop(queue);
@@ -175,11 +167,11 @@ impl Outbox {
 
     /// When a part of a message last arrived at either end.
     pub(crate) fn moved_at(&self) -> Instant {
-        self.queue().moved_at
+        self.queue.lock().moved_at
     }
 
     fn make_room(&self, how: impl FnOnce(&mut Queue)) {
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         let was_full = !self.has_room_in(&queue, Order::Kept);
         how(&mut queue);
         drop(queue);
@@ -197,7 +189,7 @@ impl Outbox {
 
     /// Whether another request may be sent (client) or read (server).
     pub(crate) fn has_room(&self, order: Order) -> bool {
-        self.has_room_in(&self.queue(), order)
+        self.has_room_in(&self.queue.lock(), order)
     }
 
     /// Waits until [`Self::has_room`] or the connection's end.
@@ -226,7 +218,7 @@ impl Outbox {
     pub(crate) async fn take(&self, batch: &mut Vec<Frame>) -> bool {
         loop {
             {
-                let mut queue = self.queue();
+                let mut queue = self.queue.lock();
                 let was_full = !self.has_room_in(&queue, Order::Kept);
                 queue.take(batch);
                 let is_over = queue.ended && queue.large.is_empty();
@@ -247,12 +239,12 @@ impl Outbox {
 
     /// Whether the request with this id may have reached the peer.
     pub(crate) fn may_have_sent(&self, id: u64) -> bool {
-        id <= self.queue().taken_through
+        id <= self.queue.lock().taken_through
     }
 
     /// Ends the connection cleanly: what is queued is still written.
     pub(crate) fn finish(&self) {
-        self.queue().ended = true;
+        self.queue.lock().ended = true;
         self.state.send_if_modified(|state| {
             let open = matches!(state, State::Open);
             if open {
@@ -267,7 +259,7 @@ impl Outbox {
     /// side was already closing it.
     pub(crate) fn close(&self, why: Closed) -> Closed {
         {
-            let mut queue = self.queue();
+            let mut queue = self.queue.lock();
             queue.ended = true;
             queue.frames.clear();
             queue.large.clear();
@@ -297,7 +289,7 @@ impl Outbox {
 
     /// Whether the connection has ended, or is about to.
     pub(crate) fn has_ended(&self) -> bool {
-        self.queue().ended
+        self.queue.lock().ended
     }
 
     /// How the connection ended, if it has.
@@ -339,7 +331,7 @@ impl Queue {
                 self.large_bytes -= HEADER_BYTES;
                 self.large.pop_front();
             } else if let Some(window) = &mut self.window {
-                window.sent(clock::now());
+                window.sent(runtime::now());
             }
             batch.push(frame);
         }

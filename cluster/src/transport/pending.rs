@@ -1,25 +1,23 @@
 //! The requests of a connection that wait for their replies.
 
-use std::{
-    collections::HashMap,
-    fmt,
-    future::Future,
-    pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    task::{Context, Poll},
-};
+use std::collections::HashMap;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
 
-use super::{
-    CallError, CallRefusal, Closed, NotSentWhy,
-    frame::{Frame, FrameKind},
-    outbox::{Order, Outbox},
-    parts::Incoming,
-    reader::FrameReader,
-    socket::ReadHalf,
-};
+use super::error::NotSentWhy;
+use super::frame::{Frame, FrameKind};
+use super::outbox::{Order, Outbox};
+use super::parts::Incoming;
+use super::reader::FrameReader;
+use super::refusal::CallRefusal;
+use super::socket::ReadHalf;
+use super::{CallError, Closed};
+use crate::mutex::Mutex;
 
 /// The requests of a connection that wait for their replies.
 pub(crate) struct Calls {
@@ -36,8 +34,9 @@ struct Waiting {
 }
 
 /// The future reply to a started call. Dropping it does not cancel the request.
+#[derive(Debug)]
 #[must_use = "a started call is answered through this future"]
-pub struct Answer {
+pub(crate) struct PendingCall {
     reply: oneshot::Receiver<Result<Bytes, CallError>>,
     addr: Arc<str>,
 }
@@ -51,27 +50,22 @@ impl Calls {
         &self.addr
     }
 
-    fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        // No code panics while it holds the lock, so what it guards is consistent even if poisoned.
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn not_sent(&self, why: NotSentWhy) -> CallError {
         CallError::NotSent { peer: self.addr.to_string(), why }
     }
 
     /// Queues a request. The caller is registered before the request can be sent, and both happen under one lock, so
     /// ids are queued in order.
-    pub(crate) fn begin(&self, payload: Bytes, order: Order) -> Result<Answer, CallError> {
+    pub(crate) fn begin(&self, payload: Bytes, order: Order) -> Result<PendingCall, CallError> {
         let (sender, reply) = oneshot::channel();
-        let mut waiting = self.waiting();
+        let mut waiting = self.waiting.lock();
         let id = waiting.last_id + 1;
         let request = Frame { kind: FrameKind::Request, id, payload };
         self.outbox.asked(0);
         self.outbox.push(request, order).map_err(|why| self.not_sent(NotSentWhy::Closed(why)))?;
         waiting.last_id = id;
         waiting.callers.insert(id, sender);
-        Ok(Answer { reply, addr: Arc::clone(&self.addr) })
+        Ok(PendingCall { reply, addr: Arc::clone(&self.addr) })
     }
 
     fn take(&self, frame: Frame, incoming: &mut Incoming) -> Result<(), Closed> {
@@ -92,7 +86,7 @@ impl Calls {
                 return Err(Closed::Damaged { what: "a frame that a listener does not send" });
             }
         };
-        let caller = self.waiting().callers.remove(&frame.id);
+        let caller = self.waiting.lock().callers.remove(&frame.id);
         let caller =
             caller.ok_or(Closed::Damaged { what: "a reply to a request that does not wait for one" })?;
         self.outbox.answered(1);
@@ -109,7 +103,7 @@ impl Calls {
 
     /// Fails all calls that still wait. The outbox is closed, so no call is added any more.
     fn fail_all(&self, why: &Closed) {
-        let mut callers: Vec<_> = std::mem::take(&mut self.waiting().callers).into_iter().collect();
+        let mut callers: Vec<_> = std::mem::take(&mut self.waiting.lock().callers).into_iter().collect();
         callers.sort_unstable_by_key(|(id, _)| *id);
         for (id, caller) in callers {
             let error = if self.outbox.may_have_sent(id) {
@@ -122,7 +116,7 @@ impl Calls {
     }
 }
 
-impl Future for Answer {
+impl Future for PendingCall {
     type Output = Result<Bytes, CallError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
@@ -132,12 +126,6 @@ impl Future for Answer {
                 Err(CallError::Disconnected { peer: self.addr.to_string(), why: Closed::Here })
             })
         })
-    }
-}
-
-impl fmt::Debug for Answer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Answer").field("addr", &self.addr).finish_non_exhaustive()
     }
 }
 

@@ -1,26 +1,21 @@
 //! Connections to all peers, each made once and shared.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 use tracing::debug_span;
 
 use crate::runtime;
 
-use super::{
-    ConnectError, Connection, Hello, Lane, TransportConfig,
-    clock::{self, Instant},
-    task::OwnedTask,
-};
+use super::task::OwnedTask;
+use super::{ConnectError, Connection, Hello, Lane, TransportConfig};
+use crate::mutex::Mutex;
 
 /// Makes the hello for a new connection on this lane to the node with this id. Called for each dial, since the
 /// local node's identity may have changed.
-pub type Greeting = Arc<dyn Fn(Lane, Option<u64>) -> Hello + Send + Sync>;
+pub(crate) type Greeting = Arc<dyn Fn(Lane, Option<u64>) -> Hello + Send + Sync>;
 
 /// Called with the outcome of each attempt to connect to an address.
 pub(crate) type Observer = Arc<dyn Fn(&str, Result<(), &ConnectError>) + Send + Sync>;
@@ -28,7 +23,7 @@ pub(crate) type Observer = Arc<dyn Fn(&str, Result<(), &ConnectError>) + Send + 
 /// One connection per address and lane. Concurrent callers share one dial, and after a failure the address is not
 /// dialed again before a growing pause has passed. A peer whose address changes is dialed at the new one.
 #[derive(Clone)]
-pub struct Pool {
+pub(crate) struct Pool {
     shared: Arc<Shared>,
 }
 
@@ -69,13 +64,7 @@ enum Step {
 
 impl Pool {
     /// A pool without connections.
-    #[must_use]
-    pub fn new(config: TransportConfig, greeting: Greeting) -> Self {
-        Self::observed(config, greeting, Arc::new(|_, _| ()))
-    }
-
-    /// As [`Pool::new`], with an observer of each attempt.
-    pub(crate) fn observed(config: TransportConfig, greeting: Greeting, observer: Observer) -> Self {
+    pub(crate) fn new(config: TransportConfig, greeting: Greeting, observer: Observer) -> Self {
         Self { shared: Arc::new(Shared { config, greeting, observer, slots: Mutex::default() }) }
     }
 
@@ -89,7 +78,7 @@ impl Pool {
     /// # Cancel safety
     ///
     /// Safe: the dial continues for other callers that wait for it.
-    pub async fn get(&self, addr: &str, lane: Lane, wants: Option<u64>) -> Outcome {
+    pub(crate) async fn get(&self, addr: &str, lane: Lane, wants: Option<u64>) -> Outcome {
         loop {
             let mut outcome = match self.step(addr, lane, wants) {
                 Step::Done(outcome) => return outcome,
@@ -116,14 +105,20 @@ impl Pool {
     /// # Cancel safety
     ///
     /// Safe.
-    pub async fn get_until(&self, addr: &str, lane: Lane, wants: Option<u64>, deadline: Instant) -> Outcome {
+    pub(crate) async fn get_until(
+        &self,
+        addr: &str,
+        lane: Lane,
+        wants: Option<u64>,
+        deadline: Instant,
+    ) -> Outcome {
         let mut last =
             ConnectError::TimedOut { addr: addr.to_owned(), stage: "connecting", after: Duration::ZERO };
         loop {
-            match clock::before(deadline, self.get(addr, lane, wants)).await {
+            match runtime::until(deadline, self.get(addr, lane, wants)).await {
                 Some(Err(ConnectError::BackingOff { retry_in, last: error, .. })) if error.is_retryable() => {
                     last = *error;
-                    if clock::before(deadline, clock::sleep(retry_in)).await.is_none() {
+                    if runtime::until(deadline, runtime::sleep(retry_in)).await.is_none() {
                         return Err(last);
                     }
                 }
@@ -134,28 +129,13 @@ impl Pool {
         }
     }
 
-    /// The connection to `addr` on `lane` if there is one now.
-    #[must_use]
-    pub fn existing(&self, addr: &str, lane: Lane) -> Option<Connection> {
-        match &self.shared.slots().by_key.get(&(addr.to_owned(), lane))?.state {
-            State::Connected(connection) if !connection.is_closed() => Some(connection.clone()),
-            _ => None,
-        }
-    }
-
-    /// Removes `addr` on all lanes: connections close when their last user drops them, attempts are cancelled, and
-    /// the next one is made without a pause.
-    pub fn forget(&self, addr: &str) {
-        self.shared.slots().by_key.retain(|(known, _), _| known != addr);
-    }
-
     /// Closes all connections, also those in use, and cancels all attempts. New ones may be made.
     ///
     /// # Cancel safety
     ///
     /// Dropping the future closes the connections at once, without sending what is queued.
-    pub async fn close_all(&self) {
-        let slots = std::mem::take(&mut self.shared.slots().by_key);
+    pub(crate) async fn close_all(&self) {
+        let slots = std::mem::take(&mut self.shared.slots.lock().by_key);
         let closing = slots.into_values().filter_map(|slot| match slot.state {
             State::Connected(connection) => Some(connection),
             State::Dialing { .. } | State::Failed { .. } => None,
@@ -166,7 +146,7 @@ impl Pool {
     /// Looks at the slot of the address and lane, and starts to dial if there is no connection or attempt.
     fn step(&self, addr: &str, lane: Lane, wants: Option<u64>) -> Step {
         let key = (addr.to_owned(), lane);
-        let mut slots = self.shared.slots();
+        let mut slots = self.shared.slots.lock();
         let mut failures = 0;
         if let Some(slot) = slots.by_key.get(&key) {
             failures = slot.failures;
@@ -175,13 +155,13 @@ impl Pool {
                     return Step::Done(Ok(connection.clone()));
                 }
                 State::Dialing { outcome, .. } => return Step::Wait(outcome.clone()),
-                State::Failed { until, last } if *until > clock::now() => {
+                State::Failed { until, last } if *until > runtime::now() => {
                     return Step::Done(Err(backing_off(addr, *until, last)));
                 }
                 State::Connected(_) | State::Failed { .. } => {}
             }
         }
-        slots.forget_unwanted(clock::now(), self.shared.config.backoff_max);
+        slots.forget_unwanted(runtime::now(), self.shared.config.backoff_max);
         slots.last_attempt += 1;
         let attempt = slots.last_attempt;
         let (sender, outcome) = watch::channel(None);
@@ -205,18 +185,7 @@ impl Slots {
     }
 }
 
-impl fmt::Debug for Pool {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pool").field("slots", &self.shared.slots().by_key.len()).finish_non_exhaustive()
-    }
-}
-
 impl Shared {
-    fn slots(&self) -> MutexGuard<'_, Slots> {
-        // No code panics while it holds the lock, so what it guards is consistent even if poisoned.
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Half to all of a pause that doubles with each failure, so that nodes do not retry at the same moment.
     fn pause(&self, failures: u32) -> Duration {
         let doublings = failures.saturating_sub(1).min(16);
@@ -226,7 +195,7 @@ impl Shared {
 
     /// Notes how an attempt ended, unless it was cancelled.
     fn settle(&self, key: &Key, attempt: u64, outcome: &Outcome) {
-        let mut slots = self.slots();
+        let mut slots = self.slots.lock();
         let Some(slot) = slots.by_key.get_mut(key) else {
             return;
         };
@@ -237,7 +206,7 @@ impl Shared {
             Ok(connection) => *slot = Slot { state: State::Connected(connection.clone()), failures: 0 },
             Err(error) => {
                 let failures = slot.failures.saturating_add(1);
-                let until = clock::now() + self.pause(failures);
+                let until = runtime::now() + self.pause(failures);
                 *slot = Slot { state: State::Failed { until, last: error.clone() }, failures };
             }
         }
@@ -265,6 +234,6 @@ fn is_wanted(connection: &Connection, wants: Option<u64>) -> bool {
 }
 
 fn backing_off(addr: &str, until: Instant, last: &ConnectError) -> ConnectError {
-    let retry_in = until.saturating_duration_since(clock::now());
+    let retry_in = until.saturating_duration_since(runtime::now());
     ConnectError::BackingOff { addr: addr.to_owned(), retry_in, last: Box::new(last.clone()) }
 }

@@ -1,16 +1,16 @@
 //! The reading half of a connection.
 
-use std::{io, time::Duration};
+use std::io;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use super::{
-    Closed, clock,
-    frame::{FRAME_BYTES_MAX, Frame, FrameDecoder, FrameKind},
-    links::Gate,
-    record::Opener,
-};
+use super::Closed;
+use super::frame::{FRAME_BYTES_MAX, Frame, FrameDecoder, FrameKind};
+use super::links::Gate;
+use super::record::Opener;
+use crate::runtime;
 
 /// How much is read with one system call at first, and at most.
 const READ_BYTES_MIN: usize = 8 * 1024;
@@ -81,7 +81,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// As [`Self::read`], but fails if the peer pauses for too long in the middle of a frame.
     async fn read_or_stall(&mut self, have: usize) -> Result<usize, Closed> {
         loop {
-            if let Some(result) = clock::within(self.stall_timeout, self.read()).await {
+            if let Some(result) = runtime::within(self.stall_timeout, self.read()).await {
                 return Ok(result?);
             }
             // Bytes that a test holds back have been sent, so the peer has not stalled.

@@ -133,8 +133,7 @@ impl Refusal {
 ///
 /// Persistent: add at the end, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum CallRefusal {
+pub(crate) enum CallRefusal {
     /// The service dropped the request without a reply. The request may have been carried out.
     #[error("it gave no answer to the request")]
     NoAnswer,

@@ -1,20 +1,19 @@
 //! The one reply to one request.
 
-use std::{fmt, mem, sync::Arc};
+use std::mem;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{
-    CallRefusal,
-    frame::{Frame, FrameKind},
-    outbox::{Order, Outbox},
-};
+use super::frame::{Frame, FrameKind};
+use super::outbox::{Order, Outbox};
+use super::refusal::CallRefusal;
 
 /// The way back to the caller of one request. It may be moved anywhere and used at any time, in any order.
 ///
 /// Dropping it unused sends [`CallRefusal::NoAnswer`], so no caller waits for ever.
 #[must_use = "dropping a reply tells the caller that there is no answer"]
-pub struct Reply {
+pub(crate) struct Reply {
     /// `None` once the reply was given.
     outbox: Option<Arc<Outbox>>,
     id: u64,
@@ -33,7 +32,7 @@ impl Reply {
     /// Answers the request. Never blocks; when the connection has ended, the reply is dropped.
     ///
     /// A payload larger than a message may be is replaced by [`CallRefusal::ReplyTooLarge`].
-    pub fn send(mut self, payload: Bytes) {
+    pub(crate) fn send(mut self, payload: Bytes) {
         if payload.len() > self.message_bytes_max {
             let bytes = payload.len() as u64;
             self.push_refusal(&CallRefusal::ReplyTooLarge { bytes, limit: self.message_bytes_max as u64 });
@@ -42,9 +41,12 @@ impl Reply {
         }
     }
 
-    /// Sends the caller the reason why there is no reply.
-    pub fn refuse(mut self, refusal: &CallRefusal) {
-        self.push_refusal(refusal);
+    /// As [`Self::send`], for an answer that is encoded with postcard.
+    pub(crate) fn send_encoded(self, answer: &impl serde::Serialize) {
+        match postcard::to_stdvec(answer) {
+            Ok(bytes) => self.send(bytes.into()),
+            Err(error) => tracing::error!(%error, "an answer cannot be encoded"),
+        }
     }
 
     fn push_refusal(&mut self, refusal: &CallRefusal) {
@@ -66,11 +68,5 @@ impl Drop for Reply {
         if self.outbox.is_some() {
             self.push_refusal(&CallRefusal::NoAnswer);
         }
-    }
-}
-
-impl fmt::Debug for Reply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Reply").field("id", &self.id).finish_non_exhaustive()
     }
 }

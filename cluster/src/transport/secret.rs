@@ -1,14 +1,14 @@
 //! The secret that all nodes of a cluster share.
 
-use std::{
-    fmt,
-    fs::{File, OpenOptions},
-    io::{self, Read, Write},
-    path::{Path, PathBuf},
-};
+use std::fmt;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
 
-use base64::{Engine, engine::general_purpose::STANDARD};
-use rand::{TryRng, rngs::SysRng};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use rand::TryRng;
+use rand::rngs::SysRng;
 use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 

@@ -1,22 +1,21 @@
 //! The listening side of one connection.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::net::SocketAddr;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tracing::Span;
 
-use super::{
-    Closed, Peer, Reply, Service, Session, TransportConfig,
-    frame::{Frame, FrameKind},
-    handshake::{Arrival, Halves},
-    links::Gate,
-    outbox::{Order, Outbox},
-    parts::Incoming,
-    reader::FrameReader,
-    socket::ReadHalf,
-    task::OwnedTask,
-    writer::Side,
-};
+use super::frame::{Frame, FrameKind};
+use super::handshake::{Arrival, Halves};
+use super::links::Gate;
+use super::outbox::{Order, Outbox};
+use super::parts::Incoming;
+use super::reader::FrameReader;
+use super::socket::ReadHalf;
+use super::task::OwnedTask;
+use super::writer::Side;
+use super::{Closed, Peer, Reply, Service, Session, TransportConfig};
 
 /// Serves an admitted dialer until it disconnects or `ordered_to_end` is ready.
 pub(crate) async fn serve(
@@ -37,7 +36,6 @@ pub(crate) async fn serve(
         cluster_id: hello.cluster_id,
         role: hello.role,
         lane: hello.lane,
-        feature_level: hello.feature_level,
         remote,
     });
     // The connection is over when any arm is ready, so it does not matter where the others are dropped.

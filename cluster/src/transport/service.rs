@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::{Closed, Peer, Reply};
 
 /// Makes a [`Session`] for each accepted connection.
-pub trait Service: Send + Sync + 'static {
+pub(crate) trait Service: Send + Sync + 'static {
     /// Starts serving `peer`. Called once per connection, after admission.
     ///
     /// MUST NOT block.
@@ -13,7 +13,7 @@ pub trait Service: Send + Sync + 'static {
 }
 
 /// One connection's requests, in the order in which the peer sent them.
-pub trait Session: Send + 'static {
+pub(crate) trait Session: Send + 'static {
     /// Takes one request. The next one is handed over only after this call returned, so an implementation that
     /// needs the order may rely on it.
     ///

@@ -6,9 +6,8 @@
 //! the window shrinks.
 
 use std::collections::VecDeque;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::clock::Instant;
 use super::frame::FRAME_BYTES_MAX;
 
 /// Always allowed: what a link of 10 Mbit/s carries in a fifth of a second. That is enough to use such a link with
@@ -59,12 +58,12 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::clock;
+    use crate::runtime;
 
     /// Simulates sending for `lasting` over a link of this rate and round trip. Returns how many bytes arrived,
     /// and the longest time that a part took in the second half.
     fn send(bytes_per_s: u64, round_trip: Duration, lasting: Duration) -> (usize, Duration) {
-        let (began, mut window) = (clock::now(), Window::default());
+        let (began, mut window) = (runtime::now(), Window::default());
         let serialized = Duration::from_secs_f64(FRAME_BYTES_MAX as f64 / bytes_per_s as f64);
         let (mut now, mut free_at, mut due) = (began, began, VecDeque::new());
         let (mut through, mut longest) = (0, Duration::ZERO);
@@ -100,6 +99,6 @@ mod tests {
 
     #[test]
     fn an_arrival_of_nothing_is_noticed() {
-        assert!(!Window::default().arrived(clock::now()));
+        assert!(!Window::default().arrived(runtime::now()));
     }
 }

@@ -1,15 +1,16 @@
 //! The writing half of a connection.
 
-use std::{io, sync::Arc, time::Duration};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-use super::{
-    Closed, clock,
-    frame::{Frame, FrameKind},
-    outbox::Outbox,
-    record::Sealer,
-};
+use super::Closed;
+use super::frame::{Frame, FrameKind};
+use super::outbox::Outbox;
+use super::record::Sealer;
+use crate::runtime;
 
 /// Sealed bytes are written from this size on, even if more frames wait: it bounds the buffer of a connection.
 const WRITE_BYTES: usize = 128 * 1024;
@@ -44,7 +45,7 @@ impl<W: AsyncWrite + Unpin> FrameWriter<W> {
     pub(crate) async fn run(mut self, outbox: Arc<Outbox>, side: Side, close_timeout: Duration) {
         let overdue = async {
             outbox.finishing().await;
-            clock::sleep(close_timeout).await;
+            runtime::sleep(close_timeout).await;
         };
         // Both arms may be dropped at any point: the connection is over then, whatever was half written.
         let why = tokio::select! {

@@ -58,7 +58,7 @@ impl Guard {
     }
 }
 
-fn bound_bytes(bound: &Bound<Bytes>) -> usize {
+pub(crate) fn bound_bytes(bound: &Bound<Bytes>) -> usize {
     match bound {
         Bound::Included(key) | Bound::Excluded(key) => key.len(),
         Bound::Unbounded => 0,

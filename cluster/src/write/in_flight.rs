@@ -70,7 +70,7 @@ impl<E> InFlight<E> {
         match self.settled() {
             Some((entry, outcome)) => Some(Next::Settled(entry, outcome)),
             None if has_lost => {
-                simulation::count("entry lost behind one under way");
+                simulation::mark!("entry lost behind one under way");
                 Some(Next::Lost)
             }
             None => None,

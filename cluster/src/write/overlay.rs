@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tabularaft_schema::TableId;
 
 use super::lock_table::RecordKey;
-use super::quota::{Count, Counts, Growth};
+use super::quota::{Count, Growth};
 use super::unique_claims::Claims;
 
 /// A record as an entry in flight leaves it; `None`: deleted.
@@ -32,7 +32,7 @@ pub(crate) struct Overlay {
     /// The values of unique indexes that these changes claim.
     pub(super) claims: Claims,
     /// What tables with a limit hold, entries in flight included.
-    counts: Counts,
+    counts: BTreeMap<TableId, Count>,
 }
 
 impl Overlay {
@@ -65,16 +65,16 @@ impl Overlay {
 
     /// What a table with a limit holds: `in_view`, unless something has been decided on the table since.
     pub(crate) fn count(&self, table: TableId, in_view: Count) -> Count {
-        self.counts.of(table, in_view)
+        self.counts.get(&table).copied().unwrap_or(in_view)
     }
 
     pub(crate) fn grow(&mut self, table: TableId, in_view: Count, growth: Growth) {
-        self.counts.grow(table, in_view, growth);
+        self.counts.insert(table, self.count(table, in_view).grown(growth));
     }
 
     /// Drops the counts. Called when nothing is in flight, so that the view's own counts are exact again.
     pub(crate) fn forget_counts(&mut self) {
-        self.counts = Counts::default();
+        self.counts.clear();
     }
 
     /// Drops the changes of entries up to `entry`: the view holds them now.

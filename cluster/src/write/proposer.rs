@@ -185,7 +185,7 @@ struct Task {
     /// Sequence numbers without an outcome; the smallest is what the window must reach back to.
     outstanding: BTreeSet<u64>,
     next_sequence: u64,
-    in_flight: FuturesUnordered<BoxFuture<'static, Returned>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, SentBatch>>,
     /// Nothing is sent before this instant: there was no leader, or the last batch got no answer.
     hold_until: Option<Instant>,
     /// The leader knows that it may drop the outcomes of all lower sequence numbers.
@@ -195,11 +195,8 @@ struct Task {
     room: Arc<Semaphore>,
 }
 
-struct Returned {
-    requests: Vec<Waiting>,
-    /// Of the first of these requests; the others are sent again.
-    outcomes: Vec<RequestOutcome>,
-}
+/// The requests of a batch, and the outcomes of the first of them; the others are sent again.
+type SentBatch = (Vec<Waiting>, Vec<RequestOutcome>);
 
 impl Task {
     async fn run(mut self) {
@@ -217,9 +214,9 @@ impl Task {
                     if changed.is_err() { return; }
                     self.hold_until = None;
                 }
-                Some(returned) = self.in_flight.next(), if !self.in_flight.is_empty() => self.settle(returned),
-                () = hold(held) => self.hold_until = None,
-                () = hold(idle_at) => self.announce(),
+                Some(batch) = self.in_flight.next(), if !self.in_flight.is_empty() => self.settle(batch),
+                () = runtime::sleep_until(held) => self.hold_until = None,
+                () = runtime::sleep_until(idle_at) => self.announce(),
                 received = self.incoming.recv_many(&mut gathered, room.min(BATCH_REQUESTS_MAX)), if room > 0 => {
                     if received == 0 { return; }
                     self.take(&mut gathered);
@@ -281,7 +278,7 @@ impl Task {
                     // When leadership changes, the batch is sent to the new leader.
                     let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
                     wait_applied(applied, &outcomes).await;
-                    Returned { requests, outcomes }
+                    (requests, outcomes)
                 }
                 .boxed(),
             );
@@ -322,7 +319,7 @@ impl Task {
         }
     }
 
-    fn settle(&mut self, Returned { mut requests, outcomes }: Returned) {
+    fn settle(&mut self, (mut requests, outcomes): SentBatch) {
         self.active_at = runtime::now();
         if outcomes.is_empty() || outcomes.len() > requests.len() {
             self.requeue(requests);
@@ -359,13 +356,6 @@ fn result_of(outcome: RequestOutcome) -> Result<Committed, WriteError> {
 
 fn unknown(why: &str) -> WriteError {
     WriteError::Unknown { why: why.to_owned() }
-}
-
-async fn hold(until: Option<Instant>) {
-    match until {
-        Some(instant) => tokio::time::sleep_until(instant.into()).await,
-        None => std::future::pending().await,
-    }
 }
 
 async fn decide_here(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<RequestOutcome> {

@@ -4,9 +4,7 @@
 //! itself: it takes the numbers of a view once, while nothing is in flight for the table, and adds its later
 //! decisions.
 
-use std::collections::BTreeMap;
-
-use tabularaft_schema::{IndexValues, RecordError, TableId};
+use tabularaft_schema::{IndexValues, RecordError};
 use tabularaft_store::{IndexView, TableView};
 
 use super::rejection::{Rejection, TableLimit, name, not_applicable};
@@ -24,23 +22,6 @@ pub(crate) struct Count {
 pub(crate) struct Growth {
     pub(crate) records: i64,
     pub(crate) bytes: i64,
-}
-
-/// What the tables with a limit hold, as far as something has been decided on them.
-#[derive(Debug, Default)]
-pub(crate) struct Counts {
-    tables: BTreeMap<TableId, Count>,
-}
-
-impl Counts {
-    pub(crate) fn of(&self, table: TableId, in_view: Count) -> Count {
-        self.tables.get(&table).copied().unwrap_or(in_view)
-    }
-
-    pub(crate) fn grow(&mut self, table: TableId, in_view: Count, growth: Growth) {
-        let count = self.of(table, in_view);
-        self.tables.insert(table, count.grown(growth));
-    }
 }
 
 impl Count {
@@ -117,7 +98,10 @@ pub(super) fn check_growth(copy: &TableView, now: Count, step: Growth) -> Result
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_schema::TableId;
+
     use super::*;
+    use crate::write::overlay::Overlay;
 
     #[test]
     fn growth_counts_keys_once_per_record() {
@@ -129,13 +113,13 @@ mod tests {
 
     #[test]
     fn the_view_counts_until_something_was_decided() {
-        let (mut counts, table) = (Counts::default(), TableId(1));
+        let (mut counts, table) = (Overlay::default(), TableId(1));
         let view = Count { records: 5, bytes: 50 };
-        assert_eq!(counts.of(table, view), view);
+        assert_eq!(counts.count(table, view), view);
         counts.grow(table, view, Growth { records: 1, bytes: 10 });
         let later_view = Count { records: 6, bytes: 60 };
-        assert_eq!(counts.of(table, later_view), Count { records: 6, bytes: 60 }, "counted once");
+        assert_eq!(counts.count(table, later_view), Count { records: 6, bytes: 60 }, "counted once");
         counts.grow(table, later_view, Growth { records: -2, bytes: -20 });
-        assert_eq!(counts.of(table, later_view), Count { records: 4, bytes: 40 });
+        assert_eq!(counts.count(table, later_view), Count { records: 4, bytes: 40 });
     }
 }

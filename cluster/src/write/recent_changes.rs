@@ -6,7 +6,7 @@
 //! reach back to the view, the range counts as changed, and the transaction runs again on a newer view.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
@@ -138,9 +138,10 @@ impl RecentChanges {
         }
         let first_younger = self.order.partition_point(|(version, _)| *version <= at);
         if self.order.len() - first_younger <= self.looked_through_max {
+            let bounds = (low.as_ref(), high.as_ref());
             let mut younger = self.order.range(first_younger..);
             let found = younger.find(|(_, (t, s, key))| {
-                *t == table && s == space && is_above(low, key) && is_below(high, key)
+                *t == table && s == space && RangeBounds::<Bytes>::contains(&bounds, key)
             });
             return found
                 .map(|(version, place)| UnseenChange { key: Some(place.2.clone()), version: *version });
@@ -160,29 +161,13 @@ impl RecentChanges {
         let place = |key: &Bytes| (table, space.clone(), key.clone());
         // Without an upper bound: the map panics if it is below the lower one, and the bounds come from a peer.
         let from = match low {
-            Bound::Included(key) => Bound::Included(place(key)),
-            Bound::Excluded(key) => Bound::Excluded(place(key)),
             Bound::Unbounded => Bound::Included(place(&Bytes::new())),
+            low => low.as_ref().map(place),
         };
-        self.places
-            .range((from, Bound::Unbounded))
-            .take_while(move |((t, s, key), _)| *t == table && s == space && is_below(high, key))
-    }
-}
-
-fn is_above(low: &Bound<Bytes>, key: &Bytes) -> bool {
-    match low {
-        Bound::Included(low) => key >= low,
-        Bound::Excluded(low) => key > low,
-        Bound::Unbounded => true,
-    }
-}
-
-fn is_below(high: &Bound<Bytes>, key: &Bytes) -> bool {
-    match high {
-        Bound::Included(high) => key <= high,
-        Bound::Excluded(high) => key < high,
-        Bound::Unbounded => true,
+        let below = (Bound::Unbounded, high.as_ref());
+        self.places.range((from, Bound::Unbounded)).take_while(move |((t, s, key), _)| {
+            *t == table && s == space && RangeBounds::<Bytes>::contains(&below, key)
+        })
     }
 }
 
@@ -272,7 +257,7 @@ mod tests {
                     recent.sort();
                 }
             }
-            let within = |n: &u8| is_above(&low.map(key), &key(*n)) && is_below(&high.map(key), &key(*n));
+            let within = |n: &u8| (low, high).contains(n);
             let changed = changes.iter().any(|(key, version)| *version > at && within(key));
             let answer = found(&mut recent, at, low, high).is_some();
             let remembered = at >= recent.floor;

@@ -5,7 +5,6 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Instant;
 
 use tabularaft_schema::{Schema, Table};
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
@@ -20,8 +19,10 @@ use super::pending_effects::Rules;
 use super::replies::{EntryIndex, PendingOutcome, PendingReply};
 use super::request::{Committed, Request};
 use super::send_attempts::Attempts;
+use super::size::ENTRY_BYTES;
 use crate::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
 use crate::rpc::message::{RequestOutcome, Sending, WriteBatch};
+use crate::runtime;
 use crate::simulation::{self, Mutation};
 
 /// Work for the sequencer. A caller that gets no answer asks the leader again.
@@ -34,22 +35,15 @@ pub(crate) enum Work {
     Unlock(LockId),
 }
 
-/// Bounds of the sequencer.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct SequencerLimits {
-    /// Entries proposed and not yet applied. More of them make batches smaller, not writes faster.
-    pub(crate) entries_in_flight: usize,
-    /// An entry is closed once its effects have this many bytes.
-    pub(crate) entry_bytes: usize,
-    pub(crate) rules: Rules,
-}
+/// Entries proposed and not yet applied. More of them make batches smaller, not writes faster.
+const ENTRIES_IN_FLIGHT: usize = 8;
 
 pub(crate) struct Sequencer {
     pub(crate) raft: RaftHandle,
     pub(crate) store: Arc<Store>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) work: mpsc::Receiver<Work>,
-    pub(crate) limits: SequencerLimits,
+    pub(crate) rules: Rules,
     /// Tasks that confirm that this node led, each with the replies that depend on it.
     pub(crate) proofs: JoinSet<()>,
 }
@@ -66,7 +60,6 @@ struct Term {
 /// session on a view that shows which of those entries were applied.
 struct Session<'a> {
     of: &'a mut Term,
-    term: u64,
     decider: Decider,
     /// The number of the batch that the next one is based on.
     follows: u64,
@@ -143,8 +136,7 @@ impl Sequencer {
         let mut state = Session {
             follows: view.last_batch(term),
             of,
-            term,
-            decider: Decider::new(&view, view.last_version() + 1, self.limits.rules),
+            decider: Decider::new(&view, view.last_version() + 1, self.rules),
             next_entry: 0,
             in_flight: InFlight::default(),
             deciding: HashSet::new(),
@@ -169,15 +161,15 @@ impl Sequencer {
     }
 
     async fn step(&mut self, state: &mut Session<'_>) -> Result<(), SessionOver> {
-        let room = state.in_flight.len() < self.limits.entries_in_flight;
+        let room = state.in_flight.len() < ENTRIES_IN_FLIGHT;
         tokio::select! {
             // All arms are cancel-safe: a watch change, a oneshot polled in place, a timer, a channel receive.
             biased;
             changed = self.leadership.changed() => {
-                if changed.is_err() || !self.leads(state.term) { Err(SessionOver) } else { Ok(()) }
+                if changed.is_err() || !self.leads(state.of.term) { Err(SessionOver) } else { Ok(()) }
             }
             next = next_outcome(&mut state.in_flight, InFlight::next) => Self::finish(state, next),
-            () = expiry(state.locks.next_expiry()) => {
+            () = runtime::sleep_until(state.locks.next_expiry()) => {
                 let view = self.store.view();
                 state.locks.expire(state.decider.settled(&view));
                 Ok(())
@@ -197,7 +189,7 @@ impl Sequencer {
                 Work::Lock(request) => state.locks.ask(request, state.decider.settled(&open.view)),
                 Work::Unlock(lock) => state.locks.release(lock, state.decider.settled(&open.view)),
             }
-            let has_room = open.entry == entry && open.bytes < self.limits.entry_bytes;
+            let has_room = open.entry == entry && open.bytes < ENTRY_BYTES;
             next = if has_room { self.work.try_recv().ok() } else { None };
         }
         self.propose(state, open).await
@@ -223,8 +215,8 @@ impl Sequencer {
             }
             if request.is_exclusive() {
                 self.settle_all(state, open).await?;
-            } else if open.bytes >= self.limits.entry_bytes {
-                self.open_next(state, open, self.limits.entries_in_flight).await?;
+            } else if open.bytes >= ENTRY_BYTES {
+                self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
             }
             let (exclusive, releases) = (request.is_exclusive(), request.releases);
             outcomes.push(self.decide(state, open, id, completed_below, request));
@@ -241,7 +233,7 @@ impl Sequencer {
 
     /// Whether the batch was sent to the leader of this term, and none of its requests has been sent again since.
     fn is_newest(&self, state: &mut Session<'_>, batch: &WriteBatch) -> bool {
-        if batch.term != state.term {
+        if batch.term != state.of.term {
             return false;
         }
         let WriteBatch { incarnation, completed_below, .. } = *batch;
@@ -271,7 +263,7 @@ impl Sequencer {
         };
         match seen {
             Seen::Done { index, results } => {
-                simulation::count("request that came twice");
+                simulation::mark!("request that came twice");
                 return PendingOutcome::Final(RequestOutcome::Committed(Committed { index, results }));
             }
             Seen::Forgotten => return PendingOutcome::Final(RequestOutcome::Forgotten),
@@ -334,22 +326,11 @@ impl Sequencer {
         let requests = open.batch.decided.iter().map(|decided| decided.request).collect();
         let bytes = open.batch.encode(needs_sync(open.view.schema(), &open.batch.effects));
         simulation::wait_for_processor(self.raft.node()).await;
-        match self.raft.propose(bytes).await {
-            Ok(proposal) => {
-                let Open { entry, index, replies, .. } = open;
-                state.follows = number;
-                state.in_flight.push(Proposed {
-                    entry,
-                    index,
-                    proposal,
-                    requests,
-                    replies,
-                    followers: Vec::new(),
-                });
-                Ok(())
-            }
-            Err(_) => Err(SessionOver),
-        }
+        let proposal = self.raft.propose(bytes).await.map_err(|_| SessionOver)?;
+        let Open { entry, index, replies, .. } = open;
+        state.follows = number;
+        state.in_flight.push(Proposed { entry, index, proposal, requests, replies, followers: Vec::new() });
+        Ok(())
     }
 
     /// Replies without an entry, such as rejections, need two things: all that was in flight is applied, and this
@@ -364,7 +345,7 @@ impl Sequencer {
             Some(last) => last.followers.push(applied),
             None => drop(applied.send(())),
         }
-        let (raft, term) = (self.raft.clone(), state.term);
+        let (raft, term) = (self.raft.clone(), state.of.term);
         while self.proofs.try_join_next().is_some() {}
         self.proofs.spawn(async move {
             let led = raft.read_index().await.is_ok_and(|at| at.term == term);
@@ -408,7 +389,7 @@ impl Session<'_> {
     fn open(&mut self, view: Arc<View>) -> Open {
         let entry = self.next_entry;
         self.next_entry += 1;
-        let batch = Batch { term: self.term, ..Batch::default() };
+        let batch = Batch { term: self.of.term, ..Batch::default() };
         let (index, replies) = (EntryIndex::default(), Vec::new());
         Open { entry, index, view, batch, bytes: 0, replies }
     }
@@ -425,14 +406,6 @@ fn needs_sync(schema: &Schema, effects: &[Effect]) -> bool {
 
 fn has_disc_copy(table: &Table) -> bool {
     table.def.copy.is_on_disc() || table.copies.values().flatten().any(|mode| mode.is_on_disc())
-}
-
-/// Resolves when the next lock expires.
-async fn expiry(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at.into()).await,
-        None => std::future::pending().await,
-    }
 }
 
 /// Resolves when `next` returns something, and polls the outcomes of entries in flight until then.

@@ -5,10 +5,12 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
+use super::marks::{self, Marks};
 use super::network::Host;
 
 /// The simulated time in milliseconds.
@@ -48,9 +50,11 @@ impl FormatTime for Turn {
 /// Prints what nodes log from now on.
 pub(super) fn print_log(filter: &str) {
     tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::new(filter))
+        .with_env_filter(marks::filter(filter))
         .with_timer(Turn)
         .with_ansi(false)
         .with_writer(std::io::stdout)
+        .finish()
+        .with(Marks)
         .init();
 }

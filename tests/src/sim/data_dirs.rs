@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use tabularaft::simulation;
-
 use super::disk::DiskCopy;
 use super::fleet_state::FleetState;
 use super::network::Host;
@@ -102,5 +100,5 @@ impl FleetState {
 
 /// How often the nodes have counted this event.
 pub(super) fn counted(what: &str) -> u64 {
-    simulation::counted().get(what).copied().unwrap_or(0)
+    super::marks::counted().get(what).copied().unwrap_or(0)
 }

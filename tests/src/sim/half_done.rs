@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::FutureExt as _;
-use tabularaft::{Node, NodeName, RemoveOptions, simulation};
+use tabularaft::{Node, NodeName, RemoveOptions};
 
 use super::network::Host;
 use super::tests::form_of;
@@ -65,7 +65,7 @@ fn serves(world: &mut World) -> bool {
 }
 
 fn completed_by_the_next() -> u64 {
-    simulation::counted().get("removal completed by the next leader").copied().unwrap_or(0)
+    super::marks::counted().get("removal completed by the next leader").copied().unwrap_or(0)
 }
 
 #[test]

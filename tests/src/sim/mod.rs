@@ -35,6 +35,7 @@ mod fleet_state;
 pub(crate) mod history;
 mod large;
 mod machine;
+mod marks;
 mod mutations;
 mod network;
 pub(crate) mod oracle;

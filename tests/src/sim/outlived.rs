@@ -89,7 +89,7 @@ fn outlive(seed: u64, bug: Option<Mutation>) -> Option<u64> {
     }
     write(&mut world, VOTERS[1], 3);
     world.wait(20_000, agree).then(|| {
-        simulation::counted().get("node that had applied what the quorum forgot").copied().unwrap_or(0)
+        super::marks::counted().get("node that had applied what the quorum forgot").copied().unwrap_or(0)
     })
 }
 

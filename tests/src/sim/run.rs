@@ -397,7 +397,7 @@ impl Run {
     fn tally(&self) -> EventCounts {
         let mut tally = self.stage.tally.clone();
         tally.add(self.stage.world.network.wires().tally());
-        tally.add_all(&simulation::counted());
+        tally.add_all(&super::marks::counted());
         for machine in self.stage.world.machines() {
             tally.add(&machine.disc.tally());
         }

@@ -28,6 +28,7 @@ impl World {
     /// A world of `machines` machines, none of them running yet.
     pub(super) fn new(seed: u64, machines: usize, config: NodeConfig) -> Self {
         simulation::begin(seed);
+        super::marks::begin();
         let network = SimNetwork::new(Random::new(seed, "network"));
         let machines = (0..machines).map(|number| Machine::new(number, seed, &network)).collect();
         let mut world = Self {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tabularaft_schema::TableId;
 use tabularaft_store::Incarnation;
 
-use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, Outcome, Progress, TableRef};
+use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationStatus, Outcome, TableRef};
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 use crate::rpc::message::{Answer, Call};
 use crate::transport::{
@@ -84,12 +84,9 @@ async fn client(node: &Listener, timeout: Duration) -> AdminClient {
 }
 
 fn progress(records_done: u64, finished: Option<Result<Outcome, AdminError>>) -> Reaction {
-    let progress = Progress {
+    let progress = OperationStatus {
         phase: "copy".into(),
-        records_done,
-        records_total: Some(3),
-        bytes_done: 0,
-        bytes_total: None,
+        progress: crate::progress::Progress::of_records(records_done, 3),
         finished,
     };
     Some(Ok(AdminReply::Progress(progress)))
@@ -112,7 +109,7 @@ async fn an_operation_is_followed_until_it_has_ended() {
     })
     .await;
     let mut seen = Vec::new();
-    client(&node, TIMEOUT).await.leave(|progress| seen.push(progress.records_done)).await.unwrap();
+    client(&node, TIMEOUT).await.leave(|status| seen.push(status.progress.records)).await.unwrap();
     assert_eq!(seen, [0, 1, 3]);
 }
 

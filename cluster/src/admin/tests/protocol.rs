@@ -6,10 +6,11 @@ use tabularaft_schema::{CopyMode, FieldType, IndexDef, IndexOn, TableDef, TableI
 
 use crate::ClusterPosition;
 use crate::admin::protocol::{
-    ADMIN_VERSION, AdminReply, AdminRequest, Cursor, FieldFilter, OnLocalData, OperationId, Outcome, Page,
-    Progress, ReadMode, ScanRequest, TableRef, TableSwap, WatchPlace, WatchRecords, WatchRequest, WatchScope,
+    ADMIN_VERSION, AdminReply, AdminRequest, Cursor, FieldFilter, OperationId, OperationStatus, Outcome,
+    Page, ReadMode, ScanRequest, TableRef, TableSwap, WatchPlace, WatchRecords, WatchRequest, WatchScope,
 };
 use crate::admin::{AdminError, AdminErrorKind, RecordFilter, TableVerdict, VerifyReport};
+use crate::membership::LocalData;
 use crate::rpc::confirmed;
 use crate::rpc::message::Call;
 
@@ -28,7 +29,7 @@ fn requests() -> Vec<AdminRequest> {
     let bytes = || Bytes::from_static(b"\x01a");
     vec![
         AdminRequest::Status,
-        AdminRequest::Join { peer: "h:1".into(), on_local_data: OnLocalData::Export },
+        AdminRequest::Join { peer: "h:1".into(), on_local_data: LocalData::Export },
         AdminRequest::Leave,
         AdminRequest::Remove { name: node(), live: true, force: true },
         AdminRequest::MayVote { name: node(), may_vote: true },
@@ -153,12 +154,9 @@ fn answers_are_read_as_they_were_written() {
         tables: vec![TableVerdict { table: "route".parse().unwrap(), equal: true, copies: Vec::new() }],
         unreachable: vec!["n3@h".parse().unwrap()],
     };
-    let progress = |finished| Progress {
+    let progress = |finished| OperationStatus {
         phase: "compare".into(),
-        records_done: 1,
-        records_total: Some(2),
-        bytes_done: 3,
-        bytes_total: None,
+        progress: crate::progress::Progress { records: 1, records_total: 2, bytes: 3, bytes_total: 0 },
         finished,
     };
     for answer in [

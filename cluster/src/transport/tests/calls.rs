@@ -18,7 +18,6 @@ async fn payloads_of_all_sizes_come_back_unchanged_with_and_without_a_secret() {
             assert!(reply == payload, "a payload of {bytes} bytes was changed");
         }
         assert_eq!(connection.peer().node_id, 2);
-        assert_eq!(connection.peer_feature_level(), 3);
         assert_eq!(connection.addr(), server.addr);
     }
 }
@@ -41,7 +40,7 @@ async fn requests_arrive_in_the_order_of_their_start_and_replies_find_their_call
     let connection = server.connect(&config).await;
     let mut answers = Vec::new();
     for i in 0..1000u32 {
-        answers.push(connection.try_start(Bytes::copy_from_slice(&i.to_le_bytes())).unwrap());
+        answers.push(start(&connection, Bytes::copy_from_slice(&i.to_le_bytes())).unwrap());
     }
     for (i, answer) in (0u32..).zip(answers) {
         assert_eq!(soon("a reply", answer).await.unwrap(), i.to_le_bytes().as_slice());
@@ -95,16 +94,15 @@ async fn a_call_without_a_reply_ends_at_its_deadline() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_client_refuses_or_waits_and_what_waited_past_its_deadline_was_not_sent() {
+async fn a_full_client_waits_and_what_waited_past_its_deadline_was_not_sent() {
     let (held_sender, mut held) = mpsc::channel(QUEUE);
     let server =
         Server::start(TransportConfig::default(), move |_, reply| held_sender.try_send(reply).unwrap()).await;
     let config = TransportConfig { max_unanswered: 2, ..TransportConfig::default() };
     let connection = server.connect(&config).await;
-    let first = connection.try_start("1".into()).unwrap();
-    let _second = connection.try_start("2".into()).unwrap();
-    let error = connection.try_start("3".into()).unwrap_err();
-    assert!(matches!(error, CallError::NotSent { why: NotSentWhy::QueueFull, .. }), "{error}");
+    let first = start(&connection, "1".into()).unwrap();
+    let _second = start(&connection, "2".into()).unwrap();
+    assert!(connection.start("3".into(), Order::Kept).now_or_never().is_none(), "there is no room");
     let error = connection.call("4".into(), Instant::now() + Duration::from_millis(20)).await.unwrap_err();
     assert!(matches!(error, CallError::NotSent { why: NotSentWhy::Deadline { .. }, .. }), "{error}");
     // A reply makes room for the waiting request.
@@ -113,11 +111,7 @@ async fn a_full_client_refuses_or_waits_and_what_waited_past_its_deadline_was_no
     assert!(futures::poll!(&mut waiting).is_pending());
     soon("the first request", held.recv()).await.unwrap().send(Bytes::new());
     soon("the first reply", first).await.unwrap();
-    let error = connection.try_start("6".into()).unwrap_err();
-    assert!(
-        matches!(error, CallError::NotSent { why: NotSentWhy::QueueFull, .. }),
-        "nobody passes a waiter: {error}"
-    );
+    assert!(connection.start("6".into(), Order::Kept).now_or_never().is_none(), "nobody passes a waiter");
     let _fifth = soon("room", waiting).await.unwrap();
 }
 
@@ -128,7 +122,7 @@ async fn a_server_reads_no_further_than_its_limit_of_unanswered_requests() {
     let server =
         Server::start(config, move |payload, reply| seen_sender.try_send((payload, reply)).unwrap()).await;
     let connection = server.connect(&TransportConfig::default()).await;
-    let answers: Vec<_> = (0..10u8).map(|i| connection.try_start(vec![i].into()).unwrap()).collect();
+    let answers: Vec<_> = (0..10u8).map(|i| start(&connection, vec![i].into()).unwrap()).collect();
     let mut held = Vec::new();
     for _ in 0..4 {
         held.push(soon("a request", seen.recv()).await.unwrap());

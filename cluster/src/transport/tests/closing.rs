@@ -12,7 +12,7 @@ async fn the_death_of_the_peer_is_noticed_at_once_and_calls_under_way_may_have_a
     let config = with(&secret());
     let server = Server::start(config.clone(), silent()).await;
     let connection = server.connect(&config).await;
-    let answer = connection.try_start("x".into()).unwrap();
+    let answer = start(&connection, "x".into()).unwrap();
     assert!(!connection.is_closed());
     // Dropping a listener closes its sockets as the death of its process would.
     drop(server);
@@ -21,7 +21,7 @@ async fn the_death_of_the_peer_is_noticed_at_once_and_calls_under_way_may_have_a
     assert!(connection.is_closed());
     let error = soon("the end of the call", answer).await.unwrap_err();
     assert!(matches!(error, CallError::Disconnected { .. } | CallError::NotSent { .. }), "{error}");
-    let error = connection.try_start("y".into()).unwrap_err();
+    let error = start(&connection, "y".into()).unwrap_err();
     assert!(matches!(error, CallError::NotSent { why: NotSentWhy::Closed(_), .. }), "{error}");
     assert!(!error.may_have_arrived());
 }
@@ -32,7 +32,7 @@ async fn a_request_that_reached_a_peer_that_died_may_have_been_carried_out() {
     let server =
         Server::start(TransportConfig::default(), move |_, reply| seen_sender.try_send(reply).unwrap()).await;
     let connection = server.connect(&TransportConfig::default()).await;
-    let answer = connection.try_start("x".into()).unwrap();
+    let answer = start(&connection, "x".into()).unwrap();
     let _reply = soon("the request", seen.recv()).await;
     drop(server);
     let error = soon("the end of the call", answer).await.unwrap_err();
@@ -46,7 +46,6 @@ async fn a_shut_down_listener_says_good_bye_and_frees_its_port() {
     let mut server = Server::echo(config.clone()).await;
     let connection = server.connect(&config).await;
     call(&connection, "x").await.unwrap();
-    assert_eq!(server.listener.connections(), 1);
     soon("the shutdown", server.listener.shutdown()).await;
     let why = soon("the good-bye", connection.closed()).await;
     assert!(matches!(why, Closed::ByPeer), "{why}");
@@ -65,7 +64,7 @@ async fn the_last_dropped_handle_closes_the_connection_after_what_was_queued() {
     let connection = server.connect(&TransportConfig::default()).await;
     let clone = connection.clone();
     drop(connection);
-    let answer = clone.try_start("last words".into()).unwrap();
+    let answer = start(&clone, "last words".into()).unwrap();
     drop(clone);
     let (payload, _reply) = soon("the queued request", seen.recv()).await.unwrap();
     assert_eq!(payload, "last words");

@@ -33,7 +33,7 @@ async fn a_blocked_direction_holds_requests_back_until_it_is_healed() {
     call(&connection, "before").await.unwrap();
     seen.recv().await;
     links.block(&dialer, &listener);
-    let answers: Vec<_> = (0..100u8).map(|i| connection.try_start(vec![i].into()).unwrap()).collect();
+    let answers: Vec<_> = (0..100u8).map(|i| start(&connection, vec![i].into()).unwrap()).collect();
     assert!(timeout(A_WHILE, seen.recv()).await.is_err(), "a request passed a blocked link");
     assert!(!connection.is_closed());
     links.heal(&dialer, &listener);
@@ -48,7 +48,7 @@ async fn the_other_direction_flows_while_one_is_blocked() {
     let (dialer, listener) = names();
     let connection = server.connect(&config).await;
     links.block(&listener, &dialer);
-    let mut answer = connection.try_start("x".into()).unwrap();
+    let mut answer = start(&connection, "x".into()).unwrap();
     soon("the request", seen.recv()).await.unwrap();
     assert!(timeout(A_WHILE, &mut answer).await.is_err(), "a reply passed a blocked link");
     links.heal_all();
@@ -84,7 +84,7 @@ async fn a_block_in_the_middle_of_a_frame_is_no_stall_of_the_peer() {
     .await;
     let connection = server.connect(&config).await;
     let payload = Bytes::from(vec![5; 8 << 20]);
-    let mut answer = connection.try_start(payload.clone()).unwrap();
+    let mut answer = start(&connection, payload.clone()).unwrap();
     soon("the block", blocked.recv()).await.unwrap();
     assert!(timeout(A_WHILE, &mut answer).await.is_err(), "8 MiB passed a link that was blocked at once");
     assert!(!connection.is_closed());
@@ -99,7 +99,7 @@ async fn a_delayed_direction_delivers_late_and_in_order() {
     let connection = server.connect(&config).await;
     links.delay(&dialer, &listener, Duration::from_millis(60));
     let began = Instant::now();
-    let answers: Vec<_> = (0..50u8).map(|i| connection.try_start(vec![i].into()).unwrap()).collect();
+    let answers: Vec<_> = (0..50u8).map(|i| start(&connection, vec![i].into()).unwrap()).collect();
     for (i, answer) in (0..50u8).zip(answers) {
         soon("a reply", answer).await.unwrap();
         assert_eq!(seen.recv().await.unwrap(), [i].as_slice());

@@ -178,7 +178,7 @@ async fn a_full_listener_says_so_and_has_room_again_when_a_connection_ends() {
     assert_eq!(refused(&server, hello(), &config).await, Refusal::Busy { limit: 1 });
     drop(first);
     server.next_closed().await;
-    let pool = Pool::new(config, Arc::new(|_, _| hello()));
+    let pool = Pool::new(config, Arc::new(|_, _| hello()), Arc::new(|_, _| ()));
     let second = pool.get_until(&server.addr, Lane::Calls, None, deadline()).await.unwrap();
     call(&second, "x").await.unwrap();
 }

@@ -20,16 +20,19 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use tabularaft_store::Incarnation;
-use tokio::{
-    sync::mpsc,
-    time::{Instant, timeout},
-};
+use tokio::{sync::mpsc, time::timeout};
 
+use super::error::{HandshakeError, NotSentWhy};
+use super::hello::Accepted;
+use super::pending::PendingCall;
+use super::preamble::PROTOCOL_VERSION;
+use super::refusal::CallRefusal;
 use super::*;
 
 /// More than any test sends before it reads.
@@ -52,7 +55,7 @@ fn secret() -> Arc<Secret> {
 }
 
 fn with(secret: &Arc<Secret>) -> TransportConfig {
-    TransportConfig::with_secret(Arc::clone(secret))
+    TransportConfig { secret: Some(Arc::clone(secret)), ..TransportConfig::default() }
 }
 
 fn node(name: &str, node_id: u64) -> PeerIdentity {
@@ -189,4 +192,9 @@ impl Server {
 
 async fn call(connection: &Connection, payload: impl Into<Bytes>) -> Result<Bytes, CallError> {
     connection.call(payload.into(), deadline()).await
+}
+
+/// Starts a request for which there is room.
+fn start(connection: &Connection, payload: Bytes) -> Result<PendingCall, CallError> {
+    connection.start(payload, Order::Kept).now_or_never().expect("there is room")
 }

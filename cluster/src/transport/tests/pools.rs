@@ -3,7 +3,7 @@
 use super::*;
 
 fn pool(config: &TransportConfig) -> Pool {
-    Pool::new(config.clone(), Arc::new(|lane, wants| Hello { lane, wants, ..hello() }))
+    Pool::new(config.clone(), Arc::new(|lane, wants| Hello { lane, wants, ..hello() }), Arc::new(|_, _| ()))
 }
 
 #[tokio::test]
@@ -17,8 +17,6 @@ async fn however_many_ask_at_once_each_lane_is_dialed_once() {
         call(&connection.unwrap(), "x").await.unwrap();
     }
     assert_eq!(server.opened.load(Ordering::Relaxed), 2);
-    assert!(pool.existing(&server.addr, Lane::Raft).is_some());
-    assert!(pool.existing(&server.addr, Lane::Calls).is_none());
 }
 
 #[tokio::test]
@@ -65,9 +63,9 @@ async fn a_failed_address_is_left_alone_for_a_growing_while() {
     assert!(*retry_in <= Duration::from_secs(3), "{retry_in:?}");
     assert!(matches!(**last, ConnectError::Unreachable { .. }), "{last}");
     assert!(error.is_retryable());
-    // `forget` drops the failure, so that the next dial does not wait.
+    // `close_all` drops the failure, so that the next dial does not wait.
     let _server = Server::start_at(&addr, config.clone(), |payload, reply| reply.send(payload)).await;
-    pool.forget(&addr);
+    pool.close_all().await;
     call(&pool.get(&addr, Lane::Calls, None).await.unwrap(), "x").await.unwrap();
 }
 
@@ -101,7 +99,7 @@ async fn another_node_at_a_known_address_is_noticed() {
     // A wrong node is not a transient error, so the pause after it is reported and not waited for.
     let error = new.unwrap_err();
     assert!(matches!(error, ConnectError::BackingOff { .. }), "{error}");
-    pool.forget(&server.addr);
+    pool.close_all().await;
     assert_eq!(pool.get(&server.addr, Lane::Calls, Some(3)).await.unwrap().peer().node_id, 3);
     call(&old, "x").await.unwrap();
 }

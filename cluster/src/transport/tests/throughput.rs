@@ -10,7 +10,7 @@ async fn measure(what: &str, config: TransportConfig, payload_bytes: usize, call
     let mut answers = std::collections::VecDeque::with_capacity(in_flight);
     for _ in 0..calls {
         if answers.len() == in_flight {
-            answers.pop_front().map(async |answer: Answer| answer.await.unwrap()).unwrap().await;
+            answers.pop_front().map(async |answer: PendingCall| answer.await.unwrap()).unwrap().await;
         }
         answers.push_back(connection.start(payload.clone(), Order::Kept).await.unwrap());
     }

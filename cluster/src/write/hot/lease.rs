@@ -1,7 +1,7 @@
 //! Waiting for a lease on hot records, and holding one.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::contention::{Claim, Contention};
 use super::queue::{Contents, Groups, Step};
+use crate::mutex::Mutex;
 use crate::runtime;
 use crate::write::{LockAnswer, LockClient, LockId, RecordKey};
 
@@ -54,7 +55,7 @@ impl HotRecords {
     /// Permission to change these records without a lease, if one is hardly worth its cost.
     pub(crate) fn spare(&self, keys: &BTreeSet<RecordKey>) -> Option<Claim> {
         let claim = self.contention.claim(keys.clone())?;
-        if self.with(|groups| groups.concern(keys)) { None } else { Some(claim) }
+        if self.groups.lock().concern(keys) { None } else { Some(claim) }
     }
 
     /// Waits for a lease on all of these records. `None`: the leader grants none, or not before the deadline.
@@ -68,13 +69,9 @@ impl HotRecords {
         deadline: Instant,
     ) -> Option<Lease> {
         let (wake, lease) = oneshot::channel();
-        let step = self.with(|groups| groups.join(keys, wake));
+        let step = self.groups.lock().join(keys, wake);
         self.go_on(step.into_iter().collect());
         runtime::until(deadline, lease).await?.ok()
-    }
-
-    fn with<T>(&self, act: impl FnOnce(&mut Groups<oneshot::Sender<Lease>>) -> T) -> T {
-        act(&mut self.groups.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Runs the steps, and those that follow if a member no longer waits for its lease.
@@ -94,7 +91,7 @@ impl HotRecords {
                     let lease = Lease { records, group, lock, is_last, contents, is_over: false };
                     if let Err(mut lease) = wake.send(lease) {
                         lease.is_over = true;
-                        steps.extend(self.with(|groups| groups.ended(group, None)));
+                        steps.extend(self.groups.lock().ended(group, None));
                     }
                 }
             }
@@ -102,13 +99,13 @@ impl HotRecords {
     }
 
     fn granted(self: &Arc<Self>, group: u64, lock: LockId, contents: Contents) {
-        let steps = self.with(|groups| groups.granted(group, lock, contents));
+        let steps = self.groups.lock().granted(group, lock, contents);
         self.go_on(steps);
     }
 
     /// Closes the channels of all waiting members, which then continue without a lease.
     fn unavailable(&self, group: u64) {
-        let waiting = self.with(|groups| groups.unavailable(group));
+        let waiting = self.groups.lock().unavailable(group);
         drop(waiting);
     }
 }
@@ -126,7 +123,7 @@ impl Lease {
 
     fn end(&mut self, left: Option<Contents>) {
         if !std::mem::replace(&mut self.is_over, true) {
-            let steps = self.records.with(|groups| groups.ended(self.group, left));
+            let steps = self.records.groups.lock().ended(self.group, left);
             self.records.go_on(steps);
         }
     }
@@ -143,7 +140,7 @@ struct Closing(Arc<HotRecords>);
 
 impl Drop for Closing {
     fn drop(&mut self) {
-        let waiting = self.0.with(Groups::close);
+        let waiting = self.0.groups.lock().close();
         drop(waiting);
     }
 }

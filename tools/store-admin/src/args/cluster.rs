@@ -1,7 +1,7 @@
 //! `cluster …`
 
 use clap::{Args, Subcommand, ValueEnum};
-use tabularaft::admin::protocol::OnLocalData;
+use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
 use super::values::address;
@@ -74,7 +74,7 @@ pub(crate) enum LocalDataChoice {
     Discard,
 }
 
-impl From<LocalDataChoice> for OnLocalData {
+impl From<LocalDataChoice> for LocalData {
     fn from(choice: LocalDataChoice) -> Self {
         match choice {
             LocalDataChoice::Refuse => Self::Refuse,

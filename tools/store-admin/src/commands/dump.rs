@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use tabularaft::BackupOptions;
+use tabularaft::Progress;
 use tabularaft::schema::TableName;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -11,7 +12,7 @@ use super::scan::{for_each_page, whole_table};
 use super::with_bar;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
-use crate::output::{self, Amount, Bar};
+use crate::output::{self, Bar};
 use crate::output_file::OutputFile;
 use crate::session::{OpenTable, connect};
 use crate::text_dump;
@@ -60,7 +61,7 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
     let mut target = OutputFile::open(&args.file, args.overwrite)?;
     let table = OpenTable::open(global, name).await?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
-    let mut amount = Amount { records_total: known_records(&table), ..Amount::default() };
+    let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
     let dumped = for_each_page(&table, whole_table(&table, args.read.mode.into()), u64::MAX, |records| {
         for record in records {
             let line = table.line(record)?;

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
+use tabularaft::Progress;
 use tabularaft::admin::TableInfo;
 use tabularaft::schema::TableName;
 use tokio::sync::mpsc;
@@ -13,7 +14,7 @@ use super::travelling::{KeyedBatch, Sent, Travelling, keys};
 use crate::args::{GlobalArgs, LoadArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::ndjson::{BadLine, Batches, RecordReader};
-use crate::output::{self, Amount, Bar};
+use crate::output::{self, Bar};
 use crate::session::OpenTable;
 use crate::text_dump;
 
@@ -50,7 +51,7 @@ async fn one(global: &GlobalArgs, name: &TableName, file: &Path) -> Outcome {
 }
 
 async fn load(table: OpenTable, file: &Path, input: Input, bar: &mut Bar) -> Outcome<u64> {
-    let bytes_total = input.bytes;
+    let bytes_total = input.bytes.unwrap_or(0);
     let mut batches = parse(input, &table.info);
     let mut travelling = Travelling::new(table);
     let mut bad = None;
@@ -60,7 +61,7 @@ async fn load(table: OpenTable, file: &Path, input: Input, bar: &mut Bar) -> Out
             Err(line) => bad = Some(line),
         }
         let Sent { written, input_bytes, .. } = travelling.sent;
-        bar.show(Amount { records: written, records_total: None, bytes: input_bytes, bytes_total });
+        bar.show(Progress { records: written, records_total: 0, bytes: input_bytes, bytes_total });
         if travelling.sent.refused.is_some() {
             break;
         }

@@ -18,11 +18,11 @@ mod travelling;
 mod verify;
 mod watch;
 
-use tabularaft::admin::protocol::Progress;
+use tabularaft::admin::protocol::OperationStatus;
 
 use crate::args::{Cli, Command, GlobalArgs, NodeCommand, SecretCommand};
 use crate::failure::{Failure, Outcome};
-use crate::output::{Amount, Bar};
+use crate::output::Bar;
 
 /// Runs the command that the command line names.
 pub(crate) async fn run(cli: Cli) -> Outcome {
@@ -69,23 +69,14 @@ async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
 async fn with_bar<T, E>(
     title: &str,
     global: &GlobalArgs,
-    operation: impl AsyncFnOnce(&mut (dyn FnMut(&Progress) + Send)) -> Result<T, E>,
+    operation: impl AsyncFnOnce(&mut (dyn FnMut(&OperationStatus) + Send)) -> Result<T, E>,
 ) -> Result<T, E> {
     let mut bar = Bar::new(title, global.progress);
-    let result = operation(&mut |progress: &Progress| {
-        bar.phase(&format!("{title}: {}", progress.phase));
-        bar.show(amount(progress));
+    let result = operation(&mut |status: &OperationStatus| {
+        bar.phase(&format!("{title}: {}", status.phase));
+        bar.show(status.progress);
     })
     .await;
     bar.finish();
     result
-}
-
-fn amount(progress: &Progress) -> Amount {
-    Amount {
-        records: progress.records_done,
-        records_total: progress.records_total,
-        bytes: progress.bytes_done,
-        bytes_total: progress.bytes_total,
-    }
 }

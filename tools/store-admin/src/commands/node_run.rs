@@ -5,13 +5,13 @@ use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::time::Duration;
 
-use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NotReady, StartError};
+use tabularaft::{Node, NodeBuilder, NodeConfig, NotReady, StartError};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
-use crate::args::{GlobalArgs, LocalDataChoice, RunArgs};
+use crate::args::{GlobalArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::node_file;
 use crate::output;
@@ -87,7 +87,7 @@ fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
         .config(config(args.config.as_deref())?)
-        .on_local_data(local_data(args.on_local_data));
+        .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
         None => builder.diskless(),
@@ -106,14 +106,6 @@ fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
 
 fn config(path: Option<&Path>) -> Outcome<NodeConfig> {
     path.map_or_else(|| Ok(NodeConfig::default()), node_file::read)
-}
-
-fn local_data(choice: LocalDataChoice) -> LocalData {
-    match choice {
-        LocalDataChoice::Refuse => LocalData::Refuse,
-        LocalDataChoice::Export => LocalData::Export,
-        LocalDataChoice::Discard => LocalData::Discard,
-    }
 }
 
 /// Prints once that the node is ready; until then, prints what it waits for whenever that changes. The node serves

@@ -4,27 +4,19 @@ use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use tabularaft::Progress;
 
 use super::{bytes, count, duration};
 
 /// Without a terminal a line is written this often, and when the work ends.
 const LINE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How much of an operation is done.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Amount {
-    pub(crate) records: u64,
-    pub(crate) records_total: Option<u64>,
-    pub(crate) bytes: u64,
-    pub(crate) bytes_total: Option<u64>,
-}
-
 /// The progress of one operation.
 pub(crate) struct Bar {
     view: View,
     started: Instant,
     phase: String,
-    amount: Amount,
+    amount: Progress,
 }
 
 enum View {
@@ -41,18 +33,18 @@ impl Bar {
             (false, true) => View::Lines { last: None },
             (false, false) => View::Nothing,
         };
-        Self { view, started: Instant::now(), phase: title.into(), amount: Amount::default() }
+        Self { view, started: Instant::now(), phase: title.into(), amount: Progress::default() }
     }
 
     /// Begins the phase with this name; rates are measured from here.
     pub(crate) fn phase(&mut self, phase: &str) {
         if self.phase != phase {
-            (self.phase, self.started, self.amount) = (phase.into(), Instant::now(), Amount::default());
+            (self.phase, self.started, self.amount) = (phase.into(), Instant::now(), Progress::default());
         }
     }
 
     /// Shows how much is done.
-    pub(crate) fn show(&mut self, amount: Amount) {
+    pub(crate) fn show(&mut self, amount: Progress) {
         self.amount = amount;
         let line = describe(&self.phase, &amount, self.started.elapsed());
         match &mut self.view {
@@ -94,12 +86,12 @@ fn write_line(line: &str) {
 }
 
 /// `copy route: 1,200 of 4,000 records, 30 %, 1.2 MiB, 3.4 MiB/s, 2.1 s left`
-fn describe(phase: &str, amount: &Amount, elapsed: Duration) -> String {
+fn describe(phase: &str, amount: &Progress, elapsed: Duration) -> String {
     let mut parts = Vec::new();
     match amount.records_total {
-        Some(total) => parts.push(format!("{} of {} records", count(amount.records), count(total))),
-        None if amount.records > 0 => parts.push(format!("{} records", count(amount.records))),
-        None => {}
+        0 if amount.records == 0 => {}
+        0 => parts.push(format!("{} records", count(amount.records))),
+        total => parts.push(format!("{} of {} records", count(amount.records), count(total))),
     }
     let fraction = fraction(amount);
     if let Some((done, total)) = fraction {
@@ -118,12 +110,9 @@ fn describe(phase: &str, amount: &Amount, elapsed: Duration) -> String {
 }
 
 /// By bytes when their total is known, else by records; never more than the whole.
-fn fraction(amount: &Amount) -> Option<(u64, u64)> {
-    let by_bytes =
-        amount.bytes_total.filter(|total| *total > 0).map(|total| (amount.bytes.min(total), total));
-    by_bytes.or_else(|| {
-        amount.records_total.filter(|total| *total > 0).map(|total| (amount.records.min(total), total))
-    })
+fn fraction(amount: &Progress) -> Option<(u64, u64)> {
+    let of = |done: u64, total: u64| (total > 0).then_some((done.min(total), total));
+    of(amount.bytes, amount.bytes_total).or(of(amount.records, amount.records_total))
 }
 
 fn time_left(done: u64, total: u64, elapsed: Duration) -> Option<Duration> {
@@ -137,8 +126,8 @@ fn time_left(done: u64, total: u64, elapsed: Duration) -> Option<Duration> {
 mod tests {
     use super::*;
 
-    const AMOUNT: Amount =
-        Amount { records: 1200, records_total: Some(4000), bytes: 3 << 20, bytes_total: Some(12 << 20) };
+    const AMOUNT: Progress =
+        Progress { records: 1200, records_total: 4000, bytes: 3 << 20, bytes_total: 12 << 20 };
 
     #[test]
     fn progress_says_records_bytes_rate_and_time_left() {
@@ -148,14 +137,14 @@ mod tests {
 
     #[test]
     fn progress_without_totals_says_what_it_knows() {
-        assert_eq!(describe("wait", &Amount::default(), Duration::from_secs(2)), "wait");
-        let amount = Amount { records: 7, ..Amount::default() };
+        assert_eq!(describe("wait", &Progress::default(), Duration::from_secs(2)), "wait");
+        let amount = Progress { records: 7, ..Progress::default() };
         assert_eq!(describe("load", &amount, Duration::ZERO), "load: 7 records");
     }
 
     #[test]
     fn progress_never_exceeds_the_whole() {
-        let amount = Amount { records: 9, records_total: Some(4), ..Amount::default() };
+        let amount = Progress { records: 9, records_total: 4, ..Progress::default() };
         assert_eq!(describe("load", &amount, Duration::from_secs(1)), "load: 9 of 4 records, 100 %");
     }
 }

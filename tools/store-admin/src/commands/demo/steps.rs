@@ -2,12 +2,13 @@
 
 use std::time::Instant;
 
+use tabularaft::Progress;
 use tabularaft::admin::protocol::{Outcome as Operation, ReadMode};
 use tabularaft::admin::{ClusterStatus, NodeState};
 use tabularaft::schema::CopyMode;
 
 use crate::failure::{Failure, Outcome};
-use crate::output::{self, Amount, Bar, count, duration};
+use crate::output::{self, Bar, count, duration};
 use crate::session::OpenTable;
 
 use super::nodes::Nodes;
@@ -127,7 +128,7 @@ async fn load(nodes: &Nodes, steps: &mut Steps) -> Outcome {
         for first in (0..LOADED).step_by(BATCH as usize) {
             let records = encode(&table, (first..first + BATCH).map(make))?;
             table.client.put_many(&table.reference, records).await?;
-            bar.show(Amount { records: first + BATCH, records_total: Some(LOADED), ..Amount::default() });
+            bar.show(Progress { records: first + BATCH, records_total: LOADED, ..Progress::default() });
         }
         bar.finish();
         let (records, took) = (count(LOADED), duration(started.elapsed()));
@@ -143,9 +144,9 @@ async fn copy_table(nodes: &Nodes, steps: &mut Steps) -> Outcome {
     let client = nodes.client(0).await?;
     let mut bar = Bar::new(&format!("copy {ACCOUNT}"), false);
     let copied = client
-        .copy_table(&table(ACCOUNT)?, &to, Some(&nodes.name(0)?), CopyMode::DiscOnly, |progress| {
-            bar.phase(&format!("copy {ACCOUNT}: {}", progress.phase));
-            bar.show(crate::commands::amount(progress));
+        .copy_table(&table(ACCOUNT)?, &to, Some(&nodes.name(0)?), CopyMode::DiscOnly, |status| {
+            bar.phase(&format!("copy {ACCOUNT}: {}", status.phase));
+            bar.show(status.progress);
         })
         .await;
     bar.finish();

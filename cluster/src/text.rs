@@ -1,4 +1,4 @@
-//! Spans of time in messages.
+//! Spans of time and lists in messages.
 
 use std::time::Duration;
 
@@ -10,6 +10,11 @@ pub(crate) fn duration_text(duration: Duration) -> String {
         _ if tenths.is_multiple_of(10) => format!("{} s", tenths / 10),
         _ => format!("{}.{} s", tenths / 10, tenths % 10),
     }
+}
+
+/// The items one after the other.
+pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 #[cfg(test)]

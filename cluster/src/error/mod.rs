@@ -1,0 +1,42 @@
+//! Errors, one enum per family of operations.
+
+mod node;
+mod table;
+
+pub use node::{JoinError, LeaveError, Mismatch, NotReady, StartError};
+pub use table::{FailedWrite, FlushError, ReadError, TableError, WriteError};
+
+use crate::transaction::TransactionError;
+
+/// Any error of this crate, for callers that do not distinguish them.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// See [`StartError`].
+    #[error(transparent)]
+    Start(#[from] StartError),
+    /// See [`WriteError`].
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    /// See [`FlushError`].
+    #[error(transparent)]
+    Flush(#[from] FlushError),
+    /// See [`ReadError`].
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// See [`TransactionError`].
+    #[error(transparent)]
+    Transaction(#[from] TransactionError),
+    /// See [`TableError`].
+    #[error(transparent)]
+    Table(#[from] TableError),
+    /// See [`JoinError`].
+    #[error(transparent)]
+    Join(#[from] JoinError),
+    /// See [`LeaveError`].
+    #[error(transparent)]
+    Leave(#[from] LeaveError),
+    /// See [`NotReady`].
+    #[error(transparent)]
+    NotReady(#[from] NotReady),
+}

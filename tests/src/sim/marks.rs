@@ -1,0 +1,48 @@
+//! Counts the coverage marks of the nodes: tracing events that are named for a rare path.
+//!
+//! Tracing caches for the whole process whether an event is wanted, so the subscriber is the global one. Each
+//! simulation has a thread of its own, so the counts are kept by thread.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Once;
+
+use tracing::{Event, Subscriber};
+use tracing_subscriber::layer::{Context, SubscriberExt as _};
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, Layer};
+
+const TARGET: &str = "tabularaft::mark";
+
+thread_local! {
+    static COUNTS: RefCell<BTreeMap<&'static str, u64>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// The layer that counts. Its subscriber needs the [`filter`].
+pub(super) struct Marks;
+
+impl<S: Subscriber> Layer<S> for Marks {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        if event.metadata().target() == TARGET {
+            COUNTS.with_borrow_mut(|counts| *counts.entry(event.metadata().name()).or_default() += 1);
+        }
+    }
+}
+
+/// Lets the marks pass, and what these directives name.
+pub(super) fn filter(directives: &str) -> EnvFilter {
+    EnvFilter::new(format!("{directives},{TARGET}=trace"))
+}
+
+/// Counts the marks of this thread from zero.
+pub(super) fn begin() {
+    static SUBSCRIBE: Once = Once::new();
+    // This fails if the log is printed: that subscriber counts, too.
+    SUBSCRIBE.call_once(|| drop(tracing_subscriber::registry().with(filter("off")).with(Marks).try_init()));
+    COUNTS.take();
+}
+
+/// The marks since [`begin`], with their counts.
+pub(super) fn counted() -> BTreeMap<&'static str, u64> {
+    COUNTS.with_borrow(BTreeMap::clone)
+}
