@@ -23,4 +23,4 @@ impl Progress {
 }
 
 /// Receives the progress.
-pub(crate) type Tell<'a> = dyn Fn(Progress) + Send + Sync + 'a;
+pub(crate) type OnProgress<'a> = dyn Fn(Progress) + Send + Sync + 'a;

@@ -1,5 +1,5 @@
-//! How a simulation controls the nodes of its thread: randomness, time of day, faults, and bugs put back on
-//! purpose.
+//! How a simulation controls the nodes of its thread: randomness, time of day, faults, and bugs reintroduced
+//! on purpose.
 //!
 //! Without the feature `test-hooks` there is never a simulation, and the compiler resolves every check in this
 //! module.
@@ -13,14 +13,14 @@ use tabularaft_store::CopyChunk;
 
 /// Faults of a node itself, not of its disk or its network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Affliction {
+pub enum NodeFault {
     /// Its sequencer gets no CPU time between a decision and its proposal, while everything else continues.
     Starved,
     /// It loses a record of each chunk of a copy that it sends.
-    Forgetful,
+    LosesRecords,
 }
 
-/// A bug put back on purpose, to check that a test finds it.
+/// A bug reintroduced on purpose, to check that a test finds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Mutation {
@@ -40,11 +40,11 @@ pub enum Mutation {
     CopyUnchecked,
     /// A joining node may become a voter before it is a permanent member, and decides about its former data only
     /// afterwards.
-    PromotedBeforeSettled,
+    PromotedBeforeAnnounced,
     /// The size of an entry is limited by the bytes of its requests, whatever effects they have.
     EntriesClosedByRequests,
     /// A node outside the quorum assumes that what it has applied is what the quorum has.
-    PlaceUnproven,
+    DivergenceUnchecked,
     /// A start on a restored older copy of a data directory is taken for the next start of the node.
     CopiesTrusted,
     /// The initialization of a cluster that was interrupted is not completed by the next start.
@@ -60,7 +60,7 @@ struct Simulation {
     unix_ms: u64,
     mutation: Option<Mutation>,
     /// By the node's id.
-    afflicted: BTreeSet<(Affliction, u64)>,
+    faults: BTreeSet<(NodeFault, u64)>,
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
@@ -72,7 +72,7 @@ mod control {
     use rand::SeedableRng;
     use rand::rngs::StdRng;
 
-    use crate::simulation::{Affliction, Mutation, Simulation};
+    use crate::simulation::{Mutation, NodeFault, Simulation};
 
     thread_local! {
         static RUNNING: RefCell<Option<Simulation>> = const { RefCell::new(None) };
@@ -96,7 +96,7 @@ mod control {
             random: StdRng::seed_from_u64(seed),
             unix_ms: 0,
             mutation: None,
-            afflicted: Default::default(),
+            faults: Default::default(),
         }));
     }
 
@@ -105,24 +105,24 @@ mod control {
         RUNNING.set(None);
     }
 
-    /// Puts a bug back into the nodes of this thread's simulation.
-    pub fn put_back(mutation: Mutation) {
+    /// Reintroduces a bug in the nodes of this thread's simulation.
+    pub fn mutate(mutation: Mutation) {
         running(|simulation| simulation.mutation = Some(mutation));
     }
 
-    /// Puts a bug back into all nodes of this process, which need no simulation for it.
-    pub fn put_back_in_process(mutation: Mutation) {
+    /// Reintroduces a bug in all nodes of this process, which need no simulation for it.
+    pub fn mutate_process(mutation: Mutation) {
         OF_PROCESS.store(mutation as u8, Ordering::Relaxed);
     }
 
-    /// Afflicts the node of this id, until it rejoins under another one, or is relieved.
-    pub fn afflict(affliction: Affliction, node: u64) {
-        running(|simulation| simulation.afflicted.insert((affliction, node)));
+    /// Gives the node of this id the fault, until it rejoins under another id or the fault is cleared.
+    pub fn inject(fault: NodeFault, node: u64) {
+        running(|simulation| simulation.faults.insert((fault, node)));
     }
 
-    /// Relieves all nodes of it.
-    pub fn relieve(affliction: Affliction) {
-        running(|simulation| simulation.afflicted.retain(|(with, _)| *with != affliction));
+    /// Ends the fault on all nodes.
+    pub fn clear(fault: NodeFault) {
+        running(|simulation| simulation.faults.retain(|(with, _)| *with != fault));
     }
 
     /// Sets the time of day that nodes on this thread see, in milliseconds since 1970. It may jump.
@@ -132,7 +132,7 @@ mod control {
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
-pub use control::{afflict, begin, end, put_back, put_back_in_process, relieve, set_unix_ms};
+pub use control::{begin, clear, end, inject, mutate, mutate_process, set_unix_ms};
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
 
@@ -153,23 +153,23 @@ pub(crate) fn has(mutation: Mutation) -> bool {
 
 /// Waits while the node is starved, which only happens in a simulation.
 pub(crate) async fn wait_for_processor(node: u64) {
-    while is_afflicted(Affliction::Starved, node) {
+    while has_fault(NodeFault::Starved, node) {
         crate::runtime::sleep(crate::runtime::ms(1)).await;
     }
 }
 
-/// The chunk that a node sends: a forgetful node loses a record of it.
-pub(crate) fn remembered(node: u64, chunk: CopyChunk) -> CopyChunk {
+/// The chunk that a node sends: a faulty node loses a record of it.
+pub(crate) fn chunk_to_send(node: u64, chunk: CopyChunk) -> CopyChunk {
     #[cfg(any(test, feature = "test-hooks"))]
-    if is_afflicted(Affliction::Forgetful, node) {
+    if has_fault(NodeFault::LosesRecords, node) {
         return chunk.without_last_record();
     }
     let _ = node;
     chunk
 }
 
-fn is_afflicted(affliction: Affliction, node: u64) -> bool {
-    running(|simulation| simulation.afflicted.contains(&(affliction, node))).unwrap_or(false)
+fn has_fault(fault: NodeFault, node: u64) -> bool {
+    running(|simulation| simulation.faults.contains(&(fault, node))).unwrap_or(false)
 }
 
 /// A coverage mark: an event of the target `tabularaft::mark`, named for a rare path that was taken. The simulation

@@ -84,7 +84,7 @@ impl TestNode {
         assert!(self.process.is_none(), "{} runs already", self.name);
         let builder = Node::builder(self.name.to_string())
             .listen(self.address())
-            .disc(Arc::clone(&self.disc) as _)
+            .disk(Arc::clone(&self.disc) as _)
             .boot_id(format!("boot {} of {}", self.boots, self.name));
         let builder = match &self.place {
             NodeDir::Disc(dir) => builder.data_dir(dir.path()),

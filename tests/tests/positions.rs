@@ -54,7 +54,7 @@ async fn after_a_recovery_no_lost_version_matches_and_no_lost_position_is_gone_o
     let NodeDir::Disc(dir) = cluster[2].place() else { panic!("it has a disc") };
     let survivor = Survivor::open(dir.path()).unwrap();
     let plan = survivor.plan(std::slice::from_ref(cluster[2].name())).unwrap();
-    survivor.go_on(&plan).unwrap();
+    survivor.recover(&plan).unwrap();
     cluster.restart(2).await;
     cluster.wait_ready().await;
     let words = cluster[2].node().table::<DiscWord>().unwrap();

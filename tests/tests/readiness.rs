@@ -81,7 +81,7 @@ fn a_follower_that_its_leader_cannot_reach_is_not_ready_and_does_not_know_its_la
         assert_eq!(row(&status, number)["lag"], Value::Null, "{status:#}");
     }
     let refused = cluster.nodes[follower].refused(&["cluster", "status", "--require-ready"]);
-    assert!(refused.contains("is not ready: no word from the leader"), "{refused}");
+    assert!(refused.contains("is not ready: no heartbeat from the leader"), "{refused}");
     let text = cluster.nodes[follower].done(&["cluster", "status"]);
     assert!(text.contains("unknown"), "{text}");
 }

@@ -206,7 +206,7 @@ fn a_node_without_its_identity_file_says_so_and_is_rebuilt_only_when_that_is_ask
 
     // The rebuild is interrupted after the data was set aside.
     let damaged = DamagedNode::open(&data_dir, Some(NodeName::new(&name(2)).unwrap())).unwrap();
-    drop(damaged.put_aside().unwrap());
+    drop(damaged.retire().unwrap());
     let why = refused(&cluster, 2, &[]);
     assert!(why.contains("retired-1") && why.contains("--join"), "it would found a cluster: {why}");
 

@@ -9,7 +9,7 @@ use tabularaft_tests::list_append_clients::Appenders;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_the_check_of_reads_the_checker_finds_an_anomaly() {
-    simulation::put_back_in_process(Mutation::ReadsUnchecked);
+    simulation::mutate_process(Mutation::ReadsUnchecked);
     for attempt in 1..=10 {
         let cluster = TestCluster::start(3).await;
         let appenders = Appenders::start(&cluster, History::begin("unchecked"), 4).await;

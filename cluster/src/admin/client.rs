@@ -281,7 +281,7 @@ impl AdminClient {
             Ok(other) => Err(self.unexpected(&other)),
             // The operation was started, so its outcome is unknown if polling fails.
             Err(error) => Err(AdminError::unknown(format!(
-                "lost sight of the operation, it may have been carried out ({error}); see `store-admin cluster status`"
+                "the status of the operation is not available, it may have been carried out ({error}); see `store-admin cluster status`"
             ))),
         }
     }

@@ -7,7 +7,7 @@ use super::watch_request::{WatchPage, WatchRequest};
 
 impl AdminClient {
     /// The next changes of a watch, as soon as there are any, or an empty page after a timeout. The caller passes
-    /// the place at which the page ends in the next request. The node keeps no other state, so a watch survives a
+    /// the cursor at which the page ends in the next request. The node keeps no other state, so a watch survives a
     /// lost connection, a restart of either side, and a change of node.
     ///
     /// # Errors
@@ -19,8 +19,8 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn watch(&self, request: &WatchRequest) -> Result<WatchPage, AdminError> {
         // The answer must arrive before this request times out.
-        let patience_ms = u32::try_from(self.timeout.as_millis() / 2).unwrap_or(u32::MAX);
-        let request = WatchRequest { wait_ms: request.wait_ms.min(patience_ms), ..request.clone() };
+        let wait_ms_max = u32::try_from(self.timeout.as_millis() / 2).unwrap_or(u32::MAX);
+        let request = WatchRequest { wait_ms: request.wait_ms.min(wait_ms_max), ..request.clone() };
         match self.ask(&AdminRequest::Watch(request)).await? {
             AdminReply::Watched(page) => Ok(page),
             other => Err(self.unexpected(&other)),

@@ -17,8 +17,8 @@ use crate::node::shared::NodeShared;
 
 pub(super) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {
     operations::start(node, "building the index", |node, reporter| async move {
-        let tell = |progress| reporter.working("copying", &table, progress);
-        indexes::add(&node, &table, index, &tell).await?;
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        indexes::add(&node, &table, index, &on_progress).await?;
         Ok(Outcome::Done)
     })
 }

@@ -13,7 +13,7 @@ use crate::node::lifecycle::{Lifecycle, Reason};
 use crate::node::shared::NodeShared;
 
 pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) -> AdminResult {
-    operations::start(node, "joining", |node, reporter| join_and_tell(node, peer, local_data, reporter))
+    operations::start(node, "joining", |node, reporter| join_and_report(node, peer, local_data, reporter))
 }
 
 pub(super) fn leave(node: &Arc<NodeShared>) -> AdminResult {
@@ -37,13 +37,13 @@ pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -
     })
 }
 
-async fn join_and_tell(
+async fn join_and_report(
     node: Arc<NodeShared>,
     peer: String,
     local_data: LocalData,
     reporter: Reporter,
 ) -> Result<Outcome, AdminError> {
-    let mut events = node.hub.subscribe();
+    let mut events = node.lifecycle.subscribe();
     let joining = membership::join(&node, &peer, local_data, Reason::Join);
     tokio::pin!(joining);
     let joined = loop {
@@ -51,7 +51,7 @@ async fn join_and_tell(
             biased;
             // The join is polled in place; a missed event only delays the progress report.
             joined = &mut joining => break joined?,
-            Ok(event) = events.recv() => tell(&reporter, event),
+            Ok(event) = events.recv() => report(&reporter, event),
         }
     };
     Ok(match joined {
@@ -63,7 +63,7 @@ async fn join_and_tell(
     })
 }
 
-fn tell(reporter: &Reporter, event: Lifecycle) {
+fn report(reporter: &Reporter, event: Lifecycle) {
     match event {
         Lifecycle::Copying { table, progress } => reporter.working("copying", &table, progress),
         Lifecycle::Retired => reporter.phase("local data moved away"),

@@ -23,7 +23,7 @@ pub use super::scans::{
 };
 pub use super::table_ref::TableRef;
 pub use super::watch_request::{
-    WATCH_WAIT_MAX_MS, WatchPage, WatchPlace, WatchRecords, WatchRequest, WatchScope, WatchedChange,
+    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
 use crate::membership::LocalData;
@@ -217,7 +217,7 @@ pub enum AdminRequest {
         /// Nothing is done if one of these tables holds a record at that log index.
         empty: Vec<TableId>,
     },
-    /// The changes after a place; the node waits for one if there is none yet. Answered with
+    /// The changes after a cursor; the node waits for one if there is none yet. Answered with
     /// [`AdminReply::Watched`].
     Watch(WatchRequest),
     /// The records of a table get another shape, of a higher record version. An operation that ends in

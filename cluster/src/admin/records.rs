@@ -87,9 +87,7 @@ pub(super) async fn wait(node: &NodeShared, replica: &Replica, read: ReadMode) -
         return Ok(());
     }
     let Some(read_index) = replica.read_index() else {
-        return Err(AdminError::not_ready(
-            "this node takes no part in its cluster; a local read is still possible",
-        ));
+        return Err(AdminError::not_ready("this node is excluded from Raft; a local read is still possible"));
     };
     read_index.wait(runtime::now() + node.config.write_timeout()).await?;
     Ok(())
@@ -132,18 +130,18 @@ pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResu
     }
     let inner = Arc::clone(node);
     let page = runtime::blocking(move || match resumed {
-        Some((held, place)) => page(&inner, &held, Some(place), &scan),
+        Some((held, resumed_at)) => page(&inner, &held, Some(resumed_at), &scan),
         None => page(&inner, &Arc::new(HeldScan::begin(replica.store.view())), None, &scan),
     });
     page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
 
 fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCursor), AdminError> {
-    let place: ScanCursor = postcard::from_bytes(&cursor.0)
+    let resumed_at: ScanCursor = postcard::from_bytes(&cursor.0)
         .map_err(|_| AdminError::invalid("the cursor is none of this node's"))?;
     let gone = || AdminError::not_found("the view of this scan is not held any more; start the scan again");
-    let held = node.admin.scans.get(place.view).ok_or_else(gone)?;
-    Ok((held, place))
+    let held = node.admin.scans.get(resumed_at.view).ok_or_else(gone)?;
+    Ok((held, resumed_at))
 }
 
 impl HeldScan {
@@ -159,7 +157,7 @@ impl HeldScan {
         bounds: KeyBounds<'a>,
         reverse: bool,
         few: Option<usize>,
-    ) -> Result<Box<dyn Iterator<Item = Found<'a>> + 'a>, AdminError> {
+    ) -> Result<Box<dyn Iterator<Item = ReadResult<'a>> + 'a>, AdminError> {
         if copy.is_ordered() {
             return Ok(Box::new(copy.range(bounds, reverse, None)));
         }
@@ -193,12 +191,12 @@ impl HeldScan {
     }
 }
 
-type Found<'a> = Result<StoredRecord<'a>, StoreError>;
+type ReadResult<'a> = Result<StoredRecord<'a>, StoreError>;
 
 fn page(
     node: &NodeShared,
     held: &Arc<HeldScan>,
-    place: Option<ScanCursor>,
+    resumed_at: Option<ScanCursor>,
     scan: &ScanRequest,
 ) -> Result<Page, AdminError> {
     let log_index = held.view.applied_index().0;
@@ -210,11 +208,11 @@ fn page(
         Access::KeyPrefix(prefix) => Some(prefix.as_slice()),
         _ => None,
     };
-    let (low, high) = bounds(scan, prefix, place.as_ref().map(|place| place.key.as_slice()));
+    let (low, high) = bounds(scan, prefix, resumed_at.as_ref().map(|resumed_at| resumed_at.key.as_slice()));
     let (low, high) = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
     let (mut records, mut bytes, mut last) = (Vec::new(), 0, None);
     // For a set in memory the first page sorts no more than it returns: most scans have no second page.
-    let few = (place.is_none() && scan.filters.is_empty()).then_some(limit.saturating_add(1));
+    let few = (resumed_at.is_none() && scan.filters.is_empty()).then_some(limit.saturating_add(1));
     let found = match access {
         Access::Key(key) => keyed(copy, &key, (low, high), scan.reverse)?,
         Access::Index(index, value) => indexed(copy, index, &value, (low, high), scan.reverse),
@@ -223,7 +221,7 @@ fn page(
     for (looked_at, stored) in found.enumerate() {
         let stored = stored.map_err(AdminError::internal)?;
         if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
-            let token = place.map(|place| place.view);
+            let token = resumed_at.map(|resumed_at| resumed_at.view);
             return Ok(Page { records, next: next(node, held, token, last)?, log_index });
         }
         last = Some(stored.key().to_vec());
@@ -233,8 +231,8 @@ fn page(
             records.push(Bytes::copy_from_slice(&record));
         }
     }
-    if let Some(place) = place {
-        node.admin.scans.close(place.view);
+    if let Some(resumed_at) = resumed_at {
+        node.admin.scans.close(resumed_at.view);
     }
     Ok(Page { records, next: None, log_index })
 }
@@ -245,7 +243,7 @@ fn keyed<'a>(
     key: &[u8],
     bounds: KeyBounds<'_>,
     reverse: bool,
-) -> Result<Box<dyn Iterator<Item = Found<'a>> + 'a>, AdminError> {
+) -> Result<Box<dyn Iterator<Item = ReadResult<'a>> + 'a>, AdminError> {
     let mut found = copy.get_all(key).map_err(AdminError::internal)?;
     found.retain(|stored| RangeBounds::<[u8]>::contains(&bounds, stored.key()));
     found.sort_by(|a, b| a.key().cmp(b.key()));
@@ -260,7 +258,7 @@ fn indexed<'a>(
     value: &[u8],
     bounds: KeyBounds<'_>,
     reverse: bool,
-) -> Box<dyn Iterator<Item = Found<'a>> + 'a> {
+) -> Box<dyn Iterator<Item = ReadResult<'a>> + 'a> {
     let within = |bound: Bound<&[u8]>, otherwise| match bound {
         Bound::Included(key) => Bound::Included([value, key].concat()),
         Bound::Excluded(key) => Bound::Excluded([value, key].concat()),

@@ -11,7 +11,7 @@ use super::protocol::{AdminReply, AdminRequest, AdminResult};
 use super::records::{self, HeldScan};
 use super::table_changes::{self, changed};
 use super::{indexes, members, status, verify, watch};
-use crate::copy::view_leases::HeldViews;
+use crate::copy::view_leases::ViewLeases;
 use crate::membership::outcome::RemoveOptions;
 use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
@@ -27,16 +27,16 @@ const BACKUPS_MAX: usize = 8;
 /// What a node keeps for administrative clients.
 pub(crate) struct AdminState {
     pub(super) operations: Operations,
-    pub(super) scans: HeldViews<Arc<HeldScan>>,
-    pub(super) backups: HeldViews<Arc<Mutex<HeldBackup>>>,
+    pub(super) scans: ViewLeases<Arc<HeldScan>>,
+    pub(super) backups: ViewLeases<Arc<Mutex<HeldBackup>>>,
 }
 
 impl Default for AdminState {
     fn default() -> Self {
         Self {
             operations: Operations::default(),
-            scans: HeldViews::new(SCANS_MAX),
-            backups: HeldViews::new(BACKUPS_MAX),
+            scans: ViewLeases::new(SCANS_MAX),
+            backups: ViewLeases::new(BACKUPS_MAX),
         }
     }
 }
@@ -48,7 +48,7 @@ impl AdminState {
     }
 
     /// Releases all views when the store is stopped: a view would keep its files open.
-    pub(crate) fn let_go_of_views(&self) {
+    pub(crate) fn release_views(&self) {
         self.scans.close_all();
         self.backups.close_all();
     }

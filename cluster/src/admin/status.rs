@@ -26,7 +26,7 @@ use crate::rpc::server;
 const DESCRIBE_MS: u64 = 1_000;
 
 /// How a member answered the request to describe itself.
-enum Said {
+enum MemberReport {
     Description(Box<Description>),
     /// It runs, but does not describe itself: it has removed the asking node, or is restarting.
     Nothing,
@@ -36,7 +36,7 @@ enum Said {
     Unreachable,
 }
 
-type Descriptions = BTreeMap<NodeId, Said>;
+type Descriptions = BTreeMap<NodeId, MemberReport>;
 
 pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, AdminError> {
     let replica = replica(node)?;
@@ -46,7 +46,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
     let status = replica.raft().map(crate::raft::RaftHandle::status);
     let known = status.as_ref().map_or(0, |status| status.committed).max(view.applied_index().0);
     let committed =
-        descriptions.values().filter_map(Said::applied).max().map_or(known, |most| known.max(most));
+        descriptions.values().filter_map(MemberReport::applied).max().map_or(known, |most| known.max(most));
     let leader = replica.hearing().leader(replica.node()).and_then(|id| system.members.get(&id));
     let tables = readiness::not_loaded(&replica, &[]);
     let no_leader = readiness::reason(node, &replica).await;
@@ -65,15 +65,15 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         None => crate::raft::voters_of(&view).into_keys().collect(),
     };
     let nodes = system.members.iter().map(|(id, member)| {
-        let said = descriptions.get(id).unwrap_or(&Said::Unreachable);
+        let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
         let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
-        let note = note(&replica, *id, member, said.description().is_some(), &voters);
-        NodeStatus { note, ..node_status(*id, member, role, said, committed_for_lag) }
+        let note = note(&replica, *id, member, report.description().is_some(), &voters);
+        NodeStatus { note, ..node_status(*id, member, role, report, committed_for_lag) }
     });
     let mut nodes: Vec<NodeStatus> = nodes.collect();
     let there = voters
         .iter()
-        .filter(|id| descriptions.get(id).is_some_and(|said| said.description().is_some()))
+        .filter(|id| descriptions.get(id).is_some_and(|report| report.description().is_some()))
         .count();
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(ClusterStatus {
@@ -104,8 +104,8 @@ fn note(
     let votes = voters.contains(&node);
     if votes && !answers && replica.electorate().gone.contains(&node) {
         return Some(
-            "it runs without the data of this member, and cannot come back under its id; while writes go on it joins \
-             again by itself, else `store-admin recover` at a stopped member goes on without it"
+            "it runs without the data of this member, and cannot rejoin under its id; while writes continue it joins \
+             again by itself, else `store-admin recover` at a stopped member continues without it"
                 .to_owned(),
         );
     }
@@ -140,7 +140,7 @@ fn removed_names(system: &SystemState) -> Vec<NodeName> {
     gone.into_iter().cloned().collect()
 }
 
-impl Said {
+impl MemberReport {
     fn description(&self) -> Option<&Description> {
         match self {
             Self::Description(description) => Some(description),
@@ -172,9 +172,9 @@ impl Said {
 async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
     let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
         if id == replica.node() {
-            return (id, Said::Description(Box::new(server::describe(replica))));
+            return (id, MemberReport::Description(Box::new(server::describe(replica))));
         }
-        (id, Said::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
+        (id, MemberReport::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
     });
     futures::future::join_all(asked).await.into_iter().collect()
 }
@@ -183,30 +183,30 @@ fn node_status(
     id: NodeId,
     member: &Member,
     role: NodeRole,
-    said: &Said,
+    report: &MemberReport,
     committed: Option<u64>,
 ) -> NodeStatus {
-    let state = match said {
-        Said::Description(_) => NodeState::Running,
+    let state = match report {
+        MemberReport::Description(_) => NodeState::Running,
         _ if member.start == 0 => NodeState::Joining,
-        Said::Nothing => NodeState::Running,
-        Said::Gone => NodeState::Stopped,
-        Said::Unreachable => NodeState::Unreachable,
+        MemberReport::Nothing => NodeState::Running,
+        MemberReport::Gone => NodeState::Stopped,
+        MemberReport::Unreachable => NodeState::Unreachable,
     };
-    let said = said.description();
-    let tables =
-        said.map(|said| said.tables.iter().filter_map(|held| copy_status(&member.name, held)).collect());
+    let report = report.description();
+    let tables = report
+        .map(|report| report.tables.iter().filter_map(|held| copy_status(&member.name, held)).collect());
     NodeStatus {
         name: member.name.clone(),
         id,
         address: member.address.clone(),
         role,
         state,
-        incarnation: said
-            .map_or(Incarnation { node: id, start: member.start }, |said| said.incarnation)
+        incarnation: report
+            .map_or(Incarnation { node: id, start: member.start }, |report| report.incarnation)
             .starts(),
-        applied: said.map(|said| said.applied.0),
-        lag: said.and_then(|said| Some(committed?.saturating_sub(said.applied.0))),
+        applied: report.map(|report| report.applied.0),
+        lag: report.and_then(|report| Some(committed?.saturating_sub(report.applied.0))),
         tables: tables.unwrap_or_default(),
         note: None,
     }
@@ -252,8 +252,8 @@ pub(super) async fn table(node: &Arc<NodeShared>, name: &TableName) -> Result<Ta
     let descriptions = describe_all(&replica).await;
     let copies = view.system().members.iter().filter_map(|(id, member)| {
         let mode = table.mode_on(&member.name)?;
-        let said = descriptions.get(id).and_then(Said::description);
-        let held = said.and_then(|said| said.tables.iter().find(|held| held.id == table.id));
+        let report = descriptions.get(id).and_then(MemberReport::description);
+        let held = report.and_then(|report| report.tables.iter().find(|held| held.id == table.id));
         held.and_then(|held| copy_status(&member.name, held)).or_else(|| {
             let (table, node) = (name.clone(), member.name.clone());
             Some(CopyStatus { table, node, mode, state: CopyState::Unknown, records: None, bytes: None })

@@ -63,8 +63,8 @@ pub(super) fn copy(
     mode: CopyMode,
 ) -> AdminResult {
     operations::start(node, "copying", |node, reporter| async move {
-        let tell = |progress| reporter.working("copying", &table, progress);
-        Ok(copied(copies::copy_table(&node, &table, &to, from.as_ref(), mode, &tell).await?))
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        Ok(copied(copies::copy_table(&node, &table, &to, from.as_ref(), mode, &on_progress).await?))
     })
 }
 
@@ -82,8 +82,8 @@ pub(super) fn move_copy(
     to: NodeName,
 ) -> AdminResult {
     operations::start(node, "moving the copy", |node, reporter| async move {
-        let tell = |progress| reporter.working("copying", &table, progress);
-        Ok(copied(copies::move_copy(&node, &table, &from, &to, &tell).await?))
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        Ok(copied(copies::move_copy(&node, &table, &from, &to, &on_progress).await?))
     })
 }
 
@@ -94,8 +94,8 @@ fn copied(copy: Copied) -> Outcome {
 
 pub(super) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: CopyMode) -> AdminResult {
     operations::start(node, "changing the mode", |node, reporter| async move {
-        let tell = |progress| reporter.working("copying", &table, progress);
-        copies::set_default_copy(&node, &table, mode, &tell).await?;
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        copies::set_default_copy(&node, &table, mode, &on_progress).await?;
         Ok(Outcome::Done)
     })
 }
@@ -108,11 +108,11 @@ pub(super) fn transform(
 ) -> AdminResult {
     operations::start(node, "checking the records", |node, reporter| async move {
         let (checking, checked) = (reporter.clone(), table.clone());
-        let tell = Arc::new(move |progress| checking.working("checking", &checked, progress));
-        transform::transform(&node, &table, shape, tell).await?;
+        let on_progress = Arc::new(move |progress| checking.working("checking", &checked, progress));
+        transform::transform(&node, &table, shape, on_progress).await?;
         if now {
-            let tell = |progress| reporter.working("rewriting", &table, progress);
-            transform::transformed(&node, &table, &tell).await?;
+            let on_progress = |progress| reporter.working("rewriting", &table, progress);
+            transform::transformed(&node, &table, &on_progress).await?;
         }
         Ok(Outcome::Done)
     })

@@ -10,11 +10,11 @@ use super::AdminError;
 use super::protocol::{AdminReply, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, TableRef};
 use super::response::{no_table, replica};
 use super::watch_request::{
-    WATCH_WAIT_MAX_MS, WatchPage, WatchPlace, WatchRecords, WatchRequest, WatchScope, WatchedChange,
+    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
 use crate::events::{
-    ChangeKind, ClusterPosition, Feed, Given, MemberEvent, Selector, SubscribeError, check_followed,
+    ChangeKind, ClusterPosition, Feed, MemberEvent, SelectedChange, Selector, SubscribeError, check_followed,
 };
 use crate::node::shared::NodeShared;
 use crate::runtime;
@@ -22,22 +22,22 @@ use crate::runtime;
 pub(super) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Result<AdminReply, AdminError> {
     let replica = replica(node)?;
     let view = replica.store.view();
-    let Some(place) = request.after else {
+    let Some(cursor) = request.after else {
         check_there(&view, &request.scope)?;
         let position = ClusterPosition::new(view.system(), view.applied());
-        return Ok(AdminReply::Watched(page(WatchPlace { position, given: 0 })));
+        return Ok(AdminReply::Watched(page(WatchCursor { position, given: 0 })));
     };
     let mut feed = Feed::new(&replica, selector(&view, &request.scope));
     // The replica may be stopped while this waits, so no reference to it or its view is held.
     drop((view, replica));
     let deadline = runtime::now() + runtime::ms(u64::from(request.wait_ms.min(WATCH_WAIT_MAX_MS)));
-    feed.resume(place.position, deadline).await.map_err(refusal)?;
-    match runtime::until(deadline, fill(&mut feed, place)).await {
+    feed.resume(cursor.position, deadline).await.map_err(refusal)?;
+    match runtime::until(deadline, fill(&mut feed, cursor)).await {
         Some(filled) => filled.map(AdminReply::Watched),
         None => {
-            // Changes outside the watched scope advance the place, too.
+            // Changes outside the watched scope advance the cursor, too.
             let next =
-                if place.given == 0 { WatchPlace { position: feed.position(), given: 0 } } else { place };
+                if cursor.given == 0 { WatchCursor { position: feed.position(), given: 0 } } else { cursor };
             // If the table was dropped before the cursor, no change after the cursor reports that.
             check_there(&super::response::replica(node)?.store.view(), &request.scope)?;
             Ok(AdminReply::Watched(page(next)))
@@ -45,14 +45,14 @@ pub(super) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Resu
     }
 }
 
-fn page(next: WatchPlace) -> WatchPage {
+fn page(next: WatchCursor) -> WatchPage {
     WatchPage { changes: Vec::new(), next, ended: false }
 }
 
 /// Waits for a first change and adds those that are available without waiting, up to the size of a page.
-async fn fill(feed: &mut Feed, place: WatchPlace) -> Result<WatchPage, AdminError> {
-    let mut page = page(place);
-    for _ in 0..place.given {
+async fn fill(feed: &mut Feed, cursor: WatchCursor) -> Result<WatchPage, AdminError> {
+    let mut page = page(cursor);
+    for _ in 0..cursor.given {
         if feed.next().await.map_err(refusal)?.is_none() {
             page.ended = true;
             return Ok(page);
@@ -70,8 +70,8 @@ async fn fill(feed: &mut Feed, place: WatchPlace) -> Result<WatchPage, AdminErro
         let change = watched(&given, feed.position())?;
         bytes += change.old.as_ref().map_or(0, String::len) + change.new.as_ref().map_or(0, String::len);
         page.next = match given.more {
-            true => WatchPlace { given: page.next.given + 1, ..page.next },
-            false => WatchPlace { position: feed.position(), given: 0 },
+            true => WatchCursor { given: page.next.given + 1, ..page.next },
+            false => WatchCursor { position: feed.position(), given: 0 },
         };
         page.changes.push(change);
     }
@@ -136,7 +136,7 @@ fn refusal(error: SubscribeError) -> AdminError {
     }
 }
 
-fn watched(given: &Given, position: ClusterPosition) -> Result<WatchedChange, AdminError> {
+fn watched(given: &SelectedChange, position: ClusterPosition) -> Result<WatchedChange, AdminError> {
     let change = &given.change;
     let unreadable =
         |error: &dyn std::fmt::Display| AdminError::internal(format!("a changed record: {error}"));

@@ -18,7 +18,7 @@ pub struct WatchRequest {
     /// What to watch.
     pub scope: WatchScope,
     /// Where to begin; absent: now. The node then answers at once, without changes.
-    pub after: Option<WatchPlace>,
+    pub after: Option<WatchCursor>,
     /// How long to wait for a change, in milliseconds; at most [`WATCH_WAIT_MAX_MS`].
     pub wait_ms: u32,
 }
@@ -54,9 +54,9 @@ pub enum WatchRecords {
     Prefix(Bytes),
 }
 
-/// A place in the changes. It means the same on every node of the cluster.
+/// A cursor into the changes. It means the same on every node of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WatchPlace {
+pub struct WatchCursor {
     /// Every watched change up to this position has been given.
     pub position: ClusterPosition,
     /// How many watched changes after this position were given, too; all of them have the same log index.
@@ -69,7 +69,7 @@ pub struct WatchPage {
     /// The changes; none if nothing has changed in time.
     pub changes: Vec<WatchedChange>,
     /// Where to continue.
-    pub next: WatchPlace,
+    pub next: WatchCursor,
     /// The table, or the node's copy of it, was deleted: no more changes follow.
     pub ended: bool,
 }

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use tabularaft_store::{BackupFile, BackupReader};
 use tokio::sync::mpsc;
 
-use super::asked::Asked;
+use super::endpoint::Endpoint;
 use super::error::BackupFailure;
 use super::feed::{self, Pull, WAITING_MAX};
 use super::options::{BackupOptions, RestoreOptions};
 use super::report::{BackupReport, RestoreReport};
-use super::restore::{self, Tell};
+use super::restore::{self, OnProgress};
 use super::take;
 use crate::admin::AdminClient;
 use crate::admin::protocol::{OperationStatus, ReadMode};
@@ -60,7 +60,7 @@ impl Node {
         file: impl AsRef<Path>,
         options: &BackupOptions,
     ) -> Result<BackupReport, BackupFailure> {
-        to_file(Asked::Here(&self.inner), file.as_ref(), options, &mut |_| {}).await
+        to_file(Endpoint::Local(&self.inner), file.as_ref(), options, &mut |_| {}).await
     }
 
     /// As [`Node::backup`], to any writer, which is returned with the report. It is written to on a separate
@@ -78,7 +78,7 @@ impl Node {
         out: W,
         options: &BackupOptions,
     ) -> Result<(W, BackupReport), BackupFailure> {
-        take::take(Asked::Here(&self.inner), "the backup".to_owned(), out, options, &mut |_| {}).await
+        take::take(Endpoint::Local(&self.inner), "the backup".to_owned(), out, options, &mut |_| {}).await
     }
 
     /// Restores tables of a backup into this node's cluster, which may have other nodes and node names than the
@@ -101,7 +101,7 @@ impl Node {
         file: impl AsRef<Path>,
         options: &RestoreOptions,
     ) -> Result<RestoreReport, BackupFailure> {
-        from_file(Asked::Here(&self.inner), file.as_ref(), options, false, &mut |_| {}).await
+        from_file(Endpoint::Local(&self.inner), file.as_ref(), options, false, &mut |_| {}).await
     }
 
     /// Copies a table from another cluster; `source` is connected to one of its nodes. Otherwise as
@@ -120,7 +120,7 @@ impl Node {
         table: &TableName,
         options: &RestoreOptions,
     ) -> Result<RestoreReport, BackupFailure> {
-        import(Asked::Here(&self.inner), source, table, options, &mut |_| {}).await
+        import(Endpoint::Local(&self.inner), source, table, options, &mut |_| {}).await
     }
 }
 
@@ -139,7 +139,7 @@ impl AdminClient {
         options: &BackupOptions,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<BackupReport, BackupFailure> {
-        to_file(Asked::There(self), file, options, &mut progress).await
+        to_file(Endpoint::Remote(self), file, options, &mut progress).await
     }
 
     /// Restores tables of a local backup file into the node's cluster; see [`Node::restore`].
@@ -156,7 +156,7 @@ impl AdminClient {
         options: &RestoreOptions,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<RestoreReport, BackupFailure> {
-        from_file(Asked::There(self), file, options, false, &mut progress).await
+        from_file(Endpoint::Remote(self), file, options, false, &mut progress).await
     }
 
     /// Checks the file and reports what a restore would do, without doing it.
@@ -172,7 +172,7 @@ impl AdminClient {
         file: &Path,
         options: &RestoreOptions,
     ) -> Result<RestoreReport, BackupFailure> {
-        from_file(Asked::There(self), file, options, true, &mut |_| {}).await
+        from_file(Endpoint::Remote(self), file, options, true, &mut |_| {}).await
     }
 
     /// Copies a table of the cluster of `source` into the node's cluster; see [`Node::import`].
@@ -190,7 +190,7 @@ impl AdminClient {
         options: &RestoreOptions,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<RestoreReport, BackupFailure> {
-        import(Asked::There(self), source, table, options, &mut progress).await
+        import(Endpoint::Remote(self), source, table, options, &mut progress).await
     }
 }
 
@@ -207,14 +207,14 @@ impl BackupReport {
 }
 
 async fn to_file(
-    asked: Asked<'_>,
+    endpoint: Endpoint<'_>,
     path: &Path,
     options: &BackupOptions,
-    tell: Tell<'_>,
+    on_progress: OnProgress<'_>,
 ) -> Result<BackupReport, BackupFailure> {
     let created = path.to_owned();
     let file = blocking(move || BackupFile::create(&created)).await??;
-    let (file, report) = take::take(asked, path.display().to_string(), file, options, tell).await?;
+    let (file, report) = take::take(endpoint, path.display().to_string(), file, options, on_progress).await?;
     blocking(move || file.finish()).await??;
     Ok(report)
 }
@@ -222,35 +222,35 @@ async fn to_file(
 /// The unsafe order is to load records while the file is being read: damage at its end is then found only after
 /// much work. So the whole file is checked first.
 async fn from_file(
-    asked: Asked<'_>,
+    endpoint: Endpoint<'_>,
     path: &Path,
     options: &RestoreOptions,
     dry_run: bool,
-    tell: Tell<'_>,
+    on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let checked: PathBuf = path.to_owned();
     let report = blocking(move || BackupReport::of_file(&checked)).await??;
     let (items, taken) = mpsc::channel(WAITING_MAX);
     let feeding = feed::from_file(path.to_owned(), items);
     if dry_run {
-        return futures::join!(feeding, restore::dry_run(asked, taken, options)).1;
+        return futures::join!(feeding, restore::dry_run(endpoint, taken, options)).1;
     }
-    let restoring = restore::restore(asked, taken, options, report.records, tell);
+    let restoring = restore::restore(endpoint, taken, options, report.records, on_progress);
     futures::join!(feeding, restoring).1
 }
 
 async fn import(
-    asked: Asked<'_>,
+    endpoint: Endpoint<'_>,
     source: &AdminClient,
     table: &TableName,
     options: &RestoreOptions,
-    tell: Tell<'_>,
+    on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
-    let pull = Pull::begin(Asked::There(source), vec![table.clone()], ReadMode::Linearizable).await?;
+    let pull = Pull::begin(Endpoint::Remote(source), vec![table.clone()], ReadMode::Linearizable).await?;
     let (records_total, name) = (pull.records_total, format!("what {} sent", source.address()));
     let (items, taken) = mpsc::channel(WAITING_MAX);
     let feeding = feed::from_node(pull, name, items);
-    let restoring = restore::restore(asked, taken, options, records_total, tell);
+    let restoring = restore::restore(endpoint, taken, options, records_total, on_progress);
     futures::join!(feeding, restoring).1
 }
 

@@ -9,7 +9,7 @@ use tabularaft_schema::TableName;
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem};
 use tokio::sync::mpsc;
 
-use super::asked::{Asked, unexpected};
+use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
 use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
 use crate::runtime;
@@ -25,7 +25,7 @@ const READ_BYTES: u64 = 256 * 1024;
 
 /// A backup that is read from a node.
 pub(super) struct Pull<'a> {
-    asked: Asked<'a>,
+    endpoint: Endpoint<'a>,
     backup: u64,
     next: u64,
     /// How many records there are in all.
@@ -42,13 +42,13 @@ pub(super) struct Pulled {
 
 impl<'a> Pull<'a> {
     pub(super) async fn begin(
-        asked: Asked<'a>,
+        endpoint: Endpoint<'a>,
         tables: Vec<TableName>,
         read: ReadMode,
     ) -> Result<Self, BackupFailure> {
-        match asked.ask(AdminRequest::BackupBegin { tables, read }).await? {
+        match endpoint.ask(AdminRequest::BackupBegin { tables, read }).await? {
             AdminReply::BackupBegun { backup, records_total } => {
-                Ok(Self { asked, backup, next: 0, records_total })
+                Ok(Self { endpoint, backup, next: 0, records_total })
             }
             other => Err(unexpected(&other).into()),
         }
@@ -56,7 +56,7 @@ impl<'a> Pull<'a> {
 
     pub(super) async fn next(&mut self) -> Result<Pulled, BackupFailure> {
         let request = AdminRequest::BackupRead { backup: self.backup, part: self.next };
-        match self.asked.ask(request).await? {
+        match self.endpoint.ask(request).await? {
             AdminReply::BackupPart { bytes, records, last } => {
                 self.next += 1;
                 Ok(Pulled { bytes, records, last })
@@ -67,7 +67,7 @@ impl<'a> Pull<'a> {
 
     /// Asks the node to release the view. If the request is lost, the node releases it after a timeout.
     pub(super) async fn end(self) {
-        let _ = self.asked.ask(AdminRequest::BackupEnd { backup: self.backup }).await;
+        let _ = self.endpoint.ask(AdminRequest::BackupEnd { backup: self.backup }).await;
     }
 }
 
@@ -75,7 +75,7 @@ impl Drop for Pull<'_> {
     /// Releases the view if the local node holds it. A dropped future cannot send a request to a remote node,
     /// which releases the view after a timeout.
     fn drop(&mut self) {
-        self.asked.forget_backup(self.backup);
+        self.endpoint.forget_backup(self.backup);
     }
 }
 
@@ -118,8 +118,8 @@ pub(super) async fn from_file(path: PathBuf, items: ItemSender) {
     loop {
         let read = runtime::blocking(move || reading.some().map(|some| (reading, some)));
         let some = match read.await {
-            Ok(Ok((going_on, some))) => {
-                reading = going_on;
+            Ok(Ok((rest, some))) => {
+                reading = rest;
                 some
             }
             Ok(Err(error)) => return drop(items.send(Err(error.into())).await),

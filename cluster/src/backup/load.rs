@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use tabularaft_store::BackupRecord;
 
-use super::asked::Asked;
+use super::endpoint::Endpoint;
 use crate::admin::protocol::{AdminRequest, TableRef};
 use crate::admin::{AdminError, AdminErrorKind};
 use crate::runtime;
@@ -16,18 +16,18 @@ const UNDER_WAY_MAX: usize = 4;
 const BATCH_RECORDS: usize = 1_000;
 const BATCH_BYTES: usize = 256 * 1024;
 /// How long a batch is retried, for example while the cluster has no leader.
-const PATIENCE_MS: u64 = 60_000;
+const GIVE_UP_MS: u64 = 60_000;
 const RETRY_MS: u64 = 100;
 
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
-    asked: Asked<'a>,
+    endpoint: Endpoint<'a>,
     under_way: FuturesUnordered<BoxFuture<'a, Result<(), AdminError>>>,
 }
 
 impl<'a> Loader<'a> {
-    pub(super) fn new(asked: Asked<'a>) -> Self {
-        Self { asked, under_way: FuturesUnordered::new() }
+    pub(super) fn new(endpoint: Endpoint<'a>) -> Self {
+        Self { endpoint, under_way: FuturesUnordered::new() }
     }
 
     /// Takes records to write; waits while too many are under way.
@@ -63,16 +63,16 @@ impl<'a> Loader<'a> {
                 written?;
             }
         }
-        self.under_way.push(Box::pin(write(self.asked, table.clone(), records)));
+        self.under_way.push(Box::pin(write(self.endpoint, table.clone(), records)));
         Ok(())
     }
 }
 
 /// Writes one batch, with retries. No other client writes to a hidden table, so writing a record twice is harmless
 /// there; a merge may overwrite concurrent writes in any case.
-async fn write(asked: Asked<'_>, table: TableRef, records: Vec<Bytes>) -> Result<(), AdminError> {
-    let give_up = runtime::now() + runtime::ms(PATIENCE_MS);
-    let put = || asked.ask(AdminRequest::PutMany { table: table.clone(), records: records.clone() });
+async fn write(endpoint: Endpoint<'_>, table: TableRef, records: Vec<Bytes>) -> Result<(), AdminError> {
+    let give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
+    let put = || endpoint.ask(AdminRequest::PutMany { table: table.clone(), records: records.clone() });
     runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, put).await.map(drop)
 }
 

@@ -6,7 +6,7 @@
 //! node's process or in an operator's tool.
 
 mod api;
-mod asked;
+mod endpoint;
 mod error;
 mod feed;
 mod load;

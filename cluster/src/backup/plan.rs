@@ -21,7 +21,7 @@ pub(super) struct Existing {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Planned {
     /// Its place in the backup.
-    pub(super) place: usize,
+    pub(super) position: usize,
     /// Its definition under its new name.
     pub(super) def: TableDef,
     pub(super) how: How,
@@ -70,7 +70,7 @@ pub(super) fn plan(
     let mut names = BTreeSet::new();
     let wanted = |name: &TableName| options.tables.is_empty() || options.tables.contains(name);
     let mut planned = Vec::new();
-    for (place, table) in tables.iter().enumerate().filter(|(_, table)| wanted(&table.def.name)) {
+    for (position, table) in tables.iter().enumerate().filter(|(_, table)| wanted(&table.def.name)) {
         let name = options.into.get(&table.def.name).unwrap_or(&table.def.name).clone();
         name.check_not_reserved()?;
         if !names.insert(name.clone()) {
@@ -78,7 +78,7 @@ pub(super) fn plan(
         }
         let def = TableDef { name, ..TableDef::clone(&table.def) };
         let how = how(table, &def, existing.get(&def.name), options.on_existing)?;
-        planned.push(Planned { place, def, how });
+        planned.push(Planned { position, def, how });
     }
     Ok(planned)
 }
@@ -194,7 +194,7 @@ mod tests {
         let mut options = RestoreOptions { tables: vec![name("b")], ..RestoreOptions::default() };
         options.into.insert(name("b"), name("c"));
         let planned = plan(&backed_up(&["a", "b"]), &holding("b", 5), &options).unwrap();
-        assert_eq!((planned.len(), planned[0].place, planned[0].def.name.as_str()), (1, 1, "c"));
+        assert_eq!((planned.len(), planned[0].position, planned[0].def.name.as_str()), (1, 1, "c"));
 
         options.tables.push(name("x"));
         let refused = plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &options).unwrap_err();

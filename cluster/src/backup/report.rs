@@ -92,9 +92,9 @@ impl BackupReport {
         end: BackupSummary,
     ) -> Self {
         let summary =
-            |place: usize| summaries.iter().find(|(at, _)| *at == place).map(|(_, summary)| *summary);
-        let report = |(place, table): (usize, &BackupTable)| {
-            let summary = summary(place);
+            |position: usize| summaries.iter().find(|(at, _)| *at == position).map(|(_, summary)| *summary);
+        let report = |(position, table): (usize, &BackupTable)| {
+            let summary = summary(position);
             BackupTableReport {
                 table: table.def.name.clone(),
                 records: summary.map(|summary| summary.content.records),

@@ -10,7 +10,7 @@ use tabularaft_schema::{TableDef, TableId, TableName, TableOption, TableOptions}
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, ContentDigest, TableSummary};
 
 use super::RESTORING_PREFIX;
-use super::asked::{Asked, unexpected};
+use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
 use super::feed::Items;
 use super::load::Loader;
@@ -22,11 +22,11 @@ use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, TableRef
 use crate::progress::Progress;
 
 /// Receives the progress.
-pub(super) type Tell<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
+pub(super) type OnProgress<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
 
 /// A restore that is under way.
 struct Restore<'a> {
-    asked: Asked<'a>,
+    endpoint: Endpoint<'a>,
     planned: Vec<Planned>,
     /// Where the records of each planned table go, by its place in the backup.
     targets: BTreeMap<usize, TableRef>,
@@ -35,18 +35,18 @@ struct Restore<'a> {
 
 /// Restores the tables in `items`.
 pub(super) async fn restore(
-    asked: Asked<'_>,
+    endpoint: Endpoint<'_>,
     mut items: Items,
     options: &RestoreOptions,
     records_total: u64,
-    tell: Tell<'_>,
+    on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let Definitions { header, tables, first } = definitions(&mut items).await?;
-    let planned = plan(&tables, &existing(asked).await?, options)?;
-    let mut restore = Restore { asked, planned, targets: BTreeMap::new(), summaries: BTreeMap::new() };
+    let planned = plan(&tables, &existing(endpoint).await?, options)?;
+    let mut restore = Restore { endpoint, planned, targets: BTreeMap::new(), summaries: BTreeMap::new() };
     let done = async {
         restore.create().await?;
-        restore.load(first, &mut items, records_total, tell).await?;
+        restore.load(first, &mut items, records_total, on_progress).await?;
         restore.compare().await?;
         restore.put_into_use().await
     };
@@ -58,12 +58,12 @@ pub(super) async fn restore(
 
 /// What a restore of these items would do.
 pub(super) async fn dry_run(
-    asked: Asked<'_>,
+    endpoint: Endpoint<'_>,
     mut items: Items,
     options: &RestoreOptions,
 ) -> Result<RestoreReport, BackupFailure> {
     let Definitions { header, tables, mut first } = definitions(&mut items).await?;
-    let planned = plan(&tables, &existing(asked).await?, options)?;
+    let planned = plan(&tables, &existing(endpoint).await?, options)?;
     let mut summaries = BTreeMap::new();
     while let Some(item) = first {
         if let BackupItem::TableEnd { table, summary } = item {
@@ -71,7 +71,7 @@ pub(super) async fn dry_run(
         }
         first = items.recv().await.transpose()?;
     }
-    let restore = Restore { asked, planned, targets: BTreeMap::new(), summaries };
+    let restore = Restore { endpoint, planned, targets: BTreeMap::new(), summaries };
     Ok(restore.report(&header, &tables, true))
 }
 
@@ -97,13 +97,13 @@ async fn definitions(items: &mut Items) -> Result<Definitions, BackupFailure> {
     }
 }
 
-async fn existing(asked: Asked<'_>) -> Result<BTreeMap<TableName, Existing>, BackupFailure> {
-    let AdminReply::Tables(summaries) = asked.ask(AdminRequest::TableList).await? else {
+async fn existing(endpoint: Endpoint<'_>) -> Result<BTreeMap<TableName, Existing>, BackupFailure> {
+    let AdminReply::Tables(summaries) = endpoint.ask(AdminRequest::TableList).await? else {
         return Err(BackupFailure::Panicked);
     };
     let mut existing = BTreeMap::new();
     for summary in summaries {
-        match asked.ask(AdminRequest::TableInfo { table: summary.name.clone() }).await {
+        match endpoint.ask(AdminRequest::TableInfo { table: summary.name.clone() }).await {
             Ok(AdminReply::Table(info)) => {
                 let found = Existing { id: info.id, def: info.def, records: summary.records };
                 existing.insert(summary.name, found);
@@ -125,11 +125,11 @@ impl Restore<'_> {
                 How::DefinitionOnly { .. } => {}
                 How::Merge { to } => {
                     let target = TableRef { name: planned.def.name.clone(), id: to };
-                    self.targets.insert(planned.place, target);
+                    self.targets.insert(planned.position, target);
                 }
                 How::Load { .. } | How::LoadIfEmpty { .. } => {
                     let target = self.create_hidden(&planned.def).await?;
-                    self.targets.insert(planned.place, target);
+                    self.targets.insert(planned.position, target);
                 }
             }
         }
@@ -138,13 +138,13 @@ impl Restore<'_> {
 
     async fn create_hidden(&self, def: &TableDef) -> Result<TableRef, BackupFailure> {
         let name = hidden_name(&def.name);
-        match self.asked.ask(AdminRequest::TableDrop { table: name.clone() }).await {
+        match self.endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
             Ok(_) => tracing::info!(table = %name, "what an interrupted restore left behind is dropped"),
             Err(error) if matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => {}
             Err(error) => return Err(error.into()),
         }
         let def = TableDef { name: name.clone(), options: while_loading(&def.options), ..def.clone() };
-        match self.asked.ask(AdminRequest::TableCreateReserved { def }).await? {
+        match self.endpoint.ask(AdminRequest::TableCreateReserved { def }).await? {
             AdminReply::TableCreated { id, .. } => Ok(TableRef { name, id }),
             other => Err(unexpected(&other).into()),
         }
@@ -155,9 +155,9 @@ impl Restore<'_> {
         first: Option<BackupItem>,
         items: &mut Items,
         records_total: u64,
-        tell: Tell<'_>,
+        on_progress: OnProgress<'_>,
     ) -> Result<(), BackupFailure> {
-        let mut loader = Loader::new(self.asked);
+        let mut loader = Loader::new(self.endpoint);
         let mut done = Progress::of_records(0, records_total);
         let mut next = first;
         while let Some(item) = next {
@@ -168,7 +168,7 @@ impl Restore<'_> {
                     if let Some(target) = self.targets.get(&table) {
                         loader.push(target, records).await?;
                     }
-                    tell(&OperationStatus::running("loading", done));
+                    on_progress(&OperationStatus::running("loading", done));
                 }
                 BackupItem::TableEnd { table, summary } => {
                     self.summaries.insert(table, summary);
@@ -178,19 +178,21 @@ impl Restore<'_> {
             next = items.recv().await.transpose()?;
         }
         loader.finish().await?;
-        tell(&OperationStatus::running("comparing", done));
+        on_progress(&OperationStatus::running("comparing", done));
         Ok(())
     }
 
     /// Compares the digest of each hidden table with that in the backup.
     async fn compare(&self) -> Result<(), BackupFailure> {
         for planned in self.planned.iter().filter(|planned| planned.how.loads()) {
-            let Some(target) = self.targets.get(&planned.place) else { continue };
-            let found = match self.asked.ask(AdminRequest::ContentDigest { table: target.clone() }).await? {
+            let Some(target) = self.targets.get(&planned.position) else { continue };
+            let found = match self.endpoint.ask(AdminRequest::ContentDigest { table: target.clone() }).await?
+            {
                 AdminReply::ContentDigest(found) => found,
                 other => return Err(unexpected(&other).into()),
             };
-            let expected = self.summaries.get(&planned.place).map_or(ContentDigest::default(), |s| s.content);
+            let expected =
+                self.summaries.get(&planned.position).map_or(ContentDigest::default(), |s| s.content);
             if found != expected {
                 let said = |digest: ContentDigest| format!("{} records with digest {digest}", digest.records);
                 let (expected, found) = (said(expected), said(found));
@@ -204,7 +206,7 @@ impl Restore<'_> {
     async fn put_into_use(&self) -> Result<(), BackupFailure> {
         for planned in &self.planned {
             if planned.how == (How::DefinitionOnly { exists: false }) {
-                self.asked.ask(AdminRequest::TableCreate { def: planned.def.clone() }).await?;
+                self.endpoint.ask(AdminRequest::TableCreate { def: planned.def.clone() }).await?;
             }
         }
         let swaps: Vec<TableSwap> = self.planned.iter().filter_map(|planned| self.swap(planned)).collect();
@@ -214,14 +216,14 @@ impl Restore<'_> {
         };
         let empty: Vec<TableId> = self.planned.iter().filter_map(still_empty).collect();
         if !swaps.is_empty() {
-            self.asked.ask(AdminRequest::SwapTables { swaps, empty }).await?;
+            self.endpoint.ask(AdminRequest::SwapTables { swaps, empty }).await?;
         }
         Ok(())
     }
 
     fn swap(&self, planned: &Planned) -> Option<TableSwap> {
         let (loads, replaces) = (planned.how.loads(), planned.how.replaces());
-        let table = self.targets.get(&planned.place).filter(|_| loads)?.clone();
+        let table = self.targets.get(&planned.position).filter(|_| loads)?.clone();
         let options = options_to_set(&planned.def.options);
         Some(TableSwap { table, takes: planned.def.name.clone(), replaces, options })
     }
@@ -230,8 +232,8 @@ impl Restore<'_> {
     async fn undo(&self, cause: BackupFailure) -> BackupFailure {
         let mut left = Vec::new();
         for planned in self.planned.iter().filter(|planned| planned.how.loads()) {
-            let Some(target) = self.targets.get(&planned.place) else { continue };
-            match self.asked.ask(AdminRequest::TableDrop { table: target.name.clone() }).await {
+            let Some(target) = self.targets.get(&planned.position) else { continue };
+            match self.endpoint.ask(AdminRequest::TableDrop { table: target.name.clone() }).await {
                 Ok(_) => {}
                 Err(error) if matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => {}
                 Err(_) => left.push(target.name.to_string()),
@@ -252,11 +254,11 @@ impl Restore<'_> {
                 How::DefinitionOnly { exists: false } => Restored::DefinitionOnly,
                 How::DefinitionOnly { exists: true } => Restored::Kept,
             };
-            let summary = self.summaries.get(&planned.place);
+            let summary = self.summaries.get(&planned.position);
             let loaded = planned.how.loads();
             let records = loaded || matches!(planned.how, How::Merge { .. });
             Some(RestoredTable {
-                table: tables.get(planned.place)?.def.name.clone(),
+                table: tables.get(planned.position)?.def.name.clone(),
                 into: planned.def.name.clone(),
                 outcome,
                 records: summary.filter(|_| records).map_or(0, |summary| summary.content.records),

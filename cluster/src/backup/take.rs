@@ -4,7 +4,7 @@ use std::io::Write;
 
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem, BackupTable, TableSummary};
 
-use super::asked::Asked;
+use super::endpoint::Endpoint;
 use super::error::BackupFailure;
 use super::feed::Pull;
 use super::options::BackupOptions;
@@ -16,13 +16,13 @@ use crate::runtime;
 /// Takes a backup and writes its bytes to `out`, each part while the next one is being fetched. Checksums and
 /// digests are verified before this returns.
 pub(super) async fn take<W: Write + Send + 'static>(
-    asked: Asked<'_>,
+    endpoint: Endpoint<'_>,
     name: String,
     out: W,
     options: &BackupOptions,
     progress: &mut (dyn FnMut(&OperationStatus) + Send),
 ) -> Result<(W, BackupReport), BackupFailure> {
-    let mut pull = Pull::begin(asked, options.tables.clone(), options.read).await?;
+    let mut pull = Pull::begin(endpoint, options.tables.clone(), options.read).await?;
     let taken = take_parts(&mut pull, Writing::new(name, out), progress).await;
     pull.end().await;
     taken

@@ -8,7 +8,7 @@ use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest};
 
 use super::message::{BulkAnswer, BulkCall, OfferedTable};
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::rpc::client::Peers;
 use crate::rpc::error::PeerError;
 use crate::rpc::message::{self, GROUP};
@@ -18,16 +18,16 @@ use crate::transport::{Lane, Order};
 
 const CHUNK_BYTES: u32 = 256 * 1024;
 /// How long to wait for a chunk while no part of it arrives, before the request is sent again.
-const CHUNK_PATIENCE: Duration = Duration::from_secs(20);
+const CHUNK_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a source may be unreachable before the copy fails.
-const PATIENCE: Duration = Duration::from_secs(5);
+const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
 /// The longest that a source may take to apply the requested index, or to compute the digest of a table.
 const SLOW_CALL: Duration = Duration::from_secs(120);
 
 /// Why a copy failed. What was received so far is discarded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CopyError {
-    #[error("the source {address} is out of reach: {source}")]
+    #[error("the source {address} is unreachable: {source}")]
     Source { address: String, source: PeerError },
     #[error("the source {address} no longer holds the view that was copied from")]
     ViewGone { address: String },
@@ -76,11 +76,11 @@ impl OpenedCopy {
         &self,
         table: &OfferedTable,
         mut builder: TableBuilder,
-        tell: &Tell<'_>,
+        on_progress: &OnProgress<'_>,
     ) -> Result<LoadedTable, CopyError> {
         let mut progress =
             Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
-        tell(progress);
+        on_progress(progress);
         let mut arrived = Some(self.chunk(table.id, None).await?);
         while let Some((chunk, next)) = arrived {
             progress.bytes += chunk.len() as u64;
@@ -92,7 +92,7 @@ impl OpenedCopy {
             let (taken, following) = tokio::join!(take, self.chunk_after(table.id, next));
             (builder, progress.records) = taken?;
             arrived = following?;
-            tell(progress);
+            on_progress(progress);
         }
         // The source reads all its records for the digest while this node builds the table.
         let (built, digest) = tokio::join!(blocking(move || builder.build()), self.digest(table.id));
@@ -112,14 +112,14 @@ impl OpenedCopy {
     pub(crate) async fn fetch_store(
         &self,
         store: &Arc<Store>,
-        tell: &(dyn Fn(&TableName, Progress) + Send + Sync),
+        on_progress: &(dyn Fn(&TableName, Progress) + Send + Sync),
     ) -> Result<Staging, CopyError> {
         let (opened, image) = (Arc::clone(store), self.image.clone());
         let mut staging = blocking(move || opened.begin_install(&image)).await?;
         for held in staging.tables() {
             let Some(offered) = self.offers(held.id) else { continue };
-            let tell = |progress| tell(&held.def.name, progress);
-            let loaded = self.fetch(offered, staging.builder(held.id)?, &tell).await?;
+            let on_progress = |progress| on_progress(&held.def.name, progress);
+            let loaded = self.fetch(offered, staging.builder(held.id)?, &on_progress).await?;
             staging.add(loaded)?;
         }
         Ok(staging)
@@ -132,7 +132,7 @@ impl OpenedCopy {
         cursor: Option<Bytes>,
     ) -> Result<(Bytes, Option<Bytes>), CopyError> {
         let call = BulkCall::Chunk { token: self.token, table, cursor, bytes_max: CHUNK_BYTES };
-        match self::call(&self.peers, &self.address, &call, CHUNK_PATIENCE).await? {
+        match self::call(&self.peers, &self.address, &call, CHUNK_IDLE_TIMEOUT).await? {
             BulkAnswer::Chunk { chunk, next } => Ok((chunk, next)),
             other => Err(unexpected(&self.address, other)),
         }
@@ -161,9 +161,9 @@ impl OpenedCopy {
     /// Asks the source to release the view. If the request is lost, the source releases it after a timeout.
     pub(crate) async fn close(self) {
         let call = BulkCall::Close { token: self.token };
-        let patience = Duration::from_secs(1);
-        let closing = once(&self.peers, &self.address, &call, patience);
-        let _ = runtime::within(patience, closing).await;
+        let timeout = Duration::from_secs(1);
+        let closing = once(&self.peers, &self.address, &call, timeout);
+        let _ = runtime::within(timeout, closing).await;
     }
 }
 
@@ -173,10 +173,10 @@ async fn call(
     peers: &Peers,
     address: &str,
     call: &BulkCall,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<BulkAnswer, CopyError> {
-    let give_up = runtime::now() + PATIENCE;
-    let attempt = || once(peers, address, call, patience);
+    let give_up = runtime::now() + GIVE_UP_AFTER;
+    let attempt = || once(peers, address, call, timeout);
     let answer = runtime::retry_until(give_up, runtime::ms(100), may_repeat, attempt).await;
     answer.map_err(|source| CopyError::Source { address: address.to_owned(), source })
 }
@@ -193,10 +193,10 @@ async fn once(
     peers: &Peers,
     address: &str,
     call: &BulkCall,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<BulkAnswer, PeerError> {
     let connection = peers.connect(address, Lane::Bulk, None).await?;
-    let answer = connection.call_patiently(message::encode(call)?, Order::Any, patience).await?;
+    let answer = connection.call_unless_idle(message::encode(call)?, Order::Any, timeout).await?;
     message::decode(&answer)
 }
 

@@ -69,7 +69,7 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
 }
 
 async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnswer {
-    if !replica.has_proven_place(term) {
+    if !replica.matches_quorum(term) {
         return BulkAnswer::Failed(
             "this node does not vote, and has had no recent contact with the leader: its data may differ from that of the voters"
                 .to_owned(),
@@ -110,7 +110,7 @@ fn chunk(view: &View, table: TableId, cursor: Option<Bytes>, bytes_max: u32, nod
     };
     match copy.chunk_after(cursor.as_deref(), bytes_max.min(CHUNK_BYTES_MAX) as usize) {
         Ok(chunk) => {
-            let chunk = simulation::remembered(node, chunk);
+            let chunk = simulation::chunk_to_send(node, chunk);
             BulkAnswer::Chunk { chunk: chunk.bytes, next: chunk.next.map(Bytes::from) }
         }
         Err(error) => BulkAnswer::Failed(error.to_string()),

@@ -13,7 +13,7 @@ use crate::runtime;
 const IDLE: Duration = Duration::from_secs(60);
 
 /// The held views by token, at most `limit` at once: each keeps overwritten records in memory.
-pub(crate) struct HeldViews<T = Arc<View>> {
+pub(crate) struct ViewLeases<T = Arc<View>> {
     limit: usize,
     held: Mutex<HashMap<u64, Held<T>>>,
 }
@@ -23,7 +23,7 @@ struct Held<T> {
     used: Instant,
 }
 
-impl<T: Clone> HeldViews<T> {
+impl<T: Clone> ViewLeases<T> {
     pub(crate) fn new(limit: usize) -> Self {
         Self { limit, held: Mutex::default() }
     }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tabularaft_schema::{Key, NodeName, Record, RecordError, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex, MemberChange, TableEvent};
 
-use super::feed::Given;
+use super::feed::SelectedChange;
 use crate::error::ReadError;
 
 /// One change. `R` is the record type, or [`AnyRecord`] in a subscription to all tables.
@@ -162,7 +162,7 @@ pub(crate) fn as_any(def: &Arc<TableDef>, bytes: &[u8]) -> Result<AnyRecord, Rea
 }
 
 impl<R> Change<R> {
-    pub(super) fn of(given: &Given, reading: Reading<R>) -> Result<Self, ReadError> {
+    pub(super) fn of(given: &SelectedChange, reading: Reading<R>) -> Result<Self, ReadError> {
         let change = &given.change;
         let def = change.def();
         let read = |record: Option<(&[u8], u64)>| {

@@ -40,7 +40,7 @@ pub(crate) struct Feed {
 }
 
 /// One selected change.
-pub(crate) struct Given {
+pub(crate) struct SelectedChange {
     /// Its log index.
     pub(crate) index: LogIndex,
     /// Another selected change of the same log index follows.
@@ -134,7 +134,7 @@ impl Feed {
     /// # Cancel safety
     ///
     /// Nothing is lost if the future is dropped.
-    pub(crate) async fn next(&mut self) -> Result<Option<Given>, SubscribeError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
         loop {
             // Marked as seen before reading: an entry that is published meanwhile notifies this task again.
             self.applied.borrow_and_update();
@@ -147,7 +147,7 @@ impl Feed {
     }
 
     /// The next change, if there is one already.
-    pub(crate) fn try_next(&mut self) -> Result<Option<Given>, SubscribeError> {
+    pub(crate) fn try_next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
         while !self.ended {
             if let Some(given) = self.give() {
                 return Ok(Some(given));
@@ -164,22 +164,22 @@ impl Feed {
         self.ended
     }
 
-    fn give(&mut self) -> Option<Given> {
+    fn give(&mut self) -> Option<SelectedChange> {
         loop {
             let entry = self.read.front()?;
-            let Some(place) = self.selected.pop_front() else {
+            let Some(at) = self.selected.pop_front() else {
                 self.after = Some(entry.position);
                 self.read.pop_front();
                 self.select();
                 continue;
             };
-            let change = entry.changes.get(place)?.clone();
+            let change = entry.changes.get(at)?.clone();
             let (position, more) = (entry.position, !self.selected.is_empty());
             self.ended = self.selector.ends_with(&change);
             if !more || self.ended {
                 self.after = Some(position);
             }
-            return Some(Given { index: position.log_index(), more: more && !self.ended, change });
+            return Some(SelectedChange { index: position.log_index(), more: more && !self.ended, change });
         }
     }
 
@@ -189,8 +189,8 @@ impl Feed {
             self.after = self.read_upto;
             return;
         };
-        let places = entry.changes.iter().enumerate().filter(|(_, change)| self.selector.wants(change));
-        self.selected = places.map(|(place, _)| place).collect();
+        let wanted = entry.changes.iter().enumerate().filter(|(_, change)| self.selector.wants(change));
+        self.selected = wanted.map(|(at, _)| at).collect();
     }
 
     /// Reads more of the history. False if there is nothing more at the moment.

@@ -24,7 +24,7 @@ mod table_events;
 pub(crate) use change::as_any;
 pub use change::{AnyRecord, Change, ChangeKind, MemberEvent};
 pub use error::SubscribeError;
-pub(crate) use feed::{Feed, Given};
+pub(crate) use feed::{Feed, SelectedChange};
 pub use position::{ClusterPosition, InvalidPosition};
 pub(crate) use selector::Selector;
 pub use subscription::Subscription;

@@ -10,15 +10,15 @@ use super::report::{self, ReportedState};
 use crate::error::{ReadError, TableError, WriteError};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::replica::Replica;
 use crate::runtime;
 use crate::write::Rejection;
 
-const LOOK_EVERY_MS: u64 = 20;
+const POLL_MS: u64 = 20;
 
 /// The state of an index that was added.
-enum Standing {
+enum BuildState {
     Active,
     Building,
     /// The index or its table was dropped.
@@ -76,9 +76,9 @@ impl Node {
         &self,
         table: &TableName,
         index: IndexDef,
-        tell: &(dyn Fn(Progress) + Send + Sync),
+        on_progress: &(dyn Fn(Progress) + Send + Sync),
     ) -> Result<(), TableError> {
-        add(&self.inner, table, index, tell).await
+        add(&self.inner, table, index, on_progress).await
     }
 
     /// Drops a secondary index.
@@ -113,7 +113,7 @@ impl Node {
     ) -> Result<(), ReadError> {
         let deadline = runtime::now() + timeout;
         let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
-        runtime::retry_until(deadline, runtime::ms(LOOK_EVERY_MS), ReadError::is_retryable, readable).await
+        runtime::retry_until(deadline, runtime::ms(POLL_MS), ReadError::is_retryable, readable).await
     }
 }
 
@@ -122,32 +122,32 @@ pub(crate) async fn add(
     node: &Arc<NodeShared>,
     table: &TableName,
     index: IndexDef,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<(), TableError> {
     let name = index.name.clone();
     let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
     node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
-        match standing(&replica, id, &name) {
-            Standing::Active => return Ok(()),
-            Standing::Gone => return Err(gone(table, &name)),
-            Standing::Building => {}
+        match build_state(&replica, id, &name) {
+            BuildState::Active => return Ok(()),
+            BuildState::Gone => return Err(gone(table, &name)),
+            BuildState::Building => {}
         }
-        if all_have_built(node, &replica, table, id, &name, tell).await? {
+        if all_have_built(node, &replica, table, id, &name, on_progress).await? {
             activate(node, table, &name).await?;
         } else {
-            runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
+            runtime::sleep(runtime::ms(POLL_MS)).await;
         }
     }
 }
 
-fn standing(replica: &Replica, table: TableId, index: &str) -> Standing {
+fn build_state(replica: &Replica, table: TableId, index: &str) -> BuildState {
     let view = replica.store.view();
     match view.schema().table_by_id(table) {
-        Some(known) if known.building.contains(index) => Standing::Building,
-        Some(known) if known.def.index(index).is_some() => Standing::Active,
-        _ => Standing::Gone,
+        Some(known) if known.building.contains(index) => BuildState::Building,
+        Some(known) if known.def.index(index).is_some() => BuildState::Active,
+        _ => BuildState::Gone,
     }
 }
 
@@ -158,7 +158,7 @@ async fn all_have_built(
     table: &TableName,
     id: TableId,
     index: &str,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<bool, TableError> {
     let mut furthest_behind: Option<Progress> = None;
     for (member, state) in report::of_members(replica, id, index).await {
@@ -177,7 +177,7 @@ async fn all_have_built(
         }
     }
     if let Some(progress) = furthest_behind {
-        tell(progress);
+        on_progress(progress);
     }
     Ok(furthest_behind.is_none())
 }

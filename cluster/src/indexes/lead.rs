@@ -29,16 +29,16 @@ impl Reconcile for IndexCompletion {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let building = building(replica);
-        self.built_since.retain(|place, _| building.iter().any(|(known, _)| known == place));
+        self.built_since.retain(|index, _| building.iter().any(|(known, _)| known == index));
         let next = if building.is_empty() { Next::OnChange } else { Next::Soon };
-        for (place, table) in building {
-            let states = report::of_members(replica, place.0, &place.1).await;
+        for (index, table) in building {
+            let states = report::of_members(replica, index.0, &index.1).await;
             if !states.iter().all(|(_, state)| *state == ReportedState::Ready) {
                 continue;
             }
-            let since = *self.built_since.entry(place.clone()).or_insert_with(runtime::now);
+            let since = *self.built_since.entry(index.clone()).or_insert_with(runtime::now);
             if runtime::now().saturating_duration_since(since) >= runtime::ms(ADDER_MS) {
-                finish(replica, &table, &place.1).await;
+                finish(replica, &table, &index.1).await;
             }
         }
         next
@@ -47,10 +47,10 @@ impl Reconcile for IndexCompletion {
 
 fn building(replica: &Replica) -> Vec<(IndexName, TableName)> {
     let view = replica.store.view();
-    let places = view.schema().tables().flat_map(|table| {
+    let indexes = view.schema().tables().flat_map(|table| {
         table.building.iter().map(|index| ((table.id, index.clone()), table.def.name.clone()))
     });
-    places.collect()
+    indexes.collect()
 }
 
 async fn finish(replica: &Arc<Replica>, table: &TableName, index: &str) {

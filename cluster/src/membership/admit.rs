@@ -6,7 +6,7 @@ use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::MemberChange;
 
 use super::leader_answer::{not_leader, refusal, write};
-use super::reachability::{lives, reach};
+use super::reachability::{is_alive, reach};
 use super::vote_changes::take_vote;
 use crate::raft::Peer;
 use crate::replica::Replica;
@@ -47,7 +47,7 @@ pub(crate) async fn admit(replica: &Arc<Replica>, applicant: Applicant) -> Answe
     let replaces = former.is_some();
     if let Some((former, member)) = &former {
         let former_address = &replica.peers.address_of(*former).unwrap_or_else(|| member.address.clone());
-        if lives(replica, *former, former_address).await {
+        if is_alive(replica, *former, former_address).await {
             return Answer::Failed(format!("the name {name} is taken by the node at {former_address}"));
         }
         if let Err(error) = take_vote(replica, raft, *former, false).await {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Fingerprint, NodeId, NodeName};
 
 use crate::error::Mismatch;
-use crate::membership::reachability::{lives, reach};
+use crate::membership::reachability::{is_alive, reach};
 use crate::replica::Replica;
 
 /// How long a joiner's address is tried.
@@ -81,7 +81,7 @@ pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> C
     }
     if let Some((id, member)) = namesake
         && let address = replica.peers.address_of(id).unwrap_or_else(|| member.address.clone())
-        && lives(replica, id, &address).await
+        && is_alive(replica, id, &address).await
     {
         return CheckReply::NameTaken { by: address };
     }

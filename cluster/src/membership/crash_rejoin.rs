@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! unsafe: n1, n2 hold entry 7 (n3 not yet) -> n1's machine crashes, forgets 7 -> n1 votes for n3 -> 7 is lost
-//! safe:   ... -> n1 does not vote, comes back under a new id -> only n2 can be elected -> 7 is there
+//! safe:   ... -> n1 does not vote, rejoins under a new id -> only n2 can be elected -> 7 is there
 //! ```
 //!
 //! The nodes start again together only if no majority without such a loss is left (`crash_rejoin_decision`), and
@@ -38,13 +38,13 @@ pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
         let heard = ask(&now).await;
         match verdict(now.node(), &heard) {
             Verdict::StartTogether { others_last } => {
-                node.home.settle_crash();
+                node.storage.clear_crash();
                 start_together(node, &now, others_last).await;
                 return;
             }
             // The rejoin discards the ram tables of this replica, so nodes that have just started copy them first.
-            Verdict::ComeBack(peer) if copying.is_awaited(&now, &peer).await => {}
-            Verdict::ComeBack(peer) => {
+            Verdict::Rejoin(peer) if copying.is_awaited(&now, &peer).await => {}
+            Verdict::Rejoin(peer) => {
                 // The rejoin stops this replica and with it this task, so it runs in a task of its own. It may be
                 // rejected before it has changed anything, so this task continues until it is stopped.
                 node.rejoin_later(peer);
@@ -80,12 +80,12 @@ impl Copying {
 
 async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_last: Option<Position>) {
     let own_last = replica.last_position();
-    let furthest = own_last >= others_last;
+    let is_most_up_to_date = own_last >= others_last;
     tracing::info!(
-        furthest,
+        is_most_up_to_date,
         "all voters are present after a crash of the machines, they start again together"
     );
-    let started = node.start_raft(replica, furthest).await;
+    let started = node.start_raft(replica, is_most_up_to_date).await;
     // An election may take long: this task must not keep a node alive that is no longer used.
     drop(node);
     if let Err(error) = started {

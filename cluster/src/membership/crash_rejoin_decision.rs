@@ -22,7 +22,7 @@ use crate::rpc::message::{Electorate, Presence};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     /// A majority without lost entries has a leader: rejoin through this member, under a new id.
-    ComeBack(String),
+    Rejoin(String),
     /// All voters are present, and those that have not crashed are no majority: start again together. The most
     /// up-to-date log of the others ends at `others_last`.
     StartTogether {
@@ -53,8 +53,8 @@ pub(crate) fn as_voter(voter: NodeId, answered: Presence) -> Presence {
 
 pub(crate) fn verdict(own: NodeId, heard: &Heard) -> Verdict {
     let mut all = heard.present.values();
-    if let Some((address, _)) = all.find(|(_, presence)| presence.leads && !presence.suspect) {
-        return Verdict::ComeBack(address.clone());
+    if let Some((address, _)) = all.find(|(_, presence)| presence.leads && !presence.crash_recovering) {
+        return Verdict::Rejoin(address.clone());
     }
     let (sets, electing) = (newest(&heard.electorates), newest(&heard.sound));
     let is_gone = |voter| heard.electorates.iter().any(|electorate| electorate.gone.contains(&voter));
@@ -92,7 +92,7 @@ mod tests {
         let present = others.iter().map(|(id, crashed, leads, last)| {
             let presence = Presence {
                 node: *id,
-                suspect: *crashed,
+                crash_recovering: *crashed,
                 crashed: *crashed,
                 stopping: false,
                 leader: leads.then(|| (*id, format!("p{id}"))),
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn a_crashed_node_comes_back_through_the_member_that_leads() {
         let heard = heard(&[&[1, 2, 3]], &[(2, false, false, 7), (3, false, true, 7)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::ComeBack("p3".to_owned()));
+        assert_eq!(verdict(SUSPECT, &heard), Verdict::Rejoin("p3".to_owned()));
     }
 
     #[test]
@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn a_node_comes_back_through_a_leader_that_was_no_voter_yet_when_it_crashed() {
         let heard = heard(&[&[1, 2, 3]], &[(2, true, false, 7), (3, false, false, 8), (9, false, true, 9)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::ComeBack("p9".to_owned()));
+        assert_eq!(verdict(SUSPECT, &heard), Verdict::Rejoin("p9".to_owned()));
     }
 
     #[test]

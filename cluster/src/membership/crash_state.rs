@@ -7,24 +7,24 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tabularaft_schema::NodeId;
 
 use crate::mutex::Mutex;
-use crate::raft::Remembered;
+use crate::raft::StoredVoters;
 
 #[derive(Default)]
 pub(crate) struct CrashState {
     /// This incarnation began after a crash of the machine; see `crash_rejoin`.
     crashed: AtomicBool,
     /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.
-    remembered: OnceLock<Remembered>,
+    remembered: OnceLock<StoredVoters>,
     /// Members whose ids are lost: their nodes run again without them.
     gone: Mutex<BTreeSet<NodeId>>,
 }
 
 impl CrashState {
-    pub(crate) fn remember(&self, remembered: Remembered) {
+    pub(crate) fn remember(&self, remembered: StoredVoters) {
         let _ = self.remembered.set(remembered);
     }
 
-    pub(crate) fn remembered(&self) -> Option<&Remembered> {
+    pub(crate) fn remembered(&self) -> Option<&StoredVoters> {
         self.remembered.get()
     }
 

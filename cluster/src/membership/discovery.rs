@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! all nodes have moved, and each knows the new address of the next one:
-//! n1 -> n2: n1, n2 know each other | n2 -> n3: n2, n3 know each other | n1 -> n2: n1 is told of n3
+//! n1 -> n2: n1, n2 know each other | n2 -> n3: n2, n3 know each other | n1 -> n2: n1 learns of n3
 //! ```
 
 use std::collections::BTreeSet;
@@ -19,8 +19,8 @@ use crate::rpc::message::{Answer, Call};
 use crate::runtime;
 
 const ANSWER_MS: u64 = 1_000;
-/// Pause between two checks of a node that is [found](is_found).
-const FOUND_MS: u64 = 3_000;
+/// Pause between two checks of a node that is [connected](is_connected).
+const RECHECK_MS: u64 = 3_000;
 
 pub(crate) struct Discovery {
     /// An address at which a member may be, besides those that this node knows.
@@ -38,23 +38,23 @@ impl Reconcile for Discovery {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         // A newly learned node may know further nodes.
-        while !is_found(replica) && ask(replica, self.hint.as_ref()).await {}
+        while !is_connected(replica) && ask(replica, self.hint.as_ref()).await {}
         next_look(replica)
     }
 }
 
-/// When a node checks again whether it is [found](is_found). A new leader triggers a check. A leader that becomes
+/// When a node checks again whether it is [connected](is_connected). A new leader triggers a check. A leader that becomes
 /// unreachable does not, so there is also a timer.
 pub(super) fn next_look(replica: &Replica) -> Next {
-    match replica.raft().filter(|_| is_found(replica)) {
+    match replica.raft().filter(|_| is_connected(replica)) {
         Some(raft) if raft.is_alone() => Next::OnChange,
-        Some(_) => Next::At(runtime::now() + runtime::ms(FOUND_MS)),
+        Some(_) => Next::At(runtime::now() + runtime::ms(RECHECK_MS)),
         None => Next::Soon,
     }
 }
 
 /// Whether this node has a leader that a majority answers, and has announced this incarnation with its address.
-pub(crate) fn is_found(replica: &Replica) -> bool {
+pub(crate) fn is_connected(replica: &Replica) -> bool {
     replica.hearing().leader(replica.node()).is_some() && is_announced(replica)
 }
 
@@ -67,13 +67,13 @@ fn is_announced(replica: &Replica) -> bool {
 /// Exchanges addresses with all nodes that this one knows. Returns whether it has learned any.
 async fn ask(replica: &Replica, hint: Option<&String>) -> bool {
     let known = replica.peers.addresses();
-    let mut places: BTreeSet<String> = known.iter().map(|known| known.address.clone()).collect();
-    places.extend(hint.cloned());
-    places.remove(&replica.advertise);
-    let mut said = known.clone();
-    said.push(replica.own_address());
-    let call = Call::Addresses(said);
-    let asked = places.iter().map(|address| replica.peers.call_within(address, &call, ANSWER_MS));
+    let mut to_ask: BTreeSet<String> = known.iter().map(|known| known.address.clone()).collect();
+    to_ask.extend(hint.cloned());
+    to_ask.remove(&replica.advertise);
+    let mut reported = known.clone();
+    reported.push(replica.own_address());
+    let call = Call::Addresses(reported);
+    let asked = to_ask.iter().map(|address| replica.peers.call_within(address, &call, ANSWER_MS));
     for answer in futures::future::join_all(asked).await {
         match answer {
             Ok(Answer::Addresses(addresses)) => {
@@ -81,7 +81,7 @@ async fn ask(replica: &Replica, hint: Option<&String>) -> bool {
                     replica.peers.learn(address);
                 }
             }
-            Ok(other) => tracing::debug!(?other, "a node said nothing of addresses"),
+            Ok(other) => tracing::debug!(?other, "a node did not answer with addresses"),
             Err(error) => tracing::debug!(%error, "a node was not asked for addresses"),
         }
     }

@@ -20,7 +20,7 @@ pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
     if let Some(replica) = replica.upgrade() {
         tracing::error!(
             applied = replica.store.view().applied_index().0,
-            "this node has applied entries that all voters forgot when they lost power: it copies its tables again"
+            "this node has applied entries that all voters lost in a power failure: it copies its tables again"
         );
     }
     loop {

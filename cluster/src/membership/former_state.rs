@@ -24,8 +24,8 @@ pub(super) struct Former {
 impl Former {
     /// Stops the replica.
     pub(super) async fn stop(node: &NodeShared) -> Self {
-        let (identity, replica) = (node.home.identity(), node.set_replica_aside().await);
-        Self { identity, replica, retained: Mutex::new(node.home.take_retained()) }
+        let (identity, replica) = (node.storage.identity(), node.suspend_replica().await);
+        Self { identity, replica, retained: Mutex::new(node.storage.take_retained()) }
     }
 
     /// Drops what was held only in memory: other nodes of the cluster have it, and a copy needs the memory.
@@ -43,7 +43,7 @@ impl Former {
         node: &Arc<NodeShared>,
         reason: Reason,
     ) -> Result<Option<Retired>, StartError> {
-        on_disk(node, move |node| node.home.retire(reason)).await
+        on_disk(node, move |node| node.storage.retire(reason)).await
     }
 
     /// Marks the former identity as removed from its cluster.
@@ -59,12 +59,12 @@ impl Former {
     pub(super) async fn resume(self, node: &Arc<NodeShared>) {
         let resume = || -> BoxFuture<'_, _> {
             Box::pin(async {
-                node.set_replica_aside().await;
+                node.suspend_replica().await;
                 if let Some(retained) = self.take_retained() {
-                    node.home.retain(Some(retained));
+                    node.storage.retain(Some(retained));
                 }
                 let identity = self.identity.clone();
-                on_disk(node, move |node| node.home.bring_back(identity)).await?;
+                on_disk(node, move |node| node.storage.restore_retired(identity)).await?;
                 match self.identity {
                     Some(_) => node.start_replica(self.replica.as_deref()).await.map(drop),
                     None => Ok(()),

@@ -130,7 +130,7 @@ impl Reconcile for IncarnationCheck {
     const PAUSE_MS: u64 = ASK_EVERY_MS;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        if !discovery::is_found(replica)
+        if !discovery::is_connected(replica)
             && !simulation::has(Mutation::CopiesTrusted)
             && let Some(address) = self.asked_next.next_of(other_members(replica))
         {

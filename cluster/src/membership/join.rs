@@ -31,7 +31,7 @@ const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long catching up with the log and the promotion may take.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a new member waits for each of the last two steps, which continue without it.
-const SETTLING_TIMEOUT: Duration = Duration::from_secs(5);
+const LAST_STEPS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a failed join waits until its new id is removed.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -69,11 +69,11 @@ pub(crate) async fn join(
     if node.is_stopping() {
         return Err(JoinError::Stopped);
     }
-    node.hub.tell(Lifecycle::Checking { peer: peer.to_owned() });
+    node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
     let copies = declared_copies(node)?;
     let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
     // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
-    let holdings = if reason == Reason::Heal { Vec::new() } else { local_holdings(node) };
+    let holdings = if reason == Reason::Rejoin { Vec::new() } else { local_holdings(node) };
     if local_data == LocalData::Refuse && !holdings.is_empty() {
         return Err(JoinError::WouldDiscardData { tables: holdings });
     }
@@ -81,7 +81,7 @@ pub(crate) async fn join(
     let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports };
     let node = Arc::clone(node);
     let change: BoxFuture<'static, _> = Box::pin(async move {
-        let joined = change_place(&node, joining).await;
+        let joined = run_join(&node, joining).await;
         drop(cycle);
         joined
     });
@@ -89,25 +89,25 @@ pub(crate) async fn join(
 }
 
 /// Runs a join from the prepare hooks on, and completes it even if the caller no longer waits for it.
-async fn change_place(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, JoinError> {
+async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, JoinError> {
     let reason = joining.reason;
-    node.hub.prepare(reason).await.map_err(|HookFailed { hook, why }| JoinError::Hook { hook, why })?;
+    node.lifecycle.prepare(reason).await.map_err(|HookFailed { hook, why }| JoinError::Hook { hook, why })?;
     let exported = if joining.exports { export_all(node).await } else { Ok(Vec::new()) };
     let exported = match exported {
         Ok(exported) => exported,
         Err(error) => {
-            node.hub.rebooted(reason).await;
+            node.lifecycle.rebooted(reason).await;
             return Err(error);
         }
     };
     let former = Former::stop(node).await;
-    if reason == Reason::Heal {
+    if reason == Reason::Rejoin {
         former.release_memory();
     }
     let taken = async {
         let retired = former.retire(node, reason).await;
-        let retired = retired.map_err(|error| rolled_back("putting local data aside", &error))?;
-        node.hub.tell(Lifecycle::Retired);
+        let retired = retired.map_err(|error| rolled_back("moving local data away", &error))?;
+        node.lifecycle.emit(Lifecycle::Retired);
         let replica = join_as_learner(node, &joining, retired.as_ref()).await?;
         Ok((retired, replica))
     };
@@ -117,22 +117,22 @@ async fn change_place(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined
             tokio::select! {
                 // Both may be dropped: the leader completes the remaining steps.
                 biased;
-                () = settle(node, &replica, &joining) => {}
+                () = announce_and_ask_for_vote(node, &replica, &joining) => {}
                 () = node.stopping() => {}
             }
-            if simulation::has(Mutation::PromotedBeforeSettled) {
-                let _ = decide(node, retired.as_ref()).await;
+            if simulation::has(Mutation::PromotedBeforeAnnounced) {
+                let _ = commit_join(node, retired.as_ref()).await;
             }
-            node.hub.tell(Lifecycle::Running { incarnation: replica.incarnation });
-            node.hub.rebooted(reason).await;
+            node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
+            node.lifecycle.rebooted(reason).await;
             Ok(Joined::Joined { exported })
         }
         Err(failed) => {
             let why = failed.to_string();
             tracing::error!(why, "the join failed, the local data is restored");
-            node.hub.tell(Lifecycle::RolledBack { why });
+            node.lifecycle.emit(Lifecycle::RolledBack { why });
             former.resume(node).await;
-            node.hub.rebooted(reason).await;
+            node.lifecycle.rebooted(reason).await;
             Err(failed)
         }
     }
@@ -156,9 +156,9 @@ async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Opt
     let own = node.replica().map(|replica| replica.store.view());
     let members = own.as_ref().map_or(0, |view| view.system().members.len());
     let cluster = own.as_ref().and_then(|view| view.system().cluster.clone());
-    let identity = node.home.identity();
+    let identity = node.storage.identity();
     let removed = identity.as_ref().is_some_and(|identity| identity.removed.is_some());
-    let rejoins = removed || reason == Reason::Heal;
+    let rejoins = removed || reason == Reason::Rejoin;
     let request = CheckRequest {
         name: node.name.clone(),
         address: node.advertise.clone(),
@@ -213,12 +213,12 @@ fn peers_before_admission(node: &NodeShared, cluster_id: Option<u128>) -> Peers 
 /// Whether the cluster knows this node under another id, which the node was given for a rejoin and was killed
 /// before it could use. `None`: the peer does not answer that.
 pub(crate) async fn has_other_id(node: &NodeShared, peer: &str) -> Option<bool> {
-    let peers = peers_before_admission(node, node.home.identity().map(|identity| identity.cluster_id));
-    let call = Call::Place { name: node.name.clone(), address: node.advertise.clone() };
+    let peers = peers_before_admission(node, node.storage.identity().map(|identity| identity.cluster_id));
+    let call = Call::MemberId { name: node.name.clone(), address: node.advertise.clone() };
     let answer = peers.call_within(peer, &call, 2_000).await;
     peers.close().await;
     match answer {
-        Ok(Answer::Place(id)) => Some(id.is_some()),
+        Ok(Answer::MemberId(id)) => Some(id.is_some()),
         _ => None,
     }
 }
@@ -239,7 +239,7 @@ fn local_holdings(node: &NodeShared) -> Vec<(TableName, u64)> {
 
 async fn export_all(node: &NodeShared) -> Result<Vec<PathBuf>, JoinError> {
     let Some(replica) = node.replica() else { return Ok(Vec::new()) };
-    let Some(dir) = node.home.exports_dir() else {
+    let Some(dir) = node.storage.exports_dir() else {
         return Err(JoinError::Export {
             path: PathBuf::from("exports"),
             why: "this node has no data directory to export to; dump the tables with `store-admin dump`, and join \
@@ -251,7 +251,7 @@ async fn export_all(node: &NodeShared) -> Result<Vec<PathBuf>, JoinError> {
         .await
         .unwrap_or_else(|error| Err((PathBuf::new(), error.to_string())))
         .map_err(|(path, why)| JoinError::Export { path, why })?;
-    node.hub.tell(Lifecycle::Exported(files.clone()));
+    node.lifecycle.emit(Lifecycle::Exported(files.clone()));
     Ok(files)
 }
 
@@ -270,15 +270,15 @@ async fn join_as_learner(
     retired: Option<&Retired>,
 ) -> Result<Arc<Replica>, JoinError> {
     let MemberId { id, at, replaces } = admitted(node, joining).await?;
-    node.hub.tell(Lifecycle::Admitted { node: id });
+    node.lifecycle.emit(Lifecycle::Admitted { node: id });
     let entered = async {
         let replica = copied(node, joining, id, at).await?;
         node.set_replica(Some(Arc::clone(&replica)));
         node.start_raft(&replica, true).await.map_err(|error| rolled_back("starting raft", &error))?;
-        node.hub.tell(Lifecycle::CatchingUp);
+        node.lifecycle.emit(Lifecycle::CatchingUp);
         be_added(node, &replica, joining).await?;
-        if !simulation::has(Mutation::PromotedBeforeSettled) {
-            decide(node, retired).await?;
+        if !simulation::has(Mutation::PromotedBeforeAnnounced) {
+            commit_join(node, retired).await?;
         }
         Ok(replica)
     };
@@ -293,7 +293,7 @@ async fn join_as_learner(
             return Err(failed);
         }
     };
-    node.watch_over(&replica);
+    node.start_member_tasks(&replica);
     Ok(replica)
 }
 
@@ -313,18 +313,18 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
 }
 
 /// From now on the node is this member for good: its former data is never restored.
-async fn decide(node: &Arc<NodeShared>, retired: Option<&Retired>) -> Result<(), JoinError> {
+async fn commit_join(node: &Arc<NodeShared>, retired: Option<&Retired>) -> Result<(), JoinError> {
     let retired = retired.cloned();
-    let decided = on_disk(node, move |node| node.home.discard(retired.as_ref())).await;
+    let decided = on_disk(node, move |node| node.storage.discard(retired.as_ref())).await;
     decided.map_err(|error| rolled_back("discarding local data", &error))
 }
 
 /// Announces the member and asks for its vote. If no leader gives it now, the leader does so later.
-async fn settle(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) {
+async fn announce_and_ask_for_vote(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) {
     replica.announce();
-    replica.announced(SETTLING_TIMEOUT).await;
+    replica.announced(LAST_STEPS_TIMEOUT).await;
     let vote = Call::JoinVote { node: replica.node() };
-    if let Err(why) = replica.leader().call(&vote, &joining.members(), SETTLING_TIMEOUT).await {
+    if let Err(why) = replica.leader().call(&vote, &joining.members(), LAST_STEPS_TIMEOUT).await {
         tracing::info!(%why, name = %node.name, "this node has no vote yet");
     }
 }
@@ -334,7 +334,7 @@ async fn withdraw(node: &NodeShared, joining: &Joining, id: NodeId) {
     let leader = LeaderClient::of_joiner(peers_before_admission(node, Some(joining.welcome.cluster_id)));
     let call = Call::Remove { node: id, options: RemoveOptions { live: true, force: false } };
     if let Err(why) = leader.call(&call, &joining.members(), WITHDRAWAL_TIMEOUT).await {
-        tracing::info!(%why, node = id, "the place that the cluster gave this node is not given up yet");
+        tracing::info!(%why, node = id, "the id that the cluster gave this node is not removed yet");
     }
     leader.peers.close().await;
 }
@@ -399,18 +399,18 @@ async fn copied(
     let step = "copying the tables";
     let failed = |why: &dyn std::fmt::Display| rolled_back(step, why);
     let opened = on_disk(node, move |node| {
-        node.home.settle(cluster_id, id, &node.advertise)?;
-        node.home.begin_incarnation()
+        node.storage.assign_identity(cluster_id, id, &node.advertise)?;
+        node.storage.begin_incarnation()
     });
     let replica = node.open_replica(opened.await.map_err(|error| failed(&error))?);
     let fetch = async {
         let copy = OpenedCopy::open(Arc::clone(&replica.peers), peer, at, 0)
             .await
             .map_err(|error| failed(&error))?;
-        let tell = |table: &TableName, progress| {
-            node.hub.tell(Lifecycle::Copying { table: table.clone(), progress });
+        let on_progress = |table: &TableName, progress| {
+            node.lifecycle.emit(Lifecycle::Copying { table: table.clone(), progress });
         };
-        let staging = copy.fetch_store(&replica.store, &tell).await;
+        let staging = copy.fetch_store(&replica.store, &on_progress).await;
         copy.close().await;
         staging.map_err(|error| failed(&error))
     };

@@ -39,10 +39,10 @@ pub(crate) async fn leave(node: &Arc<NodeShared>) -> Result<(), LeaveError> {
 
 /// Completes what it has begun, even if the caller no longer waits for it.
 async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), LeaveError> {
-    let prepared = node.hub.prepare(Reason::Leave).await;
+    let prepared = node.lifecycle.prepare(Reason::Leave).await;
     prepared.map_err(|HookFailed { hook, why }| LeaveError::Hook { hook, why })?;
     if let Err(error) = be_removed(node, &replica).await {
-        node.hub.rebooted(Reason::Leave).await;
+        node.lifecycle.rebooted(Reason::Leave).await;
         return Err(error);
     }
     drop(replica);
@@ -51,29 +51,29 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), LeaveEr
     // After the discard the former data cannot be restored: the node can only found a cluster of its own.
     let discarded = match retired {
         Ok(retired) => {
-            node.hub.tell(Lifecycle::Retired);
-            on_disk(node, move |node| node.home.discard(retired.as_ref())).await
+            node.lifecycle.emit(Lifecycle::Retired);
+            on_disk(node, move |node| node.storage.discard(retired.as_ref())).await
         }
         Err(error) => Err(error),
     };
     if let Err(error) = discarded {
         former.note_removal("removed from the cluster, which it has left");
         former.resume(node).await;
-        node.hub.rebooted(Reason::Leave).await;
+        node.lifecycle.rebooted(Reason::Leave).await;
         let why = format!(
-            "its data could not be set aside: {error}; the cluster has taken this node out, which runs with the data \
+            "its data could not be moved away: {error}; the cluster has taken this node out, which runs with the data \
              that it had: correct this and leave again"
         );
         return Err(LeaveError::NotDone(why));
     }
-    let founded = found_until_it_works(node).await;
-    node.hub.rebooted(Reason::Leave).await;
+    let founded = bootstrap_with_retries(node).await;
+    node.lifecycle.rebooted(Reason::Leave).await;
     if founded { Ok(()) } else { Err(LeaveError::NotDone("the node was stopped meanwhile".to_owned())) }
 }
 
 /// Asks the leader to remove this node, unless that was done before.
 async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(), LeaveError> {
-    if node.home.identity().is_some_and(|identity| identity.removed.is_some()) {
+    if node.storage.identity().is_some_and(|identity| identity.removed.is_some()) {
         return Ok(());
     }
     let options = RemoveOptions { live: true, force: false };
@@ -85,22 +85,22 @@ async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(), LeaveErr
     }
 }
 
-async fn found_until_it_works(node: &Arc<NodeShared>) -> bool {
-    let found = || -> BoxFuture<'_, _> {
+async fn bootstrap_with_retries(node: &Arc<NodeShared>) -> bool {
+    let bootstrap = || -> BoxFuture<'_, _> {
         Box::pin(async {
             if node.replica().is_some() {
                 // The attempt before this one failed, perhaps at the disk.
                 node.stop_replica().await;
                 on_disk(node, |node| {
-                    let noted = node.home.note_possible_loss();
+                    let noted = node.storage.note_possible_loss();
                     noted.map_err(|error| StartError::Raft(error.to_string()))
                 })
                 .await?;
             }
-            node.found().await
+            node.bootstrap().await
         })
     };
-    node.persist("founding a cluster of its own", found).await
+    node.persist("founding a cluster of its own", bootstrap).await
 }
 
 /// Removes another member.

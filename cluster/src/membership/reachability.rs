@@ -10,7 +10,7 @@ use crate::transport::{Lane, Order};
 /// Pause between two attempts.
 const PAUSE_MS: u64 = 100;
 /// How long a node may take to show that it runs.
-const SIGN_OF_LIFE_MS: u64 = 1_000;
+const PROBE_MS: u64 = 1_000;
 /// How long a node is dialed before it counts as dead. Longer than the pool's pause after a failed attempt.
 const RETRIES_MS: u64 = 1_200;
 
@@ -50,16 +50,16 @@ pub(super) async fn reach(
 
 /// Whether the node answers a call. A connection alone proves nothing: it stays open for a while after a power
 /// loss.
-pub(super) async fn lives(replica: &Replica, node: NodeId, address: &str) -> bool {
+pub(super) async fn is_alive(replica: &Replica, node: NodeId, address: &str) -> bool {
     asked_for_presence(replica, node, address).await.is_some()
 }
 
-/// As [`lives`], but dials for a while: after a failed attempt the pool refuses further ones for a moment, and a node
+/// As [`is_alive`], but dials for a while: after a failed attempt the pool refuses further ones for a moment, and a node
 /// that has just restarted must not count as dead.
-pub(super) async fn lives_after_retries(replica: &Replica, node: NodeId, address: &str) -> bool {
+pub(super) async fn is_alive_after_retries(replica: &Replica, node: NodeId, address: &str) -> bool {
     let deadline = runtime::now() + runtime::ms(RETRIES_MS);
     let connected = replica.peers.connect_until(address, Lane::Calls, Some(node), deadline).await;
-    connected.is_ok() && lives(replica, node, address).await
+    connected.is_ok() && is_alive(replica, node, address).await
 }
 
 /// What the node with this id reports about itself, if it answers at this address.
@@ -76,5 +76,5 @@ async fn asked_for_presence(replica: &Replica, node: NodeId, address: &str) -> O
         let answer = connection.start(Call::Presence.encode()?, Order::Any).await?.await?;
         message::decode::<Answer>(&answer)
     };
-    runtime::until(runtime::now() + runtime::ms(SIGN_OF_LIFE_MS), asked).await?.ok()
+    runtime::until(runtime::now() + runtime::ms(PROBE_MS), asked).await?.ok()
 }

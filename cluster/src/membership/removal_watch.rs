@@ -41,7 +41,9 @@ impl Reconcile for RemovalWatch {
             let in_own_log = replica.raft().and_then(|_| removed_in_own_log(replica));
             let found = match in_own_log {
                 Some(at) => Some((other_members(replica), at)),
-                None => told_removed(replica, &mut self.asked_next).await.map(|(peer, at)| (vec![peer], at)),
+                None => {
+                    reported_removal(replica, &mut self.asked_next).await.map(|(peer, at)| (vec![peer], at))
+                }
             };
             if let (Some((peers, at)), Some(node)) = (found, self.node.upgrade()) {
                 accept_removal(&node, Arc::downgrade(replica), peers, at).await;
@@ -57,16 +59,16 @@ impl Reconcile for RemovalWatch {
 /// so [`RemovalWatch`] repeats the report.
 pub(crate) async fn accept_removal(
     node: &Arc<NodeShared>,
-    told: Weak<Replica>,
+    notified: Weak<Replica>,
     peers: Vec<String>,
     at: LogIndex,
 ) {
     for peer in peers {
         match crate::membership::has_other_id(node, &peer).await {
             // The report does not apply any more: the node runs another replica by now, perhaps under the other id.
-            _ if !node.is_run_by(&told) => return,
+            _ if !node.is_run_by(&notified) => return,
             Some(true) => return node.rejoin_later(peer),
-            Some(false) => return node.become_removed_later(told, at),
+            Some(false) => return node.become_removed_later(notified, at),
             None => {}
         }
     }
@@ -79,7 +81,7 @@ fn removed_in_own_log(replica: &Replica) -> Option<LogIndex> {
 
 /// The member that reports the removal, and the log index of the removal. Any member can report it, so each check
 /// asks only the next one, and its cost does not grow with the number of members.
-async fn told_removed(replica: &Replica, asked_next: &mut RoundRobin) -> Option<(String, LogIndex)> {
+async fn reported_removal(replica: &Replica, asked_next: &mut RoundRobin) -> Option<(String, LogIndex)> {
     let address = asked_next.next_of(other_members(replica))?;
     let connected = replica.peers.connect(&address, Lane::Calls, None);
     let answer = runtime::within(runtime::ms(ANSWER_MS), connected).await;

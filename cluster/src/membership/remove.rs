@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! vote -> learner | Remove entry: the id is fenced | told -> out of the Raft group
-//! \__ a member __/ \______________ whoever leads next completes it ______________/
+//! \__ a member __/ \______________ the next leader completes it _________________/
 //! ```
 //!
 //! *The vote first*: a node that learns of its removal stops at once, and without it there might be no majority to
@@ -17,8 +17,8 @@ use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::MemberChange;
 
 use super::leader_answer::{not_leader, refusal, write};
-use super::reachability::lives_after_retries;
-use super::vote_changes::{adjust, is_at_best, step_aside, take_vote};
+use super::reachability::is_alive_after_retries;
+use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
 use crate::membership::outcome::RemoveOptions;
 use crate::raft::{RaftError, RaftHandle};
 use crate::replica::Replica;
@@ -27,7 +27,7 @@ use crate::rpc::message::{Answer, Call};
 use crate::write::Op;
 
 /// How long the leader tries to notify a node of its removal.
-const TELL_MS: u64 = 1_000;
+const NOTIFY_MS: u64 = 1_000;
 
 /// Removes a member, dead or alive, and fences its id.
 pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId, options: RemoveOptions) -> Answer {
@@ -40,7 +40,7 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId, options: Remove
     if let Some(member) = member.as_ref().filter(|_| !options.live) {
         // The log has the address of its start; it may have moved since.
         let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
-        if node == replica.node() || lives_after_retries(replica, node, &address).await {
+        if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
             return Answer::Failed(format!(
                 "{0} runs: `store-admin cluster leave` at {0} takes it out in good order; \
                  to remove it all the same, use --live",
@@ -52,7 +52,7 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId, options: Remove
         return Answer::Failed(format!("node id {node} is not a member of the cluster"));
     }
     if node == replica.node() {
-        return step_aside(replica, raft).await;
+        return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.is_leading() {
@@ -92,16 +92,16 @@ async fn dismiss(
 ) -> Result<(), RaftError> {
     let newest = replica.peers.address_of(node).or(address);
     if let Some(address) = newest.or_else(|| raft.address_of(node)) {
-        tell(replica, node, &address).await;
+        notify_removed(replica, node, &address).await;
     }
     raft.drop_learner(node).await
 }
 
 /// Best effort: a node that is not notified learns of its removal when its next connection is refused.
-async fn tell(replica: &Replica, node: NodeId, address: &str) {
+async fn notify_removed(replica: &Replica, node: NodeId, address: &str) {
     let call = Call::Removed { node, at: replica.store.view().applied_index() };
-    let told = replica.peers.call_within(address, &call, TELL_MS).await;
-    if let Err(error) = told {
+    let notified = replica.peers.call_within(address, &call, NOTIFY_MS).await;
+    if let Err(error) = notified {
         tracing::debug!(%error, "a removed node was not notified");
     }
 }

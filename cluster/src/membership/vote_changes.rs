@@ -38,7 +38,7 @@ pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), R
 /// Whether the voters are those that should vote if all members answer. If so, only a change of members matters.
 pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
     let membership = raft.membership();
-    let all_able = |node: NodeId| replica.store.view().system().members.get(&node).is_some_and(is_settled);
+    let all_able = |node: NodeId| replica.store.view().system().members.get(&node).is_some_and(is_announced);
     let at_best = wanted(&candidates(replica, raft, None, all_able), voters_max(replica));
     at_best == membership.voters && !membership.is_changing
 }
@@ -72,7 +72,7 @@ pub(super) async fn take_vote(
 
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
 /// asks the next leader.
-pub(super) async fn step_aside(replica: &Arc<Replica>, raft: &RaftHandle) -> Answer {
+pub(super) async fn transfer_leadership(replica: &Arc<Replica>, raft: &RaftHandle) -> Answer {
     let one_at_a_time = replica.membership.lock().await;
     let prepared = async {
         let able = able(replica, raft).await;
@@ -81,26 +81,26 @@ pub(super) async fn step_aside(replica: &Arc<Replica>, raft: &RaftHandle) -> Ans
         let others = candidates(replica, raft, Some(replica.node()), |node| able.contains(&node));
         let wanted = wanted(&others, voters_max(replica));
         possible_steps(replica, &voters, &wanted, &able)?;
-        let mut heirs = &(&voters & &wanted) & &able;
-        if heirs.is_empty() {
-            heirs = &wanted & &able;
-            propose(replica, raft, &voters | &heirs, &able).await?;
+        let mut successors = &(&voters & &wanted) & &able;
+        if successors.is_empty() {
+            successors = &wanted & &able;
+            propose(replica, raft, &voters | &successors, &able).await?;
         }
-        Ok(heirs)
+        Ok(successors)
     };
-    let heirs = match prepared.await {
-        Ok(heirs) => heirs,
+    let successors = match prepared.await {
+        Ok(successors) => successors,
         Err(error) => return refusal(replica, error, ""),
     };
-    if let Some(next) = raft.furthest_of(&heirs)
+    if let Some(next) = raft.most_up_to_date(&successors)
         && let Err(error) = raft.hand_over_to(next).await
     {
         tracing::warn!(%error, "leadership was not handed over");
     }
     drop(one_at_a_time);
     let mut leadership = replica.leadership.clone();
-    let moved = leadership.wait_for(|leadership| leadership.leader().is_some());
-    let _ = runtime::within(runtime::ms(HANDED_OVER_MS), moved).await;
+    let replaced = leadership.wait_for(|leadership| leadership.leader().is_some());
+    let _ = runtime::within(runtime::ms(HANDED_OVER_MS), replaced).await;
     not_leader(replica)
 }
 
@@ -109,7 +109,7 @@ pub(super) async fn step_aside(replica: &Arc<Replica>, raft: &RaftHandle) -> Ans
 pub(crate) async fn take_vote_of_stopping(replica: &Arc<Replica>, node: NodeId) -> Answer {
     let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
     if node == replica.node() {
-        return step_aside(replica, raft).await;
+        return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     match take_vote(replica, raft, node, false).await {
@@ -122,7 +122,7 @@ pub(crate) async fn take_vote_of_stopping(replica: &Arc<Replica>, node: NodeId) 
 pub(crate) async fn set_may_vote(replica: &Arc<Replica>, node: NodeId, may_vote: bool) -> Answer {
     let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
     if node == replica.node() && !may_vote {
-        return step_aside(replica, raft).await;
+        return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.store.view().system().members.contains_key(&node) {
@@ -145,7 +145,7 @@ pub(crate) async fn set_may_vote(replica: &Arc<Replica>, node: NodeId, may_vote:
 pub(crate) async fn consider(replica: &Arc<Replica>, node: NodeId) -> Answer {
     let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
     // The node may have applied its announcement before this leader has.
-    let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_settled);
+    let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_announced);
     replica.wait_until(runtime::ms(ANNOUNCEMENT_MS), is_known).await;
     let _one_at_a_time = replica.membership.lock().await;
     match adjust(replica, raft).await {
@@ -262,8 +262,8 @@ fn candidates(
 
 /// A joiner is a member for good once it has announced itself: before that it may return to its former state, and
 /// its vote would be lost.
-fn is_settled(member: &Member) -> bool {
-    member.start > 0 || crate::simulation::has(crate::simulation::Mutation::PromotedBeforeSettled)
+fn is_announced(member: &Member) -> bool {
+    member.start > 0 || crate::simulation::has(crate::simulation::Mutation::PromotedBeforeAnnounced)
 }
 
 /// The voters that answer, and the learners that are fit to vote.
@@ -273,13 +273,13 @@ async fn able(replica: &Replica, raft: &RaftHandle) -> BTreeSet<NodeId> {
     drop(view);
     let asked = members.iter().filter(|(node, member)| {
         let is_learner = membership.learners.contains(node);
-        membership.voters.contains(node) || (is_learner && member.may_vote && is_settled(member))
+        membership.voters.contains(node) || (is_learner && member.may_vote && is_announced(member))
     });
     let asked = asked.map(|(node, member)| async {
         let answers = *node == replica.node()
             || presence_of(replica, *node, &member.address)
                 .await
-                .is_some_and(|presence| !presence.suspect && !presence.stopping);
+                .is_some_and(|presence| !presence.crash_recovering && !presence.stopping);
         let is_fit = answers
             && (membership.voters.contains(node)
                 || raft.wait_for_log_on(*node, NEWEST_ENTRY_MS).await.is_ok());

@@ -43,9 +43,9 @@ pub struct NodeBuilder {
     pub(super) join: Option<String>,
     local_data: LocalData,
     expected_modules: Vec<&'static str>,
-    pub(super) hub: LifecycleHub,
+    pub(super) lifecycle: LifecycleHub,
     pub(super) transport: TransportConfig,
-    pub(super) storage: StorageSeams,
+    pub(super) seams: StorageSeams,
 }
 
 impl NodeBuilder {
@@ -60,9 +60,9 @@ impl NodeBuilder {
             join: None,
             local_data: LocalData::Refuse,
             expected_modules: Vec::new(),
-            hub: LifecycleHub::new(),
+            lifecycle: LifecycleHub::new(),
             transport: TransportConfig::default(),
-            storage: StorageSeams::default(),
+            seams: StorageSeams::default(),
         }
     }
 
@@ -127,7 +127,7 @@ impl NodeBuilder {
     where
         F: Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync + 'static,
     {
-        self.hub.prepare.push((name.into(), Arc::new(hook)));
+        self.lifecycle.prepare.push((name.into(), Arc::new(hook)));
         self
     }
 
@@ -136,7 +136,7 @@ impl NodeBuilder {
     where
         F: Fn(Reason) -> BoxFuture<'static, ()> + Send + Sync + 'static,
     {
-        self.hub.reboot.push((name.into(), Arc::new(hook)));
+        self.lifecycle.reboot.push((name.into(), Arc::new(hook)));
         self
     }
 
@@ -169,11 +169,11 @@ impl NodeBuilder {
             return Err(StartError::Configuration(message));
         }
         let dir = self.data_dir.clone().filter(|_| !self.diskless);
-        let (owner, config, seams) = (name.clone(), self.config.clone(), self.storage.clone());
+        let (owner, config, seams) = (name.clone(), self.config.clone(), self.seams.clone());
         let opened =
             crate::runtime::blocking(move || NodeStorage::open(owner, config, dir.as_deref(), seams));
-        let home = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
-        let inner = NodeShared::listen(&self, name, home).await?;
+        let storage = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
+        let inner = NodeShared::listen(&self, name, storage).await?;
         let mut starting = Starting(Some(Arc::clone(&inner)));
         if let Err(error) = self.bring_up(&inner).await {
             inner.shutdown().await;
@@ -184,20 +184,20 @@ impl NodeBuilder {
     }
 
     async fn bring_up(&self, inner: &Arc<NodeShared>) -> Result<(), StartError> {
-        let known = inner.home.identity();
+        let known = inner.storage.identity();
         match (&known, &self.join) {
             (None, None) if !self.config.voter => Err(StartError::Configuration(
                 "a node that founds a cluster is its first voter; `voter = false` is for nodes that join"
                     .to_owned(),
             )),
             (None, None) => {
-                inner.home.check_nothing_retired()?;
-                inner.found().await
+                inner.storage.check_nothing_retired()?;
+                inner.bootstrap().await
             }
             (None, Some(peer)) => self.join_now(inner, peer).await,
             // The process ended while it founded its cluster.
             (Some(identity), join) if identity.founding && !simulation::has(Mutation::FoundingGivenUp) => {
-                inner.found().await?;
+                inner.bootstrap().await?;
                 match join {
                     Some(peer) => self.join_now(inner, peer).await,
                     None => Ok(()),

@@ -62,7 +62,7 @@ impl Node {
 
     /// Events of the node's lifecycle from now on.
     pub fn lifecycle(&self) -> broadcast::Receiver<Lifecycle> {
-        self.inner.hub.subscribe()
+        self.inner.lifecycle.subscribe()
     }
 
     /// Creates the table of a record type. If the table exists, nothing changes: it may have other options and more

@@ -31,7 +31,7 @@ const FIRST_NODE: NodeId = 1;
 impl NodeShared {
     /// Makes a replica of what was opened, without starting Raft.
     pub(crate) fn open_replica(self: &Arc<Self>, opened: Opened) -> Arc<Replica> {
-        let identity = self.home.identity();
+        let identity = self.storage.identity();
         let cluster_id = identity.as_ref().map(|identity| identity.cluster_id);
         let introduction = self.introduction(opened.incarnation, cluster_id);
         // A removed node does not use its former id, under which another node may run.
@@ -57,16 +57,16 @@ impl NodeShared {
         former: Option<&Replica>,
     ) -> Result<Arc<Replica>, StartError> {
         let opened = match former {
-            Some(former) => self.home.continue_in_memory(former)?,
+            Some(former) => self.storage.continue_in_memory(former)?,
             None => {
                 let node = Arc::clone(self);
-                let opened = runtime::blocking(move || node.home.begin_incarnation()).await;
+                let opened = runtime::blocking(move || node.storage.begin_incarnation()).await;
                 opened.map_err(|error| StartError::Raft(error.to_string()))??
             }
         };
         let machine_crashed = opened.machine_crashed;
         let replica = self.open_replica(opened);
-        let identity = self.home.identity();
+        let identity = self.storage.identity();
         if let Some(term) = identity.as_ref().and_then(|identity| identity.outdated) {
             let voted = crate::raft::vote_only_after(&replica.log, replica.node(), term).await;
             voted.map_err(|error| StartError::Raft(error.to_string()))?;
@@ -91,36 +91,36 @@ impl NodeShared {
         }
         if machine_crashed {
             tracing::warn!(
-                "this machine crashed or its disk failed: acknowledged entries may be forgotten, so this node does not vote yet"
+                "this machine crashed or its disk failed: acknowledged entries may be lost, so this node does not vote yet"
             );
             replica.spawn(crash_rejoin::resolve(Arc::downgrade(self), Arc::downgrade(&replica)));
         } else {
             self.start_raft(&replica, true).await?;
             replica.announce();
         }
-        self.watch_over(&replica);
-        self.hub.tell(Lifecycle::Running { incarnation: replica.incarnation });
+        self.start_member_tasks(&replica);
+        self.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
         Ok(replica)
     }
 
     /// Starts the background tasks of a replica that serves as a member.
-    pub(crate) fn watch_over(self: &Arc<Self>, replica: &Arc<Replica>) {
+    pub(crate) fn start_member_tasks(self: &Arc<Self>, replica: &Arc<Replica>) {
         // The replica holds the retained tables itself by now.
-        self.home.retain(None);
+        self.storage.retain(None);
         self.spawn_tasks(replica, &[When::Member]);
     }
 
     /// Founds a cluster of one, with the tables of the modules' boot hooks. An interrupted founding is completed:
     /// each step may be repeated.
-    pub(crate) async fn found(self: &Arc<Self>) -> Result<(), StartError> {
-        let cluster_id = self.home.begin_founding(FIRST_NODE, &self.advertise)?;
+    pub(crate) async fn bootstrap(self: &Arc<Self>) -> Result<(), StartError> {
+        let cluster_id = self.storage.begin_founding(FIRST_NODE, &self.advertise)?;
         let replica = self.start_replica(None).await?;
         let failed =
             |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
         let Some(raft) = replica.raft() else { return Err(failed(&"raft did not start")) };
         if replica.last_position().is_none() {
             let peer = Peer { name: self.name.clone(), address: self.advertise.clone() };
-            raft.found(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
+            raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
         }
         let founding = [
             MemberChange::Found { cluster_id, cluster_name: self.config.cluster_name.clone() },
@@ -134,7 +134,7 @@ impl NodeShared {
         for change in founding {
             self.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
         }
-        self.home.end_founding()?;
+        self.storage.end_founding()?;
         boot_tables::create_tables(self).await
     }
 }

@@ -24,7 +24,7 @@ pub enum Reason {
     /// It leaves its cluster, or was removed from it.
     Leave,
     /// It rejoins its cluster under a new node id, as after a crash of its machine.
-    Heal,
+    Rejoin,
     /// The process ends.
     Shutdown,
 }
@@ -124,7 +124,7 @@ impl LifecycleHub {
         self.events.subscribe()
     }
 
-    pub(crate) fn tell(&self, event: Lifecycle) {
+    pub(crate) fn emit(&self, event: Lifecycle) {
         match &event {
             Lifecycle::Copying { .. } => {}
             Lifecycle::OwnedRecordsDeleted { records, all_named } => {
@@ -141,7 +141,7 @@ impl LifecycleHub {
     }
 
     pub(crate) async fn prepare(&self, reason: Reason) -> Result<(), HookFailed> {
-        self.tell(Lifecycle::Preparing(reason));
+        self.emit(Lifecycle::Preparing(reason));
         for (name, hook) in &self.prepare {
             let outcome = runtime::within(HOOK_TIMEOUT, hook(reason)).await;
             let why = match outcome {

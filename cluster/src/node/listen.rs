@@ -17,7 +17,7 @@ use crate::raft::RaftSession;
 use crate::rpc::client::{self, FEATURE_LEVEL};
 use crate::rpc::fault_log::{FaultLog, PeerFaults};
 use crate::rpc::server::CallsSession;
-use crate::transaction::KnownTypes;
+use crate::transaction::TypeCheckCache;
 use crate::transport::{
     Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Service, Session,
 };
@@ -27,7 +27,7 @@ impl NodeShared {
     pub(crate) async fn listen(
         builder: &NodeBuilder,
         name: NodeName,
-        home: NodeStorage,
+        storage: NodeStorage,
     ) -> Result<Arc<Self>, StartError> {
         let admission = Arc::new(PeerAdmission::default());
         let transport = builder.transport.clone();
@@ -42,13 +42,13 @@ impl NodeShared {
             listen_address,
             advertise,
             hint: builder.join.clone(),
-            home,
-            hub: builder.hub.clone(),
+            storage,
+            lifecycle: builder.lifecycle.clone(),
             cycle: Arc::new(AsyncMutex::new(())),
             stopping: watch::Sender::new(false),
             rejoins: Mutex::default(),
             admin: crate::admin::AdminState::default(),
-            known_types: KnownTypes::default(),
+            type_checks: TypeCheckCache::default(),
             replica: ArcSwapOption::empty(),
             listener: Mutex::new(Some(listener)),
         });

@@ -18,7 +18,7 @@ use crate::runtime;
 use crate::simulation;
 
 /// How long such a node waits for another change of its membership to end. Then it gives up until notified again.
-const PATIENCE: Duration = Duration::from_secs(5);
+const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
 /// Pause between two checks whether that change has ended.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -40,7 +40,7 @@ impl NodeShared {
         drop(rejoins);
         let node = Arc::clone(self);
         let change: BoxFuture<'static, ()> = Box::pin(async move {
-            let joined = membership::join(&node, &peer, LocalData::Discard, Reason::Heal).await;
+            let joined = membership::join(&node, &peer, LocalData::Discard, Reason::Rejoin).await;
             let mut rejoins = node.rejoins.lock();
             match joined {
                 Ok(_) => {
@@ -53,7 +53,7 @@ impl NodeShared {
                     if matches!(error, JoinError::RolledBack { .. }) {
                         rejoins.failures = rejoins.failures.saturating_add(1);
                     }
-                    tracing::error!(%error, "coming back after the machine's crash failed, it is tried again");
+                    tracing::error!(%error, "rejoining after the machine's crash failed, it is tried again");
                 }
             }
         });
@@ -62,40 +62,40 @@ impl NodeShared {
 
     /// Marks the node as removed, in a task of its own: the change ends the replica that learned of the removal,
     /// and the tasks of that replica.
-    pub(crate) fn become_removed_later(self: &Arc<Self>, told: Weak<Replica>, at: LogIndex) {
+    pub(crate) fn become_removed_later(self: &Arc<Self>, notified: Weak<Replica>, at: LogIndex) {
         let node = Arc::clone(self);
-        let change: BoxFuture<'static, ()> = Box::pin(async move { node.become_removed(told, at).await });
+        let change: BoxFuture<'static, ()> = Box::pin(async move { node.become_removed(notified, at).await });
         tokio::spawn(change);
     }
 
     /// As [`NodeShared::become_removed_later`], for what a member reports about this incarnation.
-    pub(crate) fn accept_later(self: &Arc<Self>, told: Weak<Replica>, status: IncarnationStatus) {
+    pub(crate) fn accept_later(self: &Arc<Self>, notified: Weak<Replica>, status: IncarnationStatus) {
         let node = Arc::clone(self);
-        let change: BoxFuture<'static, ()> = Box::pin(async move { node.accept(told, status).await });
+        let change: BoxFuture<'static, ()> = Box::pin(async move { node.accept(notified, status).await });
         tokio::spawn(change);
     }
 
     /// The cluster has removed the node of this replica. The node keeps its data, and does not vote.
-    async fn become_removed(self: &Arc<Self>, told: Weak<Replica>, at: LogIndex) {
-        let Some(_cycle) = self.cycle_of(&told).await else { return };
-        self.home.mark_removed(format!("removed from the cluster at log index {at}"));
-        self.hub.tell(Lifecycle::Removed { at });
+    async fn become_removed(self: &Arc<Self>, notified: Weak<Replica>, at: LogIndex) {
+        let Some(_cycle) = self.lock_membership(&notified).await else { return };
+        self.storage.mark_removed(format!("removed from the cluster at log index {at}"));
+        self.lifecycle.emit(Lifecycle::Removed { at });
         self.run_again().await;
     }
 
-    async fn accept(self: &Arc<Self>, told: Weak<Replica>, status: IncarnationStatus) {
-        let Some(_cycle) = self.cycle_of(&told).await else { return };
+    async fn accept(self: &Arc<Self>, notified: Weak<Replica>, status: IncarnationStatus) {
+        let Some(_cycle) = self.lock_membership(&notified).await else { return };
         match status {
             // The reason against this incarnation no longer exists.
             IncarnationStatus::Current => {}
             IncarnationStatus::Outdated { newest, term } => {
                 tracing::error!(
                     name = %self.name,
-                    "the data directory of this node was put back from an older copy: the cluster has more of its \
+                    "the data directory of this node was restored from an older copy: the cluster has more of its \
                      acknowledgements than the directory, so the node does not vote, and copies its tables again"
                 );
                 simulation::mark!("data directory that was found to be put back");
-                self.home.note_outdated(newest, term);
+                self.storage.note_outdated(newest, term);
             }
             IncarnationStatus::Duplicate { at } => {
                 simulation::mark!("second node on the same data that was refused");
@@ -105,8 +105,8 @@ impl NodeShared {
                     self.name
                 );
                 tracing::error!(reason, "this node does not vote");
-                self.home.mark_removed(reason);
-                self.hub.tell(Lifecycle::Duplicate { at });
+                self.storage.mark_removed(reason);
+                self.lifecycle.emit(Lifecycle::Duplicate { at });
             }
         }
         self.run_again().await;
@@ -114,12 +114,12 @@ impl NodeShared {
 
     /// Blocks other changes of this node's membership. `None`: the node does not run the notified replica any more,
     /// it knows already that it is no member, or another change takes too long.
-    async fn cycle_of(&self, told: &Weak<Replica>) -> Option<MutexGuard<'_, ()>> {
+    async fn lock_membership(&self, notified: &Weak<Replica>) -> Option<MutexGuard<'_, ()>> {
         // An application that keeps trying to join must not prevent the node from learning why it cannot, so this
         // waits. It polls instead of queueing, so as not to delay changes once the node runs another replica.
-        let give_up = runtime::now() + PATIENCE;
+        let give_up = runtime::now() + GIVE_UP_AFTER;
         let cycle = loop {
-            if !self.is_run_by(told) || runtime::now() >= give_up {
+            if !self.is_run_by(notified) || runtime::now() >= give_up {
                 return None;
             }
             match self.cycle.try_lock() {
@@ -128,7 +128,7 @@ impl NodeShared {
             }
         };
         // A node that has left has another replica by now, perhaps under the same id in a cluster of its own.
-        let is_member = self.home.identity().is_some_and(|identity| identity.removed.is_none());
-        (is_member && self.is_run_by(told)).then_some(cycle)
+        let is_member = self.storage.identity().is_some_and(|identity| identity.removed.is_none());
+        (is_member && self.is_run_by(notified)).then_some(cycle)
     }
 }

@@ -13,12 +13,12 @@ use crate::rpc::message::{Answer, Call};
 use crate::runtime;
 use crate::transport::Lane;
 
-const LOOK_EVERY_MS: u64 = 20;
-const SIGN_OF_LIFE_MS: u64 = 700;
+const POLL_MS: u64 = 20;
+const PROBE_MS: u64 = 700;
 
 /// Which voters are present, as seen from this node.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Presence {
+pub(crate) struct VoterCount {
     pub(crate) need: usize,
     pub(crate) have: usize,
     pub(crate) missing: Vec<NodeName>,
@@ -37,13 +37,13 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
                 Some(replica) => {
                     (not_loaded(replica, tables), reason(node, replica).await, presence(replica).await)
                 }
-                None => (Vec::new(), Some("this node is restarting".to_owned()), Presence::default()),
+                None => (Vec::new(), Some("this node is restarting".to_owned()), VoterCount::default()),
             };
             let why = why.unwrap_or_else(|| "tables are still being loaded".to_owned());
-            let Presence { need, have, missing } = presence;
+            let VoterCount { need, have, missing } = presence;
             return Err(NotReady { waited: timeout, why, need, have, missing, tables });
         }
-        runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
+        runtime::sleep(runtime::ms(POLL_MS)).await;
     }
 }
 
@@ -76,7 +76,7 @@ pub(crate) async fn reason(node: &NodeShared, replica: &Replica) -> Option<Strin
 
 /// What keeps this node from participating in Raft.
 fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
-    let identity = node.home.identity();
+    let identity = node.storage.identity();
     let is_outdated = identity.as_ref().is_some_and(|identity| identity.outdated.is_some());
     if let Some(removal) = identity.and_then(|identity| identity.removed) {
         return Some(format!(
@@ -89,7 +89,7 @@ fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
     }
     if is_outdated && replica.raft().is_none() {
         return Some(
-            "the data directory of this node was put back from an older copy, and the node does not vote until it has \
+            "the data directory of this node was restored from an older copy, and the node does not vote until it has \
              copied its tables again"
                 .to_owned(),
         );
@@ -123,7 +123,7 @@ async fn why_unled(replica: &Replica) -> Option<String> {
                 && is_led_by(replica, id, &address).await
             {
                 return Some(format!(
-                    "no word from the leader {}: this node reaches it at {address}, but it does not reach this node at {}",
+                    "no heartbeat from the leader {}: this node reaches it at {address}, but it does not reach this node at {}",
                     name(id),
                     replica.advertise
                 ));
@@ -135,12 +135,12 @@ async fn why_unled(replica: &Replica) -> Option<String> {
 
 /// Whether that node is reachable, and reports that it leads.
 async fn is_led_by(replica: &Replica, id: NodeId, address: &str) -> bool {
-    let answer = replica.peers.call_within(address, &Call::Presence, SIGN_OF_LIFE_MS).await;
+    let answer = replica.peers.call_within(address, &Call::Presence, PROBE_MS).await;
     matches!(answer, Ok(Answer::Presence(presence)) if presence.node == id && presence.leads)
 }
 
 /// Checks which voters are reachable.
-pub(crate) async fn presence(replica: &Arc<Replica>) -> Presence {
+pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     let view = replica.store.view();
     let voters = crate::raft::voters_of(&view);
     let looked = voters.iter().map(|(id, address)| {
@@ -151,7 +151,7 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> Presence {
     let name = |id: &u64| view.system().members.get(id).map(|member| member.name.clone());
     let missing =
         voters.iter().zip(&present).filter(|(_, present)| !**present).filter_map(|((id, _), _)| name(id));
-    Presence {
+    VoterCount {
         need: voters.len() / 2 + 1,
         have: present.iter().filter(|present| **present).count(),
         missing: missing.collect(),
@@ -160,5 +160,5 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> Presence {
 
 pub(crate) async fn is_reachable(replica: &Replica, address: &str) -> bool {
     let connected = replica.peers.connect(address, Lane::Calls, None);
-    matches!(runtime::within(runtime::ms(SIGN_OF_LIFE_MS), connected).await, Some(Ok(_)))
+    matches!(runtime::within(runtime::ms(PROBE_MS), connected).await, Some(Ok(_)))
 }

@@ -31,14 +31,14 @@ impl NodeShared {
     async fn stop(&self) {
         let _cycle = self.cycle.lock().await;
         if self.replica().is_some() {
-            if let Err(failed) = self.hub.prepare(Reason::Shutdown).await {
+            if let Err(failed) = self.lifecycle.prepare(Reason::Shutdown).await {
                 tracing::warn!(
                     hook = failed.hook,
                     why = failed.why,
                     "a prepare hook objects to the shutdown, which continues"
                 );
             }
-            if self.home.is_diskless()
+            if self.storage.is_diskless()
                 && let Some(replica) = self.replica()
             {
                 membership::give_vote_back(&replica).await;
@@ -49,7 +49,7 @@ impl NodeShared {
         if let Some(listener) = listener {
             listener.shutdown().await;
         }
-        self.home.close();
+        self.storage.close();
     }
 
     /// Whether the node was stopped for good, or is about to be.
@@ -84,12 +84,12 @@ impl NodeShared {
 
     /// Stops the replica and starts another one on the same data.
     pub(crate) async fn run_again(self: &Arc<Self>) -> bool {
-        let former = self.set_replica_aside().await;
+        let former = self.suspend_replica().await;
         let start = || -> BoxFuture<'_, _> {
             Box::pin(async {
                 // A failed attempt may have left a replica.
                 if self.replica().is_some() {
-                    self.set_replica_aside().await;
+                    self.suspend_replica().await;
                 }
                 self.start_replica(former.as_deref()).await.map(drop)
             })
@@ -98,8 +98,8 @@ impl NodeShared {
     }
 
     /// As [`NodeShared::stop_replica`], but a diskless node keeps store and log open: its data exists only there.
-    pub(crate) async fn set_replica_aside(&self) -> Option<Arc<Replica>> {
-        if !self.home.is_diskless() {
+    pub(crate) async fn suspend_replica(&self) -> Option<Arc<Replica>> {
+        if !self.storage.is_diskless() {
             self.stop_replica().await;
             return None;
         }
@@ -109,7 +109,7 @@ impl NodeShared {
             replica.peers.close().await;
         }
         self.disconnect_all();
-        self.hub.tell(Lifecycle::Stopped);
+        self.lifecycle.emit(Lifecycle::Stopped);
         replica
     }
 }

@@ -16,7 +16,7 @@ use crate::node::storage::NodeStorage;
 use crate::replica::Replica;
 use crate::rpc::client::Introduction;
 use crate::runtime;
-use crate::transaction::KnownTypes;
+use crate::transaction::TypeCheckCache;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
 
 /// How long a stopped replica's files may stay open for reads that are under way.
@@ -31,15 +31,15 @@ pub(crate) struct NodeShared {
     pub(crate) advertise: String,
     /// An address at which a member may be, if one was configured.
     pub(crate) hint: Option<String>,
-    pub(crate) home: NodeStorage,
-    pub(crate) hub: LifecycleHub,
+    pub(crate) storage: NodeStorage,
+    pub(crate) lifecycle: LifecycleHub,
     /// Held during a membership change of this node: there is one at a time.
     pub(crate) cycle: Arc<AsyncMutex<()>>,
     /// True from the moment at which the node is to stop for good.
     pub(crate) stopping: watch::Sender<bool>,
     pub(super) rejoins: Mutex<Rejoins>,
     pub(crate) admin: crate::admin::AdminState,
-    pub(crate) known_types: KnownTypes,
+    pub(crate) type_checks: TypeCheckCache,
     pub(crate) replica: ArcSwapOption<Replica>,
     pub(super) listener: Mutex<Option<Listener>>,
 }
@@ -109,16 +109,16 @@ impl NodeShared {
         let store = match self.replica.swap(None) {
             Some(replica) => {
                 let is_clean = replica.stop().await;
-                self.home.retain(Some(replica.store.retained()));
+                self.storage.retain(Some(replica.store.retained()));
                 replica.peers.close().await;
                 if is_clean {
-                    self.home.end_incarnation();
+                    self.storage.end_incarnation();
                 }
                 Arc::downgrade(&replica.store)
             }
             None => Weak::new(),
         };
-        self.admin.let_go_of_views();
+        self.admin.release_views();
         self.disconnect_all();
         let closed_by = runtime::now() + FILES_CLOSE_TIMEOUT;
         while store.strong_count() > 0 && runtime::now() < closed_by {
@@ -128,7 +128,7 @@ impl NodeShared {
         if store.strong_count() > 0 {
             tracing::warn!("the files of the stopped replica are still in use");
         }
-        self.hub.tell(Lifecycle::Stopped);
+        self.lifecycle.emit(Lifecycle::Stopped);
     }
 
     /// Whether this is still the node's replica.

@@ -43,7 +43,7 @@ pub(crate) struct NodeStorage {
 /// The operating system's interfaces, as a node uses them. Tests and simulations replace them.
 #[derive(Clone)]
 pub(crate) struct StorageSeams {
-    pub(crate) disc: Arc<dyn FileSystem>,
+    pub(crate) disk: Arc<dyn FileSystem>,
     pub(crate) threads: Arc<dyn Threads>,
     /// `None`: the kernel's.
     pub(crate) boot_id: Option<String>,
@@ -53,7 +53,7 @@ pub(crate) struct StorageSeams {
 
 impl Default for StorageSeams {
     fn default() -> Self {
-        Self { disc: Arc::new(OsFiles), threads: Arc::new(OsThreads), boot_id: None, forget_crashes: false }
+        Self { disk: Arc::new(OsFiles), threads: Arc::new(OsThreads), boot_id: None, forget_crashes: false }
     }
 }
 
@@ -76,7 +76,7 @@ impl NodeStorage {
         dir: Option<&Path>,
         seams: StorageSeams,
     ) -> Result<Self, StartError> {
-        let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disc))).transpose()?;
+        let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disk))).transpose()?;
         if let Some(dir) = &dir
             && let Some(retired) = dir.pending_retirement()?
         {
@@ -132,7 +132,12 @@ impl NodeStorage {
     }
 
     /// Makes the identity of a node that joins a cluster.
-    pub(crate) fn settle(&self, cluster_id: u128, node: NodeId, advertise: &str) -> Result<(), StartError> {
+    pub(crate) fn assign_identity(
+        &self,
+        cluster_id: u128,
+        node: NodeId,
+        advertise: &str,
+    ) -> Result<(), StartError> {
         self.make_identity(cluster_id, node, advertise, false)
     }
 
@@ -184,10 +189,10 @@ impl NodeStorage {
             None => count_start(identity),
         }
         let (changed, storage) = watch::channel(());
-        let StorageSeams { disc, threads, forget_crashes, .. } = self.seams.clone();
+        let StorageSeams { disk, threads, forget_crashes, .. } = self.seams.clone();
         let options = LogOptions {
             machine_crashed,
-            files: Arc::clone(&disc),
+            files: Arc::clone(&disk),
             threads: Arc::clone(&threads),
             ..LogOptions::default()
         };
@@ -203,7 +208,7 @@ impl NodeStorage {
         log.on_failure(move || failed.send_replace(()));
         let store = Store::open(StoreOptions {
             dir: dir.as_ref().map(|dir| dir.path().to_owned()),
-            files: disc,
+            files: disk,
             threads,
             checkpoint_bytes: self.config.checkpoint_bytes as usize,
             history_bytes: usize::try_from(self.config.history_bytes).unwrap_or(usize::MAX),
@@ -249,7 +254,7 @@ impl NodeStorage {
     }
 
     /// Notes that the node may vote again after a crash of its machine.
-    pub(crate) fn settle_crash(&self) {
+    pub(crate) fn clear_crash(&self) {
         self.change_on_disk(Identity::settle_crash);
     }
 
@@ -333,7 +338,7 @@ impl NodeStorage {
     /// Moves the data away (see `Retired`); `None` without a disk. A rejoining node keeps tables with local data.
     pub(crate) fn retire(&self, reason: Reason) -> Result<Option<Retired>, StartError> {
         let retire = |dir: Arc<DataDir>| match reason {
-            Reason::Heal => dir.retire_but_local_tables("rejoin"),
+            Reason::Rejoin => dir.retire_but_local_tables("rejoin"),
             Reason::Leave => dir.retire("leave"),
             Reason::Join | Reason::Shutdown => dir.retire("join"),
         };
@@ -343,7 +348,7 @@ impl NodeStorage {
     }
 
     /// Restores the retired data, in place of the present data. May be called again after an error.
-    pub(crate) fn bring_back(&self, identity: Option<Identity>) -> Result<(), StartError> {
+    pub(crate) fn restore_retired(&self, identity: Option<Identity>) -> Result<(), StartError> {
         if let Some(dir) = self.dir() {
             dir.undo_retirement()?;
         }

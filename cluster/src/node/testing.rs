@@ -77,26 +77,26 @@ impl NodeBuilder {
     }
 
     /// Faults of the disk.
-    pub fn disc(mut self, disc: Arc<dyn FileSystem>) -> Self {
-        self.storage.disc = disc;
+    pub fn disk(mut self, disk: Arc<dyn FileSystem>) -> Self {
+        self.seams.disk = disk;
         self
     }
 
     /// The threads of a simulation.
     pub fn threads(mut self, threads: Arc<dyn Threads>) -> Self {
-        self.storage.threads = threads;
+        self.seams.threads = threads;
         self
     }
 
     /// The machine's boot id, as a test cluster simulates it.
     pub fn boot_id(mut self, boot_id: impl Into<String>) -> Self {
-        self.storage.boot_id = Some(boot_id.into());
+        self.seams.boot_id = Some(boot_id.into());
         self
     }
 
     /// Switches off the rule that a crashed machine's node must not vote; a test shows the loss that follows.
     pub fn forget_crashes(mut self) -> Self {
-        self.storage.forget_crashes = true;
+        self.seams.forget_crashes = true;
         self
     }
 }
@@ -193,7 +193,7 @@ impl Remains {
     /// Releases the data directory and closes the checkpoint, after the node's runtime has ended.
     pub fn bury(&self) {
         self.node.set_replica(None);
-        self.node.home.close();
+        self.node.storage.close();
     }
 
     /// Whether nothing holds the node's files open any more.

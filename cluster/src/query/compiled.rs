@@ -30,28 +30,30 @@ impl Compiled {
         }
         let shape = &copy.def().shape;
         match shape.decode_first(record, self.fields_end) {
-            Ok(values) => Asked { copy, record, values: &values }.meets(&self.filter),
+            Ok(values) => Candidate { copy, record, values: &values }.meets(&self.filter),
             Err(_) => false,
         }
     }
 }
 
 /// A record on which a filter is evaluated.
-struct Asked<'r> {
+struct Candidate<'r> {
     copy: &'r TableView,
     record: &'r [u8],
     values: &'r [Value],
 }
 
-impl Asked<'_> {
+impl Candidate<'_> {
     fn meets(&self, filter: &Filter) -> bool {
         match filter {
             Filter::All(all) => all.iter().all(|filter| self.meets(filter)),
             Filter::Any(any) => any.iter().any(|filter| self.meets(filter)),
             Filter::Not(inner) => !self.meets(inner),
             Filter::Test(Subject::Field(name), condition) => {
-                let place = self.copy.def().shape.position(name);
-                place.and_then(|place| self.values.get(place)).is_some_and(|value| holds(condition, value))
+                let position = self.copy.def().shape.position(name);
+                position
+                    .and_then(|position| self.values.get(position))
+                    .is_some_and(|value| holds(condition, value))
             }
             Filter::Test(Subject::Index(name), condition) => self.index_holds(name, condition),
         }
@@ -183,7 +185,7 @@ fn fields_end(def: &TableDef, filter: &Filter) -> usize {
             filters.iter().map(|filter| fields_end(def, filter)).max().unwrap_or(0)
         }
         Filter::Not(inner) => fields_end(def, inner),
-        Filter::Test(Subject::Field(name), _) => def.shape.position(name).map_or(0, |place| place + 1),
+        Filter::Test(Subject::Field(name), _) => def.shape.position(name).map_or(0, |position| position + 1),
         Filter::Test(Subject::Index(_), _) => 0,
     }
 }

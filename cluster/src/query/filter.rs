@@ -61,22 +61,22 @@ pub enum Condition {
 
 /// Begins a condition on the field of this name.
 #[must_use]
-pub fn field(name: impl Into<String>) -> Asked {
-    Asked(Subject::Field(name.into()))
+pub fn field(name: impl Into<String>) -> Operand {
+    Operand(Subject::Field(name.into()))
 }
 
 /// Begins a condition on what the secondary index of this name finds in a record: for indexes over functions.
 #[must_use]
-pub fn by_index(name: impl Into<String>) -> Asked {
-    Asked(Subject::Index(name.into()))
+pub fn by_index(name: impl Into<String>) -> Operand {
+    Operand(Subject::Index(name.into()))
 }
 
 /// A field or an index, on which a condition is being built.
 #[derive(Debug, Clone)]
-pub struct Asked(Subject);
+pub struct Operand(Subject);
 
 #[expect(clippy::wrong_self_convention, reason = "a filter reads as a sentence, which uses its field up")]
-impl Asked {
+impl Operand {
     /// It is this value; `None` for a missing one.
     #[must_use]
     pub fn eq(self, value: impl Into<Value>) -> Filter {

@@ -69,40 +69,42 @@ fn in_order(copy: &TableView, field: &str) -> Option<Chosen> {
 
 /// By the key: its first fields equal to values, and perhaps a range of the next one.
 fn by_key(copy: &TableView, conjuncts: &[&Filter]) -> Option<Chosen> {
-    let (mut prefix, mut covered, mut said) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut prefix, mut covered, mut conditions) = (Vec::new(), Vec::new(), Vec::new());
     let mut ranged = None;
     let mut whole = true;
     for field in copy.def().key_fields() {
         let tests = tests_of(conjuncts, &Subject::Field(field.name.clone()));
-        let equal = tests.iter().find_map(|(place, condition)| match condition.as_ref() {
-            Condition::Eq(value) => Some((*place, value)),
+        let equal = tests.iter().find_map(|(position, condition)| match condition.as_ref() {
+            Condition::Eq(value) => Some((*position, value)),
             _ => None,
         });
-        if let Some((place, value)) = equal {
+        if let Some((position, value)) = equal {
             prefix.extend(field.field_type.key_of_value(value).ok()?.into_bytes());
-            covered.push(place);
-            said.push(conjuncts.get(place)?.to_string());
+            covered.push(position);
+            conditions.push(conjuncts.get(position)?.to_string());
             continue;
         }
         whole = false;
         ranged = ranges_of(&field.field_type, &tests);
         break;
     }
-    if let Some((ranges, places)) = ranged {
-        said.extend(places.iter().filter_map(|place| conjuncts.get(*place)).map(ToString::to_string));
-        covered.extend(places);
+    if let Some((ranges, positions)) = ranged {
+        conditions.extend(
+            positions.iter().filter_map(|position| conjuncts.get(*position)).map(ToString::to_string),
+        );
+        covered.extend(positions);
         let is_last = covered_fields(copy, &prefix) + 1 == copy.def().key.len();
         let keys: Option<Vec<_>> = ranges.iter().map(|range| exact_key(&prefix, range)).collect();
         if let Some(keys) = keys.filter(|_| is_last) {
-            return Some(keys_chosen(keys, said, covered));
+            return Some(keys_chosen(keys, conditions, covered));
         }
-        let ranges = ranges.into_iter().map(|range| ranges::behind(&prefix, range)).collect();
-        return key_ranges(copy, ranges, said, covered);
+        let ranges = ranges.into_iter().map(|range| ranges::with_prefix(&prefix, range)).collect();
+        return key_ranges(copy, ranges, conditions, covered);
     }
     match (whole, prefix.is_empty()) {
-        (true, _) => Some(keys_chosen(vec![prefix], said, covered)),
+        (true, _) => Some(keys_chosen(vec![prefix], conditions, covered)),
         (false, true) => None,
-        (false, false) => key_ranges(copy, vec![IndexBounds::prefix(&prefix)], said, covered),
+        (false, false) => key_ranges(copy, vec![IndexBounds::prefix(&prefix)], conditions, covered),
     }
 }
 
@@ -124,11 +126,11 @@ fn exact_key(prefix: &[u8], range: &IndexBounds) -> Option<Vec<u8>> {
     (IndexBounds::value(low) == *range).then(|| [prefix, low].concat())
 }
 
-fn keys_chosen(keys: Vec<Vec<u8>>, said: Vec<String>, covered: Vec<usize>) -> Chosen {
+fn keys_chosen(keys: Vec<Vec<u8>>, conditions: Vec<String>, covered: Vec<usize>) -> Chosen {
     Chosen {
         rows: keys.len() as u64,
         rows_exact: true,
-        access: Access::Key { condition: said.join(" and ") },
+        access: Access::Key { condition: conditions.join(" and ") },
         path: Path::Keys(keys),
         covered,
     }
@@ -138,7 +140,7 @@ fn keys_chosen(keys: Vec<Vec<u8>>, said: Vec<String>, covered: Vec<usize>) -> Ch
 fn key_ranges(
     copy: &TableView,
     ranges: Vec<IndexBounds>,
-    said: Vec<String>,
+    conditions: Vec<String>,
     covered: Vec<usize>,
 ) -> Option<Chosen> {
     if !copy.is_ordered() {
@@ -148,7 +150,7 @@ fn key_ranges(
         ranges.iter().map(|range| copy.range(bytes_of(range), false, Some(COUNTED_MAX)).count()).sum();
     Some(Chosen {
         path: Path::KeyRanges(ranges),
-        access: Access::KeyRange { condition: said.join(" and ") },
+        access: Access::KeyRange { condition: conditions.join(" and ") },
         rows: counted as u64,
         rows_exact: counted < COUNTED_MAX,
         covered,
@@ -180,11 +182,11 @@ fn by_index(index: &IndexView, conjuncts: &[&Filter]) -> Option<Chosen> {
     let counted: usize =
         ranges.iter().map(|range| index.entries(range, false).take(COUNTED_MAX).count()).sum();
     let one_value = matches!(ranges.as_slice(), [only] if exact_key(&[], only).is_some());
-    let said: Vec<_> =
-        covered.iter().filter_map(|place| conjuncts.get(*place)).map(ToString::to_string).collect();
+    let conditions: Vec<_> =
+        covered.iter().filter_map(|position| conjuncts.get(*position)).map(ToString::to_string).collect();
     Some(Chosen {
         path: Path::Index { index: name.clone(), ranges, repeats: !single && !one_value },
-        access: Access::Index { index: name.clone(), condition: Some(said.join(" and ")) },
+        access: Access::Index { index: name.clone(), condition: Some(conditions.join(" and ")) },
         rows: counted as u64,
         rows_exact: counted < COUNTED_MAX,
         covered,
@@ -193,8 +195,8 @@ fn by_index(index: &IndexView, conjuncts: &[&Filter]) -> Option<Chosen> {
 
 /// The conditions on this subject that all records have to meet, with their places among the conjuncts.
 fn tests_of<'f>(conjuncts: &[&'f Filter], of: &Subject) -> Vec<(usize, Cow<'f, Condition>)> {
-    let test = |(place, filter): (usize, &&'f Filter)| match filter {
-        Filter::Test(subject, condition) if subject == of => Some((place, Cow::Borrowed(condition))),
+    let test = |(position, filter): (usize, &&'f Filter)| match filter {
+        Filter::Test(subject, condition) if subject == of => Some((position, Cow::Borrowed(condition))),
         _ => None,
     };
     conjuncts.iter().enumerate().filter_map(test).collect()
@@ -203,8 +205,8 @@ fn tests_of<'f>(conjuncts: &[&'f Filter], of: &Subject) -> Vec<(usize, Cow<'f, C
 /// The items that the list in this field has to hold.
 fn items_of<'f>(conjuncts: &[&'f Filter], field: &str) -> Vec<(usize, Cow<'f, Condition>)> {
     let tests = tests_of(conjuncts, &Subject::Field(field.to_owned()));
-    let item = |(place, condition): (usize, Cow<'f, Condition>)| match condition.as_ref() {
-        Condition::Contains(item) => Some((place, Cow::Owned(Condition::Eq(item.clone())))),
+    let item = |(position, condition): (usize, Cow<'f, Condition>)| match condition.as_ref() {
+        Condition::Contains(item) => Some((position, Cow::Owned(Condition::Eq(item.clone())))),
         _ => None,
     };
     tests.into_iter().filter_map(item).collect()
@@ -215,15 +217,17 @@ fn ranges_of(
     value_type: &FieldType,
     tests: &[(usize, Cow<'_, Condition>)],
 ) -> Option<(Vec<IndexBounds>, Vec<usize>)> {
-    let ranged: Vec<_> =
-        tests.iter().filter_map(|(place, test)| Some((*place, ranges::of(value_type, test)?))).collect();
+    let ranged: Vec<_> = tests
+        .iter()
+        .filter_map(|(position, test)| Some((*position, ranges::of(value_type, test)?)))
+        .collect();
     let several = ranged.iter().find(|(_, ranges)| ranges.len() != 1);
-    if let Some((place, ranges)) = several {
-        return Some((ranges.clone(), vec![*place]));
+    if let Some((position, ranges)) = several {
+        return Some((ranges.clone(), vec![*position]));
     }
-    let places: Vec<_> = ranged.iter().map(|(place, _)| *place).collect();
+    let positions: Vec<_> = ranged.iter().map(|(position, _)| *position).collect();
     let tightest = ranged.into_iter().flat_map(|(_, ranges)| ranges).reduce(ranges::both)?;
-    Some((vec![tightest], places))
+    Some((vec![tightest], positions))
 }
 
 pub(super) fn bytes_of(bounds: &IndexBounds) -> tabularaft_store::KeyBounds<'_> {

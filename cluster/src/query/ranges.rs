@@ -47,7 +47,7 @@ pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<In
 }
 
 /// The range after a common prefix: for compound keys whose first fields are known.
-pub(super) fn behind(prefix: &[u8], bounds: IndexBounds) -> IndexBounds {
+pub(super) fn with_prefix(prefix: &[u8], bounds: IndexBounds) -> IndexBounds {
     let whole = IndexBounds::prefix(prefix);
     let join = |bound: Bound<Vec<u8>>, otherwise: Bound<Vec<u8>>| match bound {
         Bound::Included(bytes) => Bound::Included([prefix, &bytes].concat()),
@@ -59,14 +59,14 @@ pub(super) fn behind(prefix: &[u8], bounds: IndexBounds) -> IndexBounds {
 
 /// The intersection of two ranges.
 pub(super) fn both(a: IndexBounds, b: IndexBounds) -> IndexBounds {
-    let place = |bound: &Bound<Vec<u8>>, excluded: bool| match bound {
+    let endpoint = |bound: &Bound<Vec<u8>>, excluded: bool| match bound {
         Bound::Included(bytes) => Some((bytes.clone(), false)),
         Bound::Excluded(bytes) => Some((bytes.clone(), excluded)),
         Bound::Unbounded => None,
     };
     // At equal bytes the excluding bound is the tighter one, at either end.
-    let low = if place(&a.low, true) >= place(&b.low, true) { a.low } else { b.low };
-    let high = match (place(&a.high, true), place(&b.high, true)) {
+    let low = if endpoint(&a.low, true) >= endpoint(&b.low, true) { a.low } else { b.low };
+    let high = match (endpoint(&a.high, true), endpoint(&b.high, true)) {
         (None, _) => b.high,
         (_, None) => a.high,
         (Some((a_end, _)), Some((b_end, _))) if a_end < b_end => a.high,

@@ -36,15 +36,15 @@ type Next = Result<ControlFlow<()>, ReadError>;
 impl Wanted {
     pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
         let filter = Compiled::new(copy, &self.filter)?;
-        let place = self.order.as_ref().map(|field| order_place(copy, field)).transpose()?;
+        let position = self.order.as_ref().map(|field| order_position(copy, field)).transpose()?;
         let order = self.order.as_deref().map(|field| (field, self.limit));
         let chosen = planner::choose(copy, &filter, order);
         let left = filter.filter.conjuncts().into_iter().enumerate();
         let left =
-            left.filter(|(place, _)| !chosen.covered.contains(place)).map(|(_, filter)| filter.clone());
+            left.filter(|(position, _)| !chosen.covered.contains(position)).map(|(_, filter)| filter.clone());
         let rest = Compiled::new(copy, &Filter::All(left.collect()))?;
         let in_order = |field: &String| planner::is_in_order(copy, &chosen.path, field);
-        let sort = place.filter(|_| !self.order.as_ref().is_some_and(in_order));
+        let sort = position.filter(|_| !self.order.as_ref().is_some_and(in_order));
         Ok(Prepared { chosen, rest, sort, reverse: self.reverse })
     }
 
@@ -63,9 +63,9 @@ impl Wanted {
     }
 }
 
-fn order_place(copy: &TableView, field: &str) -> Result<usize, ReadError> {
-    let place = copy.def().shape.position(field);
-    place.ok_or_else(|| {
+fn order_position(copy: &TableView, field: &str) -> Result<usize, ReadError> {
+    let position = copy.def().shape.position(field);
+    position.ok_or_else(|| {
         let (table, field) = (&copy.def().name, text(&Value::from(field)));
         ReadError::Query(format!("table {table} has no field {field} to order by"))
     })
@@ -78,7 +78,7 @@ impl Prepared {
         copy: &TableView,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        let Some(place) = self.sort else {
+        let Some(position) = self.sort else {
             return self.walk(copy, self.reverse, &mut |record| match self.rest.passes(copy, record) {
                 true => visit(record),
                 false => Ok(ControlFlow::Continue(())),
@@ -87,7 +87,7 @@ impl Prepared {
         let mut found: Vec<(Value, Vec<u8>)> = Vec::new();
         self.walk(copy, self.reverse, &mut |record| {
             if self.rest.passes(copy, record) {
-                let value = copy.def().shape.decode_first(record, place + 1)?.pop();
+                let value = copy.def().shape.decode_first(record, position + 1)?.pop();
                 found.push((value.unwrap_or(Value::Null), record.to_vec()));
             }
             Ok(ControlFlow::Continue(()))

@@ -72,7 +72,7 @@ impl DivergenceCheck {
     }
 
     fn note(&self, leader: u64) -> bool {
-        if simulation::has(Mutation::PlaceUnproven) {
+        if simulation::has(Mutation::DivergenceUnchecked) {
             return false;
         }
         simulation::mark!("node that had applied what the quorum forgot");

@@ -124,7 +124,7 @@ impl RaftHandle {
     }
 
     /// Initializes a cluster of one node; done exactly once per cluster.
-    pub(crate) async fn found(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
+    pub(crate) async fn bootstrap(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
         self.raft.initialize(BTreeMap::from([(node, peer)])).await.map_err(failed)
     }
 
@@ -198,7 +198,7 @@ impl RaftHandle {
     }
 
     /// The node among these, except this leader, with the most up-to-date log.
-    pub(crate) fn furthest_of(&self, nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
+    pub(crate) fn most_up_to_date(&self, nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let replicated = metrics.replication.as_ref()?;
@@ -294,8 +294,8 @@ impl RaftHandle {
     /// Whether this node's log is known to match the quorum's: it is a voter, or its last entry has the term of a
     /// leader with a majority that it heard from within `within_ms`. That term must be at least `known_term`,
     /// which another node reports: the last leader may have been heard just before all voters lost power.
-    pub(crate) fn has_proven_place(&self, known_term: u64, within_ms: u64) -> bool {
-        if simulation::has(Mutation::PlaceUnproven) || self.membership().voters.contains(&self.node()) {
+    pub(crate) fn matches_quorum(&self, known_term: u64, within_ms: u64) -> bool {
+        if simulation::has(Mutation::DivergenceUnchecked) || self.membership().voters.contains(&self.node()) {
             return true;
         }
         let led = self.heard.majority_term(within_ms).filter(|term| *term >= known_term);
@@ -303,7 +303,7 @@ impl RaftHandle {
     }
 
     /// When this leader last heard from each other node; `None`: not since it became the leader.
-    pub(crate) fn heard_of(&self) -> BTreeMap<NodeId, Option<std::time::Instant>> {
+    pub(crate) fn last_contacts(&self) -> BTreeMap<NodeId, Option<std::time::Instant>> {
         let now = crate::runtime::now();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -362,6 +362,6 @@ fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) 
         Refused::LearnerNotFound(missing) => {
             RaftError::Failed(format!("node id {} is not in the Raft group", missing.node_id))
         }
-        _ => RaftError::Failed("the leader is not settled yet; try again".to_owned()),
+        _ => RaftError::Failed("the leader is not ready yet; try again".to_owned()),
     }
 }

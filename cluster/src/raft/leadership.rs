@@ -66,7 +66,7 @@ pub(super) async fn watch(
     loop {
         applied.borrow_and_update();
         learned.borrow_and_update();
-        let (now, is_settled) = {
+        let (now, is_stable) = {
             let (metrics, server) = (metrics.borrow_and_update(), server.borrow_and_update());
             let now = Leadership::of(&metrics, &peers);
             let is_shown = metrics.vote == server.vote && metrics.state == server.state;
@@ -85,12 +85,12 @@ pub(super) async fn watch(
             }
             changed
         });
-        // `metrics` changes several times per log entry and wakes its waiters each time, so a settled state waits
+        // `metrics` changes several times per log entry and wakes its waiters each time, so a stable state waits
         // for `server`.
-        let changed = match is_settled {
+        let changed = match is_stable {
             false => metrics.changed().await,
             true if has_address => {
-                let moved = async {
+                let address_changed = async {
                     tokio::select! {
                         biased;
                         _ = learned.changed() => {}
@@ -102,7 +102,7 @@ pub(super) async fn watch(
                     // All of it is cancel-safe: a change that was not looked at yet is found again.
                     biased;
                     changed = server.changed() => changed,
-                    () = moved => Ok(()),
+                    () = address_changed => Ok(()),
                 }
             }
             true => server.changed().await,

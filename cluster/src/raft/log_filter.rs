@@ -137,18 +137,18 @@ mod tests {
         let kept = Kept::default();
         let quiet = dispatcher::with_default(&Dispatch::new(kept.clone()), subscriber);
         dispatcher::with_default(&quiet, || {
-            tracing::warn!(target: "openraft::replication", "a peer is out of reach");
-            tracing::error!(target: "openraft::core", "the disc failed");
+            tracing::warn!(target: "openraft::replication", "a peer is unreachable");
+            tracing::error!(target: "openraft::core", "the disk failed");
             tracing::info!(target: "openraft::core::raft_core", "received a command, cmd: {}", "Heartbeat");
             tracing::info!(target: "openraft::core::raft_core", "received a command, cmd: {}", "Elect");
-            tracing::warn!(target: "tabularaft::peers", "a peer is out of reach");
+            tracing::warn!(target: "tabularaft::peers", "a peer is unreachable");
         });
-        let told = [
+        let notified = [
             ("openraft::core", Level::ERROR),
             ("openraft::core::raft_core", Level::INFO),
             ("tabularaft::peers", Level::WARN),
         ];
-        let told: Vec<_> = told.map(|(target, level)| (target.to_owned(), level)).into();
-        assert_eq!(*kept.0.lock().unwrap(), told);
+        let notified: Vec<_> = notified.map(|(target, level)| (target.to_owned(), level)).into();
+        assert_eq!(*kept.0.lock().unwrap(), notified);
     }
 }

@@ -29,7 +29,7 @@ pub(crate) use handle::{Proposal, ProposalOutcome, RaftError, RaftHandle};
 pub(crate) use hearing::Hearing;
 pub(crate) use leadership::Leadership;
 pub(crate) use log_store::vote_only_after;
-pub(crate) use offline_apply::{Remembered, replay, voters_of};
+pub(crate) use offline_apply::{StoredVoters, replay, voters_of};
 pub(crate) use server::RaftSession;
 pub(crate) use snapshot::{Offering, SnapshotAnswer, SnapshotOffer};
 pub(crate) use start::{RaftParts, start};

@@ -35,7 +35,7 @@ const APPENDS_IN_FLIGHT: usize = 8;
 /// How long to wait for the answer to an append while nothing moves on the connection; a broken connection is
 /// noticed earlier. The append as a whole has no timeout: a large one takes as long as its bytes need, and sending
 /// it again would take as long again.
-const APPEND_PATIENCE: std::time::Duration = std::time::Duration::from_secs(10);
+const APPEND_IDLE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// How long a replication stream waits before it tries again to reach its follower.
 const RECONNECT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
@@ -114,7 +114,7 @@ impl Link {
         if !self.peers.is_current(connection.peer()) {
             // Neither its vote nor its acknowledgement counts.
             return Err(RPCError::Unreachable(Unreachable::from_string(
-                "the peer's data was put back, or copied",
+                "the peer's data was restored, or copied",
             )));
         }
         Ok(connection)
@@ -263,7 +263,7 @@ async fn append(
     };
     Box::pin(async move {
         let answer =
-            connection.reply_of(sent?, APPEND_PATIENCE).await.map_err(|error| unreachable(&error))?;
+            connection.reply_of(sent?, APPEND_IDLE_TIMEOUT).await.map_err(|error| unreachable(&error))?;
         match decode(&answer)? {
             RaftAnswer::Append(answer) => Ok(answer.into_stream_result(first, last)),
             _ => Err(unexpected()),

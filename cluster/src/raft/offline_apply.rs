@@ -18,7 +18,7 @@ const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// What a node knows about its cluster from its own disk.
 #[derive(Debug, Default)]
-pub(crate) struct Remembered {
+pub(crate) struct StoredVoters {
     /// The voters of every membership that may be in force, with the addresses they were admitted with.
     pub(crate) voters: BTreeMap<NodeId, String>,
     /// The voters of the newest membership in the log: two sets in a joint configuration.
@@ -26,9 +26,9 @@ pub(crate) struct Remembered {
 }
 
 /// Applies the entries that are known to be committed. Blocks.
-pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<Remembered> {
+pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<StoredVoters> {
     let (applied, membership) = applied_state(&store.view())?;
-    let mut remembered = Remembered::default();
+    let mut remembered = StoredVoters::default();
     remembered.note(membership.membership());
     let applied = applied.as_ref().map(position);
     let (first, last) = (log.bounds().purged.map_or(0, |purged| purged.index + 1), log.bounds().last);
@@ -59,7 +59,7 @@ pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<Remembered> {
     Ok(remembered)
 }
 
-impl Remembered {
+impl StoredVoters {
     fn note(&mut self, membership: &openraft::Membership<NodeId, Peer>) {
         self.newest = voter_sets(membership);
         self.voters.extend(self.newest.iter().flatten().map(|(id, address)| (*id, address.clone())));

@@ -14,7 +14,7 @@ use tabularaft_store::LogIndex;
 use super::handle::RaftHandle;
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::types::{LogId, StoredMembership, TypeConfig, Vote};
-use crate::copy::view_leases::HeldViews;
+use crate::copy::view_leases::ViewLeases;
 use crate::copy::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy};
 use crate::replica::Replica;
 use crate::rpc::client::Peers;
@@ -46,7 +46,7 @@ pub(crate) enum SnapshotAnswer {
 /// Where followers copy from.
 #[derive(Clone)]
 pub(crate) struct Offering {
-    pub(crate) sources: Arc<HeldViews>,
+    pub(crate) sources: Arc<ViewLeases>,
     pub(crate) address: String,
 }
 
@@ -64,7 +64,7 @@ pub(super) async fn offer(
     let Some(token) = offering.sources.hold(Arc::clone(&view)) else {
         return Err(failed("too many copies are made from this node at once"));
     };
-    let _held = HeldView { sources: Arc::clone(&offering.sources), token };
+    let _held = ViewLease { sources: Arc::clone(&offering.sources), token };
     let offer = SnapshotOffer {
         vote,
         last_log_id: snapshot.meta.last_log_id,
@@ -91,12 +91,12 @@ pub(super) async fn offer(
 }
 
 /// Releases the view when the offer ends, however it ends.
-struct HeldView {
-    sources: Arc<HeldViews>,
+struct ViewLease {
+    sources: Arc<ViewLeases>,
     token: u64,
 }
 
-impl Drop for HeldView {
+impl Drop for ViewLease {
     fn drop(&mut self) {
         self.sources.close(self.token);
     }
@@ -146,7 +146,7 @@ impl RaftHandle {
     async fn try_take_snapshot(&self, replica: &Replica, offer: SnapshotOffer) -> Result<Vote, String> {
         tracing::info!(at = ?offer.last_log_id, "a snapshot is offered");
         if self.divergence.contradicts_snapshot(offer.vote.leader_id.voted_for, offer.last_log_id.as_ref()) {
-            return Err("this node has applied entries that the voters forgot".to_owned());
+            return Err("this node has applied entries that the voters have lost".to_owned());
         }
         let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
         let peers = Arc::clone(&replica.peers);

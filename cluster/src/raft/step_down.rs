@@ -40,7 +40,7 @@ use crate::simulation;
 
 /// Runs until openraft stops. A leader without other nodes sends no heartbeats.
 pub(crate) async fn run(raft: RaftHandle, config: NodeConfig) {
-    let (patience, look_every) = (runtime::ms(config.election_ms), runtime::ms(config.heartbeat_ms));
+    let (timeout, look_every) = (runtime::ms(config.election_ms), runtime::ms(config.heartbeat_ms));
     let mut server = raft.raft.server_metrics();
     loop {
         let (leads, is_alone, vote) = {
@@ -51,15 +51,15 @@ pub(crate) async fn run(raft: RaftHandle, config: NodeConfig) {
         let now = runtime::now();
         let silent_at = raft.heard.silent_at(config.election_ms).filter(|at| vote.committed && *at > now);
         raft.raft.runtime_config().tick(!leads && silent_at.is_none());
-        let goes_on = match leads {
+        let continues = match leads {
             true if is_alone => server.changed().await.is_ok(),
-            true => lead(&raft, vote.leader_id.term, patience, look_every).await.is_ok(),
+            true => lead(&raft, vote.leader_id.term, timeout, look_every).await.is_ok(),
             false => {
-                let changed = runtime::until(silent_at.unwrap_or(now + patience), server.changed()).await;
+                let changed = runtime::until(silent_at.unwrap_or(now + timeout), server.changed()).await;
                 changed.is_none_or(|changed| changed.is_ok())
             }
         };
-        if !goes_on {
+        if !continues {
             return;
         }
     }
@@ -69,7 +69,7 @@ pub(crate) async fn run(raft: RaftHandle, config: NodeConfig) {
 async fn lead(
     raft: &RaftHandle,
     term: u64,
-    patience: Duration,
+    timeout: Duration,
     look_every: Duration,
 ) -> Result<(), Fatal<TypeConfig>> {
     let began = runtime::now();
@@ -79,7 +79,7 @@ async fn lead(
         raft.raft.trigger().heartbeat().await?;
         runtime::sleep(look_every).await;
         let Some(ago) = raft.majority_heard_ago(term, began) else { return Ok(()) };
-        let misses = ago >= patience;
+        let misses = ago >= timeout;
         if misses && std::mem::replace(&mut missed_before, true) {
             match raft.step_down(term).await {
                 Ok(()) => {
@@ -116,7 +116,7 @@ impl RaftHandle {
 
     /// Votes for another voter in the next term. openraft refuses if a majority answers after all.
     async fn step_down(&self, term: u64) -> Result<(), RaftError> {
-        let heard = self.heard_of();
+        let heard = self.last_contacts();
         let others = self.membership().voters.into_iter().filter(|id| *id != self.node());
         let Some(successor) = others.max_by_key(|id| heard.get(id).copied().flatten()) else { return Ok(()) };
         let vote = Vote { leader_id: LeaderId { term: term + 1, voted_for: successor }, committed: false };

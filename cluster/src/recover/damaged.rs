@@ -59,20 +59,20 @@ impl DamagedNode {
     ///
     /// # Errors
     /// [`RecoverError::DataDir`]; nothing has moved then.
-    pub fn put_aside(self) -> Result<Aside, RecoverError> {
+    pub fn retire(self) -> Result<RetiredData, RecoverError> {
         let retired = self.dir.retire_but_local_tables("damaged, to be rebuilt from the cluster")?;
         self.dir.keep_retired(&retired)?;
-        Ok(Aside { data_dir: self.dir.path().to_owned(), retired })
+        Ok(RetiredData { data_dir: self.dir.path().to_owned(), retired })
     }
 }
 
 /// Damaged data that was moved away.
-pub struct Aside {
+pub struct RetiredData {
     data_dir: PathBuf,
     retired: Retired,
 }
 
-impl Aside {
+impl RetiredData {
     /// Where it is.
     #[must_use]
     pub fn path(&self) -> &Path {
@@ -83,7 +83,7 @@ impl Aside {
     ///
     /// # Errors
     /// [`RecoverError::DataDir`]; the data is then still where it was moved.
-    pub fn bring_back(self) -> Result<(), RecoverError> {
+    pub fn restore(self) -> Result<(), RecoverError> {
         let dir = DataDir::open(&self.data_dir)?;
         Ok(dir.restore(&self.retired)?)
     }

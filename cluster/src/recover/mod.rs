@@ -6,7 +6,7 @@
 //! let survivor = Survivor::open("data".as_ref())?;
 //! let plan = survivor.plan(&["n1@host".parse()?])?;
 //! println!("{plan}");                       // what may be lost
-//! let record = survivor.go_on(&plan)?;      // the other members never come back as such
+//! let record = survivor.recover(&plan)?;      // the other members are given up
 //! println!("cluster {:032x} is {:032x} now", record.former_id, record.cluster_id);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -16,7 +16,7 @@ mod error;
 mod plan;
 mod survivor;
 
-pub use damaged::{Aside, DamagedNode};
+pub use damaged::{DamagedNode, RetiredData};
 pub use error::RecoverError;
 pub use plan::{LostMember, Plan};
 pub use survivor::Survivor;

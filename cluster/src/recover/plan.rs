@@ -90,8 +90,8 @@ impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "cluster {} continues with the data of {} alone", self.cluster, self.with)?;
         for lost in &self.lost {
-            let place = if lost.voter { "voter" } else { "learner" };
-            writeln!(f, "given up for ever: {} ({place}, node id {})", lost.name, lost.id)?;
+            let role = if lost.voter { "voter" } else { "learner" };
+            writeln!(f, "given up for ever: {} ({role}, node id {})", lost.name, lost.id)?;
         }
         for name in &self.rebuild {
             writeln!(
@@ -101,7 +101,7 @@ impl fmt::Display for Plan {
             )?;
         }
         writeln!(f, "what may be lost:")?;
-        writeln!(f, "  - every write that was acknowledged behind log index {}, the last here", self.last)?;
+        writeln!(f, "  - every write that was acknowledged after log index {}, the last here", self.last)?;
         if self.last > self.committed {
             let first = self.committed + 1;
             writeln!(
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn a_plan_names_everyone_who_is_given_up_and_everything_that_may_be_lost() {
         let said = plan(&["a@h"]).unwrap().to_string();
-        for part in ["orders", "b@h (voter, node id 2)", "c@h", "behind log index 12", "index 11 to 12"] {
+        for part in ["orders", "b@h (voter, node id 2)", "c@h", "after log index 12", "index 11 to 12"] {
             assert!(said.contains(part), "{part:?} in {said}");
         }
         assert!(said.contains("crashed") && said.contains("route"), "{said}");

@@ -19,7 +19,7 @@ use crate::runtime;
 /// A stopped node's data, opened to recover the cluster from it.
 pub struct Survivor {
     path: PathBuf,
-    home: NodeStorage,
+    storage: NodeStorage,
     identity: Identity,
     opened: Opened,
     /// The voters of every membership that may be in force.
@@ -38,11 +38,12 @@ impl Survivor {
             return Err(RecoverError::Removed { reason: removal.reason.clone() });
         }
         let config = NodeConfig { cluster_name: identity.cluster.clone(), ..NodeConfig::default() };
-        let home = NodeStorage::open(identity.node.clone(), config, Some(data_dir), StorageSeams::default())?;
-        let opened = home.begin_incarnation()?;
+        let storage =
+            NodeStorage::open(identity.node.clone(), config, Some(data_dir), StorageSeams::default())?;
+        let opened = storage.begin_incarnation()?;
         let remembered = raft::replay(&opened.store, &opened.log).map_err(RecoverError::Log)?;
         let voters = remembered.voters.into_keys().collect();
-        Ok(Self { path: data_dir.to_owned(), home, identity, opened, voters })
+        Ok(Self { path: data_dir.to_owned(), storage, identity, opened, voters })
     }
 
     /// What a recovery from this node's data would do. Changes nothing.
@@ -70,7 +71,7 @@ impl Survivor {
     /// # Errors
     /// [`RecoverError::Log`] if it was not completed: open the data and try again. [`RecoverError::AfterTheFact`]
     /// if it was completed but its last step failed.
-    pub fn go_on(self, plan: &Plan) -> Result<Recovery, RecoverError> {
+    pub fn recover(self, plan: &Plan) -> Result<Recovery, RecoverError> {
         let (log, store) = (&self.opened.log, &self.opened.store);
         let (node, cluster_id) = (self.identity.node_id, runtime::random_u128());
         let peer = Peer { name: self.identity.node.clone(), address: self.address() };
@@ -91,17 +92,17 @@ impl Survivor {
         write_record(&self.path, &record, plan).map_err(|error| after("writing the record", &error))?;
         store.close().map_err(|error| after("the checkpoint", &error))?;
         log.close().map_err(|error| after("closing the log", &error))?;
-        self.home.recovered(cluster_id).map_err(|error| after("writing the identity", &error))?;
-        self.home.close();
+        self.storage.recovered(cluster_id).map_err(|error| after("writing the identity", &error))?;
+        self.storage.close();
         Ok(record)
     }
 
     /// Closes the data without any change.
     pub fn leave(self) {
         if self.opened.store.close().is_ok() && self.opened.log.close().is_ok() {
-            self.home.end_incarnation();
+            self.storage.end_incarnation();
         }
-        self.home.close();
+        self.storage.close();
     }
 
     fn address(&self) -> String {

@@ -7,9 +7,9 @@
 //! it, provided that each value was created by a node that knew the previous one (the sequencer enforces that):
 //!
 //! ```text
-//! unsafe: the clock lags behind by what each entry takes to arrive -> the next leader goes on from its wall clock
+//! unsafe: the clock lags behind by what each entry takes to arrive -> the next leader continues from its wall clock
 //!         -> all records are older by the whole lag at once
-//! safe:   the next leader goes on from the last logged value, plus the time since it saw it
+//! safe:   the next leader continues from the last logged value, plus the time since it saw it
 //! ```
 //!
 //! A change of leaders loses the time that the last value took to reach the new leader. When all nodes are down at

@@ -17,7 +17,7 @@ use crate::rpc::message::{Answer, Call, Description};
 use crate::runtime;
 use crate::write::{Op, Request};
 
-const LOOK_EVERY_MS: u64 = 50;
+const POLL_MS: u64 = 50;
 /// All members are asked at once. While none has the wanted tables, the interval doubles, up to this.
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
 const ANSWER_MS: u64 = 1_000;
@@ -39,7 +39,7 @@ pub(crate) struct CopyLoader {
 }
 
 impl Reconcile for CopyLoader {
-    const PAUSE_MS: u64 = LOOK_EVERY_MS;
+    const PAUSE_MS: u64 = POLL_MS;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let wanted = wanted(replica);
@@ -70,7 +70,7 @@ impl Asking {
     /// Whether to ask now for these tables: at once if the set has changed, else after a pause that doubles.
     fn is_due(&mut self, now: Instant, wanted: Vec<TableId>) -> bool {
         if wanted != self.wanted {
-            *self = Self { wanted, due: None, pause_ms: LOOK_EVERY_MS };
+            *self = Self { wanted, due: None, pause_ms: POLL_MS };
         }
         if self.due.is_some_and(|due| now < due) {
             return false;
@@ -153,8 +153,8 @@ async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(
     let loaded = match source.offers(table.id) {
         Some(offered) => {
             let builder = TableBuilder::new(table.id, Arc::clone(&table.def), table.mode, &replica.store);
-            let tell = |progress| replica.loading.tell(table.id, progress);
-            source.fetch(offered, builder, &tell).await.map(Some)
+            let on_progress = |progress| replica.loading.set_progress(table.id, progress);
+            source.fetch(offered, builder, &on_progress).await.map(Some)
         }
         None => Ok(None),
     };
@@ -202,7 +202,7 @@ mod tests {
     fn members_that_have_nothing_are_asked_ever_more_seldom_and_at_once_for_something_else() {
         let (begin, mut asking) = (runtime::now(), Asking::default());
         let (first, second) = (vec![TableId(1)], vec![TableId(1), TableId(2)]);
-        let looks = (0..10_000).step_by(LOOK_EVERY_MS as usize);
+        let looks = (0..10_000).step_by(POLL_MS as usize);
         let asked = looks.filter(|ms| asking.is_due(begin + runtime::ms(*ms), first.clone())).count();
         assert!((10..=16).contains(&asked), "{asked} times in ten seconds");
         assert!(asking.is_due(begin + runtime::ms(10_000), second));

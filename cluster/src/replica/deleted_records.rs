@@ -37,9 +37,10 @@ impl Reconcile for DeletedRecords {
             let _ = feed.reposition(view.applied());
         } else {
             match look(&mut feed) {
-                Ok(deletions) => deletions.into_iter().for_each(|event| node.hub.tell(event)),
+                Ok(deletions) => deletions.into_iter().for_each(|event| node.lifecycle.emit(event)),
                 Err(SubscribeError::Compacted { .. }) => {
-                    node.hub.tell(Lifecycle::OwnedRecordsDeleted { records: Vec::new(), all_named: false });
+                    node.lifecycle
+                        .emit(Lifecycle::OwnedRecordsDeleted { records: Vec::new(), all_named: false });
                     let _ = feed.reposition(view.applied());
                 }
                 Err(_) => return Next::OnChange,

@@ -87,7 +87,7 @@ pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
 }
 
 async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: DiskFailure) {
-    if node.upgrade().is_none_or(|node| node.home.is_diskless()) {
+    if node.upgrade().is_none_or(|node| node.storage.is_diskless()) {
         return;
     }
     if let Some(replica) = replica.upgrade() {
@@ -95,7 +95,7 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
         // the failure.
         replica.pause().await;
     }
-    tracing::error!(why = disk_failure.why, "this node takes no part until it can write again");
+    tracing::error!(why = disk_failure.why, "this node is excluded from Raft until it can write again");
     let mut pause = PAUSE_MIN;
     loop {
         runtime::sleep(pause).await;
@@ -124,15 +124,15 @@ impl NodeShared {
         }
         let (node, may_have_forgotten) = (Arc::clone(self), disk_failure.may_have_forgotten);
         runtime::blocking(move || {
-            node.home.try_writing()?;
-            if may_have_forgotten { node.home.note_possible_loss() } else { Ok(()) }
+            node.storage.try_writing()?;
+            if may_have_forgotten { node.storage.note_possible_loss() } else { Ok(()) }
         })
         .await??;
         if self.replica().is_some() {
             self.stop_replica().await;
         }
         let node = Arc::clone(self);
-        runtime::blocking(move || node.home.drop_caches()).await??;
+        runtime::blocking(move || node.storage.drop_caches()).await??;
         self.start_replica(None).await?;
         tracing::info!("this node can write again and has rejoined");
         Ok(())

@@ -11,7 +11,7 @@ const OWN_ABSENCE: Duration = Duration::from_secs(5);
 
 /// A pure core: the times of last contact go in, unreachable members come out.
 #[derive(Debug, Default)]
-pub(super) struct Silence {
+pub(super) struct Liveness {
     watch: Option<Watch>,
 }
 
@@ -23,7 +23,7 @@ struct Watch {
     looked: Instant,
 }
 
-impl Silence {
+impl Liveness {
     /// This node does not lead, or no majority follows it: it knows nothing about the others.
     pub(super) fn not_leading(&mut self) {
         self.watch = None;
@@ -42,11 +42,11 @@ impl Silence {
         let unbroken = |watch: &Watch| watch.term == term && now.duration_since(watch.looked) < OWN_ABSENCE;
         let since = self.watch.filter(unbroken).map_or(now, |watch| watch.since);
         self.watch = Some(Watch { term, since, looked: now });
-        let silent = |at: &Option<Instant>| {
+        let unreachable = |at: &Option<Instant>| {
             let last = at.map_or(since, |at| at.max(since));
             now.duration_since(last) >= grace
         };
-        heard.iter().filter(|(_, at)| silent(at)).map(|(node, _)| *node).collect()
+        heard.iter().filter(|(_, at)| unreachable(at)).map(|(node, _)| *node).collect()
     }
 }
 
@@ -63,41 +63,41 @@ mod tests {
 
     /// A leader that has checked each second from `from` to `to`, and has never heard from node 2, always from
     /// node 3.
-    fn looked(silence: &mut Silence, began: Instant, from: u64, to: u64, term: u64) -> BTreeSet<NodeId> {
-        let mut silent = BTreeSet::new();
+    fn looked(liveness: &mut Liveness, began: Instant, from: u64, to: u64, term: u64) -> BTreeSet<NodeId> {
+        let mut unreachable = BTreeSet::new();
         for second in from..=to {
             let now = began + seconds(second);
             let heard = BTreeMap::from([(2, None), (3, Some(now))]);
-            silent = silence.observe(now, term, &heard, GRACE);
+            unreachable = liveness.observe(now, term, &heard, GRACE);
         }
-        silent
+        unreachable
     }
 
     #[test]
     fn a_member_is_silent_once_the_leader_has_not_heard_of_it_for_the_grace_period() {
-        let (mut silence, began) = (Silence::default(), runtime::now());
-        assert!(looked(&mut silence, began, 0, 59, 1).is_empty());
-        assert_eq!(looked(&mut silence, began, 60, 60, 1), BTreeSet::from([2]));
+        let (mut liveness, began) = (Liveness::default(), runtime::now());
+        assert!(looked(&mut liveness, began, 0, 59, 1).is_empty());
+        assert_eq!(looked(&mut liveness, began, 60, 60, 1), BTreeSet::from([2]));
         let now = began + seconds(61);
         let back = BTreeMap::from([(2, Some(now)), (3, Some(now))]);
-        assert!(silence.observe(now, 1, &back, GRACE).is_empty());
+        assert!(liveness.observe(now, 1, &back, GRACE).is_empty());
     }
 
     #[test]
     fn a_new_leader_waits_for_the_whole_period_itself() {
-        let (mut silence, began) = (Silence::default(), runtime::now());
-        looked(&mut silence, began, 0, 100, 1);
-        assert!(looked(&mut silence, began, 101, 160, 2).is_empty(), "another term");
-        silence.not_leading();
-        assert!(looked(&mut silence, began, 161, 220, 2).is_empty(), "it did not lead meanwhile");
-        assert_eq!(looked(&mut silence, began, 221, 221, 2), BTreeSet::from([2]));
+        let (mut liveness, began) = (Liveness::default(), runtime::now());
+        looked(&mut liveness, began, 0, 100, 1);
+        assert!(looked(&mut liveness, began, 101, 160, 2).is_empty(), "another term");
+        liveness.not_leading();
+        assert!(looked(&mut liveness, began, 161, 220, 2).is_empty(), "it did not lead meanwhile");
+        assert_eq!(looked(&mut liveness, began, 221, 221, 2), BTreeSet::from([2]));
     }
 
     #[test]
     fn a_leader_that_was_stopped_itself_takes_nobody_for_silent() {
-        let (mut silence, began) = (Silence::default(), runtime::now());
+        let (mut liveness, began) = (Liveness::default(), runtime::now());
         let heard = BTreeMap::from([(2, Some(began))]);
-        silence.observe(began, 1, &heard, GRACE);
-        assert!(silence.observe(began + seconds(500), 1, &heard, GRACE).is_empty());
+        liveness.observe(began, 1, &heard, GRACE);
+        assert!(liveness.observe(began + seconds(500), 1, &heard, GRACE).is_empty());
     }
 }

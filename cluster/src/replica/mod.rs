@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 
 use self::progress::{Loading, Rewriting};
 use crate::copy::Digests;
-use crate::copy::view_leases::HeldViews;
+use crate::copy::view_leases::ViewLeases;
 use crate::error::{StartError, WriteError};
 use crate::membership::crash_state::CrashState;
 use crate::mutex::Mutex;
@@ -81,7 +81,7 @@ pub(crate) struct Replica {
     /// Signals that a checkpoint was written, or that store or log have failed.
     pub(crate) storage: watch::Receiver<()>,
     pub(crate) peers: Arc<Peers>,
-    pub(crate) sources: Arc<HeldViews>,
+    pub(crate) sources: Arc<ViewLeases>,
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
@@ -141,7 +141,7 @@ impl Replica {
             log,
             storage,
             peers,
-            sources: Arc::new(HeldViews::new(COPIES_MAX)),
+            sources: Arc::new(ViewLeases::new(COPIES_MAX)),
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),
@@ -262,8 +262,8 @@ impl Replica {
     }
 
     /// Whether the entries that this node has applied are known to match the quorum's.
-    pub(crate) fn has_proven_place(&self, known_term: u64) -> bool {
-        self.raft().is_none_or(|raft| raft.has_proven_place(known_term, self.config.election_ms))
+    pub(crate) fn matches_quorum(&self, known_term: u64) -> bool {
+        self.raft().is_none_or(|raft| raft.matches_quorum(known_term, self.config.election_ms))
     }
 
     /// This node's contact with a leader within the election timeout.
@@ -355,7 +355,7 @@ impl Replica {
         if !self.is_leading() {
             return;
         }
-        let Some(next) = raft.furthest_of(&raft.membership().voters) else { return };
+        let Some(next) = raft.most_up_to_date(&raft.membership().voters) else { return };
         if let Err(error) = raft.hand_over_to(next).await {
             tracing::debug!(%error, "leadership was not handed over");
             return;

@@ -10,7 +10,7 @@ use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Incarnation, MemberChange, SystemState, View};
 
 use super::Replica;
-use super::liveness::Silence;
+use super::liveness::Liveness;
 use super::reconcile::{Next, Reconcile};
 use crate::raft::Leadership;
 use crate::rpc::fault_log::{FaultLog, Report};
@@ -66,7 +66,7 @@ async fn announce(replica: Weak<Replica>) {
 /// While this node leads: deletes the records of ended incarnations, and those of members that stay down.
 #[derive(Default)]
 pub(crate) struct OwnerCleanup {
-    silence: Silence,
+    liveness: Liveness,
     unheard: FaultLog,
     /// The owners at the last scan that found nothing to delete.
     clean: Option<Owners>,
@@ -76,13 +76,13 @@ impl Reconcile for OwnerCleanup {
     const PAUSE_MS: u64 = 1_000;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        let silent = silent_members(replica, &mut self.silence);
+        let unreachable = unreachable_members(replica, &mut self.liveness);
         report_unheard(replica, &self.unheard);
         let view = replica.store.view();
-        let owners = Owners::of(&view, silent);
+        let owners = Owners::of(&view, unreachable);
         if self.clean.as_ref() != Some(&owners) {
-            let (looked, silent) = (Arc::clone(&view), owners.silent.clone());
-            let Ok(ended) = runtime::blocking(move || orphans(&looked, &silent)).await else {
+            let (looked, unreachable) = (Arc::clone(&view), owners.unreachable.clone());
+            let Ok(ended) = runtime::blocking(move || orphans(&looked, &unreachable)).await else {
                 return Next::Soon;
             };
             simulation::mark!("look for records that outlived their owners");
@@ -104,7 +104,7 @@ fn report_unheard(replica: &Replica, unheard: &FaultLog) {
     let Some(raft) = replica.raft() else { return };
     let now = runtime::now();
     let is_late = |at: Instant| now.saturating_duration_since(at) >= runtime::ms(replica.config.election_ms);
-    for (node, at) in raft.heard_of() {
+    for (node, at) in raft.last_contacts() {
         // A node that has never answered may only just have learned of this leader.
         let Some(at) = at else { continue };
         let view = replica.store.view();
@@ -126,38 +126,38 @@ fn report_unheard(replica: &Replica, unheard: &FaultLog) {
 #[derive(Debug, PartialEq, Eq)]
 struct Owners {
     starts: Vec<(NodeId, u64)>,
-    silent: BTreeSet<NodeId>,
+    unreachable: BTreeSet<NodeId>,
     /// Tables with owned records.
     tables: Vec<TableId>,
     is_all_there: bool,
 }
 
 impl Owners {
-    fn of(view: &View, silent: BTreeSet<NodeId>) -> Self {
+    fn of(view: &View, unreachable: BTreeSet<NodeId>) -> Self {
         let owned = view.schema().tables().filter(|table| table.def.options.owned);
         let tables: Vec<TableId> = owned.map(|table| table.id).collect();
         let is_there = |id: &TableId| view.table(*id).is_some_and(|copy| copy.is_ready());
         let is_all_there = tables.iter().all(is_there);
         let starts = view.system().members.iter().map(|(id, member)| (*id, member.start)).collect();
-        Self { starts, silent, tables, is_all_there }
+        Self { starts, unreachable, tables, is_all_there }
     }
 }
 
 /// The members that this leader has not heard from for the grace period; none if it has no majority, since then it
 /// may be cut off itself.
-fn silent_members(replica: &Replica, silence: &mut Silence) -> BTreeSet<NodeId> {
+fn unreachable_members(replica: &Replica, liveness: &mut Liveness) -> BTreeSet<NodeId> {
     let leadership = replica.leadership.borrow().clone();
     let raft = replica.raft().filter(|_| replica.leads_a_majority());
     let (Leadership::Leading { term }, Some(raft)) = (leadership, raft) else {
-        silence.not_leading();
+        liveness.not_leading();
         return BTreeSet::new();
     };
-    silence.observe(runtime::now(), term, &raft.heard_of(), runtime::ms(replica.config.owner_grace_ms))
+    liveness.observe(runtime::now(), term, &raft.last_contacts(), runtime::ms(replica.config.owner_grace_ms))
 }
 
 /// Requests that delete the owned records whose owners have ended or are unreachable, unless a record has been
 /// written again meanwhile.
-fn orphans(view: &View, silent: &BTreeSet<NodeId>) -> Vec<Request> {
+fn orphans(view: &View, unreachable: &BTreeSet<NodeId>) -> Vec<Request> {
     let mut requests = Vec::new();
     for table in view.schema().tables() {
         if !table.def.options.owned {
@@ -170,21 +170,23 @@ fn orphans(view: &View, silent: &BTreeSet<NodeId>) -> Vec<Request> {
         for stored in copy.rows().filter_map(Result::ok) {
             let Some(owner) = stored.owner() else { continue };
             let has_ended = has_ended(view.system(), owner);
-            if has_ended || silent.contains(&owner.node) {
+            if has_ended || unreachable.contains(&owner.node) {
                 let record = (Bytes::copy_from_slice(stored.key()), stored.version());
                 found.entry((!has_ended).then_some(owner)).or_default().push(record);
             }
         }
-        for (silent, records) in found {
-            requests
-                .extend(conditional_deletions(table.id, records).into_iter().map(|op| deletion(silent, op)));
+        for (unreachable, records) in found {
+            requests.extend(
+                conditional_deletions(table.id, records).into_iter().map(|op| deletion(unreachable, op)),
+            );
         }
     }
     requests
 }
 
-fn deletion(silent: Option<Incarnation>, op: Op) -> Request {
-    let named = silent.map(|Incarnation { node, start }| Op::Member(MemberChange::Purged { node, start }));
+fn deletion(unreachable: Option<Incarnation>, op: Op) -> Request {
+    let named =
+        unreachable.map(|Incarnation { node, start }| Op::Member(MemberChange::Purged { node, start }));
     Request::transaction(Vec::new(), named.into_iter().chain([op]).collect(), None)
 }
 

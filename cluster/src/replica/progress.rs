@@ -20,7 +20,7 @@ struct Entry {
 }
 
 impl Loading {
-    pub(super) fn tell(&self, table: TableId, progress: Progress) {
+    pub(super) fn set_progress(&self, table: TableId, progress: Progress) {
         self.tables.lock().entry(table).or_default().progress = Some(progress);
     }
 

@@ -31,16 +31,16 @@ pub(crate) struct AddressBook {
 
 impl AddressBook {
     /// Whether the address is newer than the one in the book.
-    pub(crate) fn is_news(&self, said: &NodeAddress) -> bool {
-        is_news(&self.by_node.borrow(), said)
+    pub(crate) fn is_news(&self, reported: &NodeAddress) -> bool {
+        is_news(&self.by_node.borrow(), reported)
     }
 
     /// Stores the address if it is newer than the one in the book, and returns whether it was.
-    pub(crate) fn learn(&self, said: &NodeAddress) -> bool {
+    pub(crate) fn learn(&self, reported: &NodeAddress) -> bool {
         self.by_node.send_if_modified(|book| {
-            let is_news = is_news(book, said);
+            let is_news = is_news(book, reported);
             if is_news {
-                book.insert(said.node, (said.start, said.address.clone()));
+                book.insert(reported.node, (reported.start, reported.address.clone()));
                 while book.len() > ADDRESSES_MAX {
                     book.pop_first();
                 }
@@ -78,25 +78,26 @@ impl AddressBook {
     }
 }
 
-fn is_news(book: &BTreeMap<NodeId, (u64, String)>, said: &NodeAddress) -> bool {
-    let is_usable = said.node != 0 && !said.address.is_empty() && said.address.len() <= ADDRESS_BYTES_MAX;
-    is_usable && book.get(&said.node).is_none_or(|(start, _)| *start < said.start)
+fn is_news(book: &BTreeMap<NodeId, (u64, String)>, reported: &NodeAddress) -> bool {
+    let is_usable =
+        reported.node != 0 && !reported.address.is_empty() && reported.address.len() <= ADDRESS_BYTES_MAX;
+    is_usable && book.get(&reported.node).is_none_or(|(start, _)| *start < reported.start)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn said(node: NodeId, start: u64, address: &str) -> NodeAddress {
+    fn reported(node: NodeId, start: u64, address: &str) -> NodeAddress {
         NodeAddress { node, start: start << 32, address: address.to_owned() }
     }
 
     #[test]
     fn only_a_newer_incarnation_moves_a_node() {
         let book = AddressBook::default();
-        assert!(book.learn(&said(1, 3, "here:1")));
-        assert!(!book.learn(&said(1, 2, "before:1")));
-        assert!(!book.learn(&said(1, 3, "elsewhere:1")), "it does not move within an incarnation");
+        assert!(book.learn(&reported(1, 3, "here:1")));
+        assert!(!book.learn(&reported(1, 2, "before:1")));
+        assert!(!book.learn(&reported(1, 3, "elsewhere:1")), "it does not move within an incarnation");
         let newest = |node, logged: Option<(u64, &str)>| {
             book.newest(node, logged.map(|(start, address)| (start << 32, address)))
                 .map(|(_, address)| address)
@@ -113,13 +114,13 @@ mod tests {
     fn the_book_has_a_limit_and_takes_no_nonsense() {
         let book = AddressBook::default();
         for node in 1..=ADDRESSES_MAX as u64 {
-            assert!(book.learn(&said(node, 1, "a:1")));
+            assert!(book.learn(&reported(node, 1, "a:1")));
         }
         assert_eq!(book.nodes().len(), ADDRESSES_MAX);
-        book.learn(&said(ADDRESSES_MAX as u64 + 1, 1, "a:1"));
+        book.learn(&reported(ADDRESSES_MAX as u64 + 1, 1, "a:1"));
         assert_eq!((book.nodes().len(), book.nodes().first()), (ADDRESSES_MAX, Some(&2)));
-        assert!(!book.learn(&said(0, 1, "a:1")));
-        assert!(!book.learn(&said(9, 9, "")));
-        assert!(!book.learn(&said(9, 9, &"a".repeat(ADDRESS_BYTES_MAX + 1))));
+        assert!(!book.learn(&reported(0, 1, "a:1")));
+        assert!(!book.learn(&reported(9, 9, "")));
+        assert!(!book.learn(&reported(9, 9, &"a".repeat(ADDRESS_BYTES_MAX + 1))));
     }
 }

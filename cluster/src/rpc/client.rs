@@ -22,7 +22,7 @@ use crate::transport::{
 
 /// How long to wait for the answer to a call without a deadline, unless a large message is still being
 /// transferred.
-const CALL_PATIENCE: Duration = Duration::from_secs(30);
+const CALL_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The feature level of this build; peers use the lower of both levels.
 pub(crate) const FEATURE_LEVEL: u32 = 1;
 
@@ -156,11 +156,11 @@ impl Peers {
 
     /// Records the address of a node. The peer that reports it has proven that it knows the secret. That the node
     /// is there is proven by the handshake with it, which names the wanted node.
-    pub(crate) fn learn(&self, said: &NodeAddress) {
-        let Some(store) = self.store.as_ref().filter(|_| said.node != self.own()) else { return };
-        let is_removed = || store.view().system().removed.contains_key(&said.node);
-        if self.book.is_news(said) && !is_removed() && self.book.learn(said) {
-            tracing::info!(node = said.node, address = said.address, "a node is at this address");
+    pub(crate) fn learn(&self, reported: &NodeAddress) {
+        let Some(store) = self.store.as_ref().filter(|_| reported.node != self.own()) else { return };
+        let is_removed = || store.view().system().removed.contains_key(&reported.node);
+        if self.book.is_news(reported) && !is_removed() && self.book.learn(reported) {
+            tracing::info!(node = reported.node, address = reported.address, "a node is at this address");
         }
     }
 
@@ -195,7 +195,7 @@ impl Peers {
         wants: Option<NodeId>,
         deadline: Instant,
     ) -> Result<Connection, ConnectError> {
-        self.learn_outcome(address, wants, self.pool.get_until(address, lane, wants, deadline.into()).await)
+        self.learn_outcome(address, wants, self.pool.get_until(address, lane, wants, deadline).await)
     }
 
     fn learn_outcome(
@@ -215,7 +215,7 @@ impl Peers {
 
     pub(crate) async fn call(&self, address: &str, call: &Call) -> Result<Answer, PeerError> {
         let connection = self.connect(address, Lane::Calls, None).await?;
-        decode(&connection.call_patiently(call.encode()?, call.order(), CALL_PATIENCE).await?)
+        decode(&connection.call_unless_idle(call.encode()?, call.order(), CALL_IDLE_TIMEOUT).await?)
     }
 
     pub(crate) async fn call_within(&self, address: &str, call: &Call, ms: u64) -> Result<Answer, PeerError> {
@@ -247,14 +247,14 @@ fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
     Arc::new(move |address, outcome| match outcome {
         Ok(()) => {
             if faults.over(address) {
-                tracing::info!(peer = name_at(&store, address), address, "a peer is in reach again");
+                tracing::info!(peer = name_at(&store, address), address, "a peer is reachable again");
             }
         }
-        Err(ConnectError::CalledOff { .. }) => {}
+        Err(ConnectError::Cancelled { .. }) => {}
         Err(error) => {
             if let Some(Report { times, .. }) = faults.note(address, error.cause()) {
                 let peer = name_at(&store, address);
-                tracing::warn!(peer, address, times, %error, "a peer is out of reach");
+                tracing::warn!(peer, address, times, %error, "a peer is unreachable");
             }
         }
     })

@@ -152,7 +152,7 @@ mod tests {
         assert!(log.over_at(at(0), "n2"));
         assert!(!log.over_at(at(0), "n2"), "it is over already");
         assert!(log.note_at(at(1), "n2", "unreachable").is_none(), "it flaps");
-        assert!(!log.over_at(at(1), "n2"), "nobody was told of it");
+        assert!(!log.over_at(at(1), "n2"), "it was not reported");
         let later = began + Duration::from_secs(1) + OVER_FOR;
         assert_eq!(log.note_at(later, "n2", "unreachable").map(|report| report.times), Some(2));
     }

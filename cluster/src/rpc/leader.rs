@@ -31,7 +31,7 @@ pub(crate) enum LeaderError {
     #[error("{0}")]
     Refused(String),
     /// No leader has confirmed the request; it may have happened nevertheless.
-    #[error("no leader has done it within {} s; the last word was: {last}", .timeout.as_secs())]
+    #[error("no leader has done it within {} s; last error: {last}", .timeout.as_secs())]
     NoAnswer { timeout: Duration, last: String },
 }
 

@@ -62,7 +62,7 @@ pub(crate) enum Call {
     /// Releases the lock.
     Unlock { group: u32, lock: LockId },
     /// The id of the member that has this name at this address.
-    Place { name: NodeName, address: String },
+    MemberId { name: NodeName, address: String },
     /// Whether this node also finds that the process of another node is gone.
     IsGone { node: NodeId },
     /// Addresses of nodes, including the sender's; the answer contains those that the receiver knows.
@@ -125,7 +125,7 @@ pub(crate) enum Answer {
     /// Of [`Call::Indexes`]; nothing while the table is being loaded, or is not held.
     Indexes(Vec<IndexReport>),
     Lock(LockAnswer),
-    Place(Option<NodeId>),
+    MemberId(Option<NodeId>),
     /// Of [`Call::IsGone`]: whether the node's process is gone, and the last log position of the answering node,
     /// since it votes for no node with a less up-to-date log.
     IsGone {
@@ -198,7 +198,7 @@ pub(crate) enum RequestOutcome {
 pub(crate) struct Presence {
     pub(crate) node: NodeId,
     /// True while the node holds back its vote because its machine crashed.
-    pub(crate) suspect: bool,
+    pub(crate) crash_recovering: bool,
     /// True if this incarnation began after a crash of the machine, whether or not the node votes again.
     pub(crate) crashed: bool,
     /// True when it is about to stop permanently.

@@ -3,7 +3,8 @@
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use tabularaft_store::Member;
+use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_store::LogIndex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::membership::removal_watch::{accept_removal, other_members};
@@ -15,7 +16,7 @@ use crate::rpc::address_book::{ADDRESSES_MAX, NodeAddress};
 use crate::rpc::fault_log::PeerFaults;
 use crate::rpc::message::{Answer, Call, DescribedTable, Description, GROUP, Presence, WriteBatch, that_fit};
 use crate::transport::{Peer, Reply, Role, Session};
-use crate::write::{Work, lock_here};
+use crate::write::{Work, lock_local};
 
 /// Write batches of one peer that may wait for the sequencer; a peer sends a handful at once.
 const BATCHES_WAITING_MAX: usize = 64;
@@ -107,7 +108,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
             Some(raft) => read_index(raft).await,
             None => Answer::NotLeader { leader: None },
         },
-        Call::JoinCheck(_) if node.home.identity().is_some_and(|identity| identity.founding) => {
+        Call::JoinCheck(_) if node.storage.identity().is_some_and(|identity| identity.founding) => {
             Answer::JoinCheck(Box::new(CheckReply::NotReady("it is still founding its cluster".to_owned())))
         }
         Call::JoinCheck(request) => {
@@ -130,29 +131,14 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         }
         Call::Checkpoint => checkpoint(replica).await,
         Call::Indexes { table } => Answer::Indexes(crate::indexes::reports(&replica, table)),
-        Call::Removed { node: removed, at } => {
-            // A node that is excluded from Raft since its machine crashed finds out by itself.
-            let is_meant = replica.node() == removed && replica.raft().is_some();
-            if is_meant {
-                let (node, told, peers) =
-                    (Arc::clone(node), Arc::downgrade(&replica), other_members(&replica));
-                tokio::spawn(async move { accept_removal(&node, told, peers, at).await });
-            }
-            Answer::Done
-        }
-        Call::Place { name, address } => {
-            let view = replica.store.view();
-            // A member that has not started yet may do so at another address.
-            let is_it = |member: &Member| member.address == address || member.start == 0;
-            let named = view.system().member_named(&name).filter(|(_, member)| is_it(member));
-            Answer::Place(named.map(|(id, _)| id))
-        }
-        Call::Lock { group: GROUP, keys } => Answer::Lock(lock_here(&replica.work, keys).await),
+        Call::Removed { node: removed, at } => note_removal(node, &replica, removed, at),
+        Call::MemberId { name, address } => Answer::MemberId(member_id(&replica, &name, &address)),
+        Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, keys).await),
         Call::Unlock { group: GROUP, lock } => {
             let _ = replica.work.send(Work::Unlock(lock)).await;
             Answer::Done
         }
-        Call::Addresses(said) => Answer::Addresses(addresses(&replica, &said)),
+        Call::Addresses(reported) => Answer::Addresses(addresses(&replica, &reported)),
         Call::CheckIncarnation { incarnation, last } => {
             Answer::Incarnation(incarnation_check::check(&replica, incarnation, last).await)
         }
@@ -168,9 +154,25 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
     }
 }
 
+fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId, at: LogIndex) -> Answer {
+    // A node that is excluded from Raft since its machine crashed finds out by itself.
+    if replica.node() == removed && replica.raft().is_some() {
+        let (node, notified, peers) = (Arc::clone(node), Arc::downgrade(replica), other_members(replica));
+        tokio::spawn(async move { accept_removal(&node, notified, peers, at).await });
+    }
+    Answer::Done
+}
+
+fn member_id(replica: &Replica, name: &NodeName, address: &str) -> Option<NodeId> {
+    let view = replica.store.view();
+    let (id, member) = view.system().member_named(name)?;
+    // A member that has not started yet may do so at another address.
+    (member.address == address || member.start == 0).then_some(id)
+}
+
 /// Exchanges addresses: afterwards each side knows those of both.
-fn addresses(replica: &Replica, said: &[NodeAddress]) -> Vec<NodeAddress> {
-    said.iter().take(ADDRESSES_MAX).for_each(|address| replica.peers.learn(address));
+fn addresses(replica: &Replica, reported: &[NodeAddress]) -> Vec<NodeAddress> {
+    reported.iter().take(ADDRESSES_MAX).for_each(|address| replica.peers.learn(address));
     let mut known = replica.peers.addresses();
     known.push(replica.own_address());
     known
@@ -192,7 +194,7 @@ async fn presence(replica: &Replica, stopping: bool) -> Presence {
     };
     Presence {
         node: replica.node(),
-        suspect: replica.raft().is_none(),
+        crash_recovering: replica.raft().is_none(),
         crashed: replica.crash_state.began_after_crash(),
         stopping,
         leader,

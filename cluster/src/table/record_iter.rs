@@ -102,10 +102,10 @@ impl<R: Record> Records<R> {
         }
         self.any_order = false;
         self.reversed = cursor.reversed;
-        let place = Bound::Excluded(cursor.key.clone());
+        let bound = Bound::Excluded(cursor.key.clone());
         match (RangeBounds::<[u8]>::contains(&self.range(), cursor.key.as_slice()), cursor.reversed) {
-            (true, false) => self.low = place,
-            (true, true) => self.high = place,
+            (true, false) => self.low = bound,
+            (true, true) => self.high = bound,
             // A page with other bounds ended before the start of these, or after their end.
             (false, reversed) => self.done = is_past(self.range(), &cursor.key, reversed),
         }

@@ -10,7 +10,7 @@ use super::Table;
 use super::write::{Sum, bytes, parts, sum, version};
 use crate::error::WriteError;
 use crate::tables::functions::Function;
-use crate::write::{Change, Combine, Delta, Guard, Op, Rejection, Request};
+use crate::write::{Combine, Delta, Guard, Op, Rejection, Request, Update};
 
 impl<R: Record> Table<R> {
     /// Lowers a numeric field to `number` unless it is lower, at the leader. Otherwise as [`Table::add`].
@@ -154,11 +154,11 @@ impl<R: Record> Table<R> {
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
         let otherwise = otherwise.map(parts).transpose()?.map(|(_, value)| value);
-        let change = Change::Combine { field: self.field(field)?, how, number, otherwise };
+        let change = Update::Combine { field: self.field(field)?, how, number, otherwise };
         Ok(sum(self.change(key, change).await?))
     }
 
-    async fn change(&self, key: impl KeyFor<R::Key>, change: Change) -> Result<Option<OpResult>, WriteError> {
+    async fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<Option<OpResult>, WriteError> {
         let key = bytes(key.to_key());
         let committed = self.write(|table| Request::one(Op::Update { table, key, change })).await?;
         Ok(committed.results.into_iter().next())
@@ -175,19 +175,19 @@ impl<R: Record> Table<R> {
 }
 
 /// The change that appends an item to a list.
-pub(crate) fn append<I: Serialize>(field: u32, item: &I, otherwise: Option<Bytes>) -> Result<Change, String> {
+pub(crate) fn append<I: Serialize>(field: u32, item: &I, otherwise: Option<Bytes>) -> Result<Update, String> {
     let item = postcard::to_stdvec(item).map_err(|error| error.to_string())?;
-    Ok(Change::Append { field, item: item.into(), otherwise })
+    Ok(Update::Append { field, item: item.into(), otherwise })
 }
 
 /// The change that calls a function.
 pub(crate) fn call<R: Record, A: Serialize, V>(
     function: &Function<R, A, V>,
     argument: &A,
-) -> Result<Change, Rejection> {
+) -> Result<Update, Rejection> {
     let function = function.name().to_owned();
     match postcard::to_stdvec(argument) {
-        Ok(argument) => Ok(Change::Call { function, argument: argument.into() }),
+        Ok(argument) => Ok(Update::Call { function, argument: argument.into() }),
         Err(error) => Err(Rejection::Function { function, why: error.to_string() }),
     }
 }

@@ -8,15 +8,15 @@ use tabularaft_store::TableDigest;
 use super::compare;
 use crate::error::{TableError, WriteError};
 use crate::node::shared::NodeShared;
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::replica::Replica;
 use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DescribedTable, DigestOf};
 use crate::runtime;
 
-const LOOK_EVERY_MS: u64 = 50;
+const POLL_MS: u64 = 50;
 /// How long a node may be unreachable while its copy is made.
-const PATIENCE_MS: u64 = 15_000;
+const GIVE_UP_MS: u64 = 15_000;
 
 /// A copy that was made and compared with the others.
 pub(crate) struct Copied {
@@ -36,7 +36,7 @@ pub(crate) async fn copy_table(
     to: &NodeName,
     from: Option<&NodeName>,
     mode: CopyMode,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<Copied, TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
@@ -50,12 +50,12 @@ pub(crate) async fn copy_table(
         call(&replica, &target, &Call::PreferSource { table: id, from: from.clone() }).await?;
     }
     node.change_schema(SchemaChange::SetCopy { table: table.clone(), node: to.clone(), mode }).await?;
-    let copied = loaded(&replica, &target, id, mode, tell).await?;
+    let copied = loaded(&replica, &target, id, mode, on_progress).await?;
     if mode != CopyMode::Ram {
         call(&replica, &target, &Call::Checkpoint).await?;
     }
     let digest = equal_digest(node, id, to, table).await?;
-    tell(progress(&copied));
+    on_progress(progress(&copied));
     let from = if held_before { None } else { from.cloned() };
     Ok(Copied { records: copied.records, bytes: copied.bytes, digest, from })
 }
@@ -81,7 +81,7 @@ pub(crate) async fn move_copy(
     table: &TableName,
     from: &NodeName,
     to: &NodeName,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<Copied, TableError> {
     if from == to {
         return Err(TableError::Copy(format!(
@@ -93,7 +93,7 @@ pub(crate) async fn move_copy(
     let mode = replica.store.view().schema().mode_on(table.as_str(), from);
     let mode = mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {table} to move")))?;
     drop(replica);
-    let copied = copy_table(node, table, to, Some(from), mode, tell).await?;
+    let copied = copy_table(node, table, to, Some(from), mode, on_progress).await?;
     delete_copy(node, table, from).await?;
     Ok(copied)
 }
@@ -104,7 +104,7 @@ pub(crate) async fn set_default_copy(
     node: &Arc<NodeShared>,
     table: &TableName,
     mode: CopyMode,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<(), TableError> {
     node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
     let replica = node.replica().ok_or(WriteError::Stopped)?;
@@ -118,11 +118,11 @@ pub(crate) async fn set_default_copy(
             tracing::warn!(%error, node = %target.name, "a node follows a change of mode when it is back");
             continue;
         }
-        let held = loaded(&replica, &target, id, mode, tell).await?;
+        let held = loaded(&replica, &target, id, mode, on_progress).await?;
         if mode != CopyMode::Ram {
             call(&replica, &target, &Call::Checkpoint).await?;
         }
-        tell(progress(&held));
+        on_progress(progress(&held));
     }
     Ok(())
 }
@@ -180,16 +180,16 @@ async fn loaded(
     target: &KnownMember,
     table: TableId,
     mode: CopyMode,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<DescribedTable, TableError> {
-    let mut give_up = runtime::now() + runtime::ms(PATIENCE_MS);
+    let mut give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
     loop {
         match described(replica, target, table).await {
             Ok(Some(held)) => {
-                give_up = runtime::now() + runtime::ms(PATIENCE_MS);
+                give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
                 // A copy in another mode has yet to be converted.
                 if held.loading {
-                    tell(progress(&held));
+                    on_progress(progress(&held));
                 }
                 if !held.loading && held.mode == mode {
                     return Ok(held);
@@ -202,7 +202,7 @@ async fn loaded(
             Err(error) if runtime::now() >= give_up => return Err(error),
             Err(_) => {}
         }
-        runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
+        runtime::sleep(runtime::ms(POLL_MS)).await;
     }
 }
 

@@ -16,13 +16,13 @@ use crate::error::{TableError, WriteError};
 use crate::indexes::check_unique;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::runtime;
 use crate::write::{MIGRATED_BYTES_MAX, Op, Rejection};
 
 /// How many records are checked between two reports.
 const RECORDS_PER_REPORT: u64 = 4_096;
-const LOOK_EVERY_MS: u64 = 50;
+const POLL_MS: u64 = 50;
 
 impl Node {
     /// Gives the records of a table the shape of this type, which has a higher record version than the table.
@@ -103,7 +103,7 @@ pub(crate) async fn transform(
     node: &Arc<NodeShared>,
     table: &TableName,
     shape: RecordShape,
-    tell: Arc<Tell<'static>>,
+    on_progress: Arc<OnProgress<'static>>,
 ) -> Result<(), TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
@@ -123,7 +123,7 @@ pub(crate) async fn transform(
         TableError::Copy(format!("this node holds no loaded copy of {table} whose records it could check"))
     })?;
     drop((view, replica));
-    let checking = runtime::blocking(move || check_records(&held, &next.def, &upgrade, 0, &*tell));
+    let checking = runtime::blocking(move || check_records(&held, &next.def, &upgrade, 0, &*on_progress));
     checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
     let op = Op::Transform { table: table.clone(), shape, checked };
     node.write_op(op).await?;
@@ -137,11 +137,11 @@ pub(crate) fn check_records(
     next: &TableDef,
     upgrade: &Upgrade,
     after_version: u64,
-    tell: &dyn Fn(Progress),
+    on_progress: &dyn Fn(Progress),
 ) -> Result<(), Rejection> {
     for (number, stored) in (0..).zip(copy.rows()) {
         if number % RECORDS_PER_REPORT == 0 {
-            tell(Progress::of_records(number, copy.len()));
+            on_progress(Progress::of_records(number, copy.len()));
         }
         let failed = |error: StoreError| rejected(copy, None, &error.to_string());
         let stored = stored.map_err(failed)?;
@@ -199,7 +199,7 @@ fn key_of(copy: &TableView, stored: &StoredRecord<'_>) -> Option<String> {
 pub(crate) async fn transformed(
     node: &NodeShared,
     table: &TableName,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<(), TableError> {
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
@@ -210,9 +210,9 @@ pub(crate) async fn transformed(
             return Ok(());
         }
         if let (Some(copy), Some(done)) = (view.table(found.id), replica.rewriting.done(found.id)) {
-            tell(Progress::of_records(done, copy.len()));
+            on_progress(Progress::of_records(done, copy.len()));
         }
         drop((view, replica));
-        runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
+        runtime::sleep(runtime::ms(POLL_MS)).await;
     }
 }

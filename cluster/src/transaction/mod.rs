@@ -41,6 +41,6 @@ pub(crate) use reading::Reading;
 pub(crate) use reading_index::IndexSpan;
 pub use scan::Scan;
 pub use tx::Tx;
-pub(crate) use type_check_cache::KnownTypes;
+pub(crate) use type_check_cache::TypeCheckCache;
 pub use view::ReadView;
 pub use write_table::TxTable;

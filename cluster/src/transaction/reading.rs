@@ -76,7 +76,7 @@ impl<'t> Reading<'t> {
         read: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>, ReadError> {
         let table = self.copy.id();
-        if let Some(record) = state.turn.get(&(table, key.clone())) {
+        if let Some(record) = state.leased.get(&(table, key.clone())) {
             state.reads.content(table, key, record.clone());
             return Ok(record.as_deref().map(read));
         }
@@ -119,8 +119,8 @@ impl<'t> Reading<'t> {
         for found in self.merge(span) {
             let next = found.and_then(|found| {
                 let record = match &found {
-                    Found::Stored(stored) => self.copy.record_bytes(stored)?,
-                    Found::Own(_, record) => Cow::Borrowed(&record[..]),
+                    ScannedRecord::Stored(stored) => self.copy.record_bytes(stored)?,
+                    ScannedRecord::Own(_, record) => Cow::Borrowed(&record[..]),
                 };
                 let next = visit(found.key(), &record)?;
                 Ok(next.is_break().then(|| Bytes::copy_from_slice(found.key())))
@@ -177,12 +177,12 @@ impl<'t> Reading<'t> {
 }
 
 /// A record that a scan finds.
-enum Found<'v> {
+enum ScannedRecord<'v> {
     Stored(StoredRecord<'v>),
     Own(Bytes, Bytes),
 }
 
-impl Found<'_> {
+impl ScannedRecord<'_> {
     fn key(&self) -> &[u8] {
         match self {
             Self::Stored(stored) => stored.key(),
@@ -202,7 +202,7 @@ struct Visits<'v> {
 }
 
 impl<'v> Visits<'v> {
-    fn take(&mut self) -> Result<Option<Found<'v>>, ReadError> {
+    fn take(&mut self) -> Result<Option<ScannedRecord<'v>>, ReadError> {
         loop {
             let order = match (self.stored.peek(), self.own.peek()) {
                 (None, None) => return Ok(None),
@@ -215,7 +215,7 @@ impl<'v> Visits<'v> {
             let stored = stored.filter(|stored| !self.wiped.contains(self.copy.record_key(stored)));
             if order.is_lt() {
                 match stored {
-                    Some(stored) => return Ok(Some(Found::Stored(stored))),
+                    Some(stored) => return Ok(Some(ScannedRecord::Stored(stored))),
                     None => continue,
                 }
             }
@@ -225,14 +225,14 @@ impl<'v> Visits<'v> {
             let before = stored.map(before).transpose()?;
             let Some(state) = self.state else { continue };
             if let Some(record) = state.borrow().writes.after(self.copy.def(), &own, before)? {
-                return Ok(Some(Found::Own(key, record)));
+                return Ok(Some(ScannedRecord::Own(key, record)));
             }
         }
     }
 }
 
 impl<'v> Iterator for Visits<'v> {
-    type Item = Result<Found<'v>, ReadError>;
+    type Item = Result<ScannedRecord<'v>, ReadError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.take().transpose()

@@ -22,7 +22,7 @@ use crate::write::{Op, RecordKey, Rejection, Request};
 /// How often a closure may ask for leases on more records than at its last run; after that it runs without them.
 const DISCOVERIES_MAX: u32 = 8;
 /// After this many conflicts a transaction asks for a lease on the record that caused the last one.
-const CONFLICTS_BEFORE_TURN: u32 = 2;
+const CONFLICTS_BEFORE_LEASE: u32 = 2;
 
 /// A transaction that has not been accepted yet.
 struct Run<'n> {
@@ -80,7 +80,7 @@ pub(super) async fn run<T>(
             Ok(value) => Ok(value),
             Err(TxError::Aborted(reason)) => {
                 // The decision to abort is based on what was read, so the leader has to check that as well.
-                attempt.state.writes.take_back(0);
+                attempt.state.writes.roll_back(0);
                 Err(reason)
             }
             Err(error) => return Err(error.into()),
@@ -197,7 +197,7 @@ impl Run<'_> {
         if self.attempts >= self.attempts_max || runtime::now() >= self.deadline {
             return Err(conflict.error(&replica.store.view(), self.attempts));
         }
-        if self.attempts >= CONFLICTS_BEFORE_TURN {
+        if self.attempts >= CONFLICTS_BEFORE_LEASE {
             self.keys.extend(conflict.record_key(&replica.store.view()));
         }
         conflict.wait(replica, self.attempts, self.deadline).await;

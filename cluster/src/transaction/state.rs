@@ -19,7 +19,7 @@ pub(super) struct TxState {
     pub(super) reads: Reads,
     pub(super) writes: Writes,
     /// The records on which this transaction has a lease, as the holders before it leave them.
-    pub(super) turn: BTreeMap<RecordKey, Option<Bytes>>,
+    pub(super) leased: BTreeMap<RecordKey, Option<Bytes>>,
     /// The records that were read for update without a lease.
     pub(super) wanted: BTreeSet<RecordKey>,
     /// The record versions of the tables in the view, where they are not 1.
@@ -45,14 +45,14 @@ impl Limits {
 }
 
 impl TxState {
-    pub(super) fn new(limits: Limits, turn: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
+    pub(super) fn new(limits: Limits, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
         let (reads, writes) = (Reads::default(), Writes::default());
-        Self { reads, writes, turn, wanted: BTreeSet::new(), record_versions: BTreeMap::new(), limits }
+        Self { reads, writes, leased, wanted: BTreeSet::new(), record_versions: BTreeMap::new(), limits }
     }
 
     /// The record is about to be changed, so this transaction should have a lease on it.
     pub(super) fn want(&mut self, key: RecordKey) {
-        if !self.turn.contains_key(&key) {
+        if !self.leased.contains_key(&key) {
             self.wanted.insert(key);
         }
     }
@@ -71,7 +71,7 @@ impl TxState {
     /// The new contents of the leased records that the transaction changes.
     pub(super) fn left(&self, view: &View) -> Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError> {
         let mut left = BTreeMap::new();
-        for (key, before) in &self.turn {
+        for (key, before) in &self.leased {
             let own = self.writes.shadow(key.0).and_then(|shadow| shadow.own(&key.1));
             if let (Some(own), Some(copy)) = (own, view.table(key.0)) {
                 left.insert(key.clone(), self.writes.after(copy.def(), own, before.clone())?);

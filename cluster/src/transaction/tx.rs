@@ -27,10 +27,10 @@ impl Tx {
     pub(super) fn new(
         node: Arc<NodeShared>,
         view: Arc<View>,
-        turn: BTreeMap<RecordKey, Option<Bytes>>,
+        leased: BTreeMap<RecordKey, Option<Bytes>>,
     ) -> Self {
         let limits = Limits::of(&node.config);
-        Self { node, view, state: RefCell::new(TxState::new(limits, turn)) }
+        Self { node, view, state: RefCell::new(TxState::new(limits, leased)) }
     }
 
     /// The table of a record type.
@@ -39,7 +39,7 @@ impl Tx {
     ///
     /// When there is no such table, this node has no loaded copy of it, or its content is local to each node.
     pub fn table<R: Record>(&self) -> Result<TxTable<'_, R>, TxError> {
-        self.part(self.node.known_types.copy_of::<R>(&self.view)?)
+        self.part(self.node.type_checks.copy_of::<R>(&self.view)?)
     }
 
     /// The table of a handle, which avoids the lookup by name.
@@ -55,7 +55,7 @@ impl Tx {
         if copy.def().options.local_content {
             return Err(TxError::Refused(Rejection::NotApplicable {
                 table: copy.def().name.to_string(),
-                why: "its content is local to each node, so it takes no part in transactions; read and write it \
+                why: "its content is local to each node, so it cannot be used in transactions; read and write it \
                       through its own handle"
                     .to_owned(),
             }));
@@ -124,7 +124,7 @@ impl Tx {
         let before = self.state.borrow().writes.count();
         let outcome = part(self);
         if outcome.is_err() {
-            self.state.borrow_mut().writes.take_back(before);
+            self.state.borrow_mut().writes.roll_back(before);
         }
         outcome
     }

@@ -13,11 +13,11 @@ use crate::table::{check_records, ready};
 
 /// The definition that each record type was last found to fit.
 #[derive(Default)]
-pub(crate) struct KnownTypes {
+pub(crate) struct TypeCheckCache {
     fitting: Mutex<HashMap<TypeId, Arc<TableDef>>>,
 }
 
-impl KnownTypes {
+impl TypeCheckCache {
     /// The copy of the type's table in this view.
     pub(super) fn copy_of<'v, R: Record>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
         let Some(table) = view.schema().table(R::TABLE) else {

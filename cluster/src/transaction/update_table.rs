@@ -8,7 +8,7 @@ use super::error::TxError;
 use super::write_table::TxTable;
 use crate::table::{append, call};
 use crate::tables::functions::Function;
-use crate::write::{Change, Combine, Delta, Op, Rejection};
+use crate::write::{Combine, Delta, Op, Rejection, Update};
 
 impl<R: Record> TxTable<'_, R> {
     /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. Nothing is read for it.
@@ -115,10 +115,10 @@ impl<R: Record> TxTable<'_, R> {
         otherwise: Option<&R>,
     ) -> Result<(), TxError> {
         let (field, otherwise) = (self.field(field)?, encoded(otherwise)?);
-        self.change(key, Change::Combine { field, how, number, otherwise })
+        self.change(key, Update::Combine { field, how, number, otherwise })
     }
 
-    fn change(&self, key: impl KeyFor<R::Key>, change: Change) -> Result<(), TxError> {
+    fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<(), TxError> {
         let key = key.to_key().into_bytes().into();
         self.push(Op::Update { table: self.id(), key, change })
     }

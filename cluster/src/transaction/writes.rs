@@ -91,7 +91,7 @@ impl Writes {
     }
 
     /// Rolls back everything after the first `count` operations.
-    pub(super) fn take_back(&mut self, count: usize) {
+    pub(super) fn roll_back(&mut self, count: usize) {
         if count >= self.ops.len() {
             return;
         }
@@ -214,7 +214,7 @@ mod tests {
         let shadow = writes.shadow(TABLE).unwrap();
         assert_eq!(shadow.own(&bytes("a")), Some(&Own::Record(bytes("2"))));
         assert_eq!(shadow.own(&bytes("b")), Some(&Own::Gone));
-        writes.take_back(mark);
+        writes.roll_back(mark);
         let shadow = writes.shadow(TABLE).unwrap();
         assert_eq!(shadow.own(&bytes("a")), Some(&Own::Record(bytes("1"))));
         assert_eq!(shadow.own(&bytes("b")), None);

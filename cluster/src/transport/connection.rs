@@ -50,7 +50,7 @@ struct Waiters {
     /// How many callers wait. While there are any, no other caller may pass them.
     queueing: AtomicUsize,
     /// Held by the caller whose turn it is. Callers are served in the order of arrival.
-    turn: FairMutex<()>,
+    first_in_line: FairMutex<()>,
 }
 
 impl Connection {
@@ -124,8 +124,8 @@ impl Connection {
         }
         if !self.link.has_room(order) {
             let waiters = self.link.waiters(order);
-            let _place = PlaceInQueue::take(&waiters.queueing);
-            let _turn = waiters.turn.lock().await;
+            let _queued = QueuedCaller::take(&waiters.queueing);
+            let _first = waiters.first_in_line.lock().await;
             self.link.calls.outbox.room(order).await;
             return self.link.calls.begin(payload, order);
         }
@@ -154,7 +154,7 @@ impl Connection {
     }
 
     /// Sends a request and waits for its reply. There is no overall deadline: the call times out once no part of a
-    /// large message has arrived on this connection for `patience`.
+    /// large message has arrived on this connection for `idle_timeout`.
     ///
     /// # Errors
     ///
@@ -163,19 +163,19 @@ impl Connection {
     /// # Cancel safety
     ///
     /// A dropped call may or may not have been sent.
-    pub(crate) async fn call_patiently(
+    pub(crate) async fn call_unless_idle(
         &self,
         payload: Bytes,
         order: Order,
-        patience: Duration,
+        idle_timeout: Duration,
     ) -> Result<Bytes, CallError> {
-        let Some(started) = self.while_moving(patience, self.start(payload, order)).await else {
-            return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: patience }));
+        let Some(started) = self.unless_idle(idle_timeout, self.start(payload, order)).await else {
+            return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: idle_timeout }));
         };
-        self.reply_of(started?, patience).await
+        self.reply_of(started?, idle_timeout).await
     }
 
-    /// The reply to a started request, waited for as by [`Self::call_patiently`].
+    /// The reply to a started request, waited for as by [`Self::call_unless_idle`].
     ///
     /// # Errors
     ///
@@ -187,25 +187,25 @@ impl Connection {
     pub(crate) async fn reply_of(
         &self,
         started: PendingCall,
-        patience: Duration,
+        idle_timeout: Duration,
     ) -> Result<Bytes, CallError> {
-        let timed_out = || CallError::TimedOut { peer: self.addr().to_owned(), after: patience };
-        self.while_moving(patience, started).await.unwrap_or_else(|| Err(timed_out()))
+        let timed_out = || CallError::TimedOut { peer: self.addr().to_owned(), after: idle_timeout };
+        self.unless_idle(idle_timeout, started).await.unwrap_or_else(|| Err(timed_out()))
     }
 
-    /// Runs `work` until no part of a message has arrived on this connection for `patience`.
-    async fn while_moving<F: Future>(&self, patience: Duration, work: F) -> Option<F::Output> {
+    /// Runs `work` until no part of a message has arrived on this connection for `idle_timeout`.
+    async fn unless_idle<F: Future>(&self, idle_timeout: Duration, work: F) -> Option<F::Output> {
         let mut work = std::pin::pin!(work);
         let mut since = runtime::now();
         loop {
-            if let Some(done) = runtime::until(since + patience, &mut work).await {
+            if let Some(done) = runtime::until(since + idle_timeout, &mut work).await {
                 return Some(done);
             }
-            let moved_at = self.link.calls.outbox.moved_at();
-            if moved_at <= since {
+            let active_at = self.link.calls.outbox.active_at();
+            if active_at <= since {
                 return None;
             }
-            since = moved_at;
+            since = active_at;
         }
     }
 
@@ -268,16 +268,16 @@ impl Link {
 }
 
 /// Counts a caller that waits for room, until it is dropped.
-struct PlaceInQueue<'a>(&'a AtomicUsize);
+struct QueuedCaller<'a>(&'a AtomicUsize);
 
-impl<'a> PlaceInQueue<'a> {
+impl<'a> QueuedCaller<'a> {
     fn take(queueing: &'a AtomicUsize) -> Self {
         queueing.fetch_add(1, Ordering::AcqRel);
         Self(queueing)
     }
 }
 
-impl Drop for PlaceInQueue<'_> {
+impl Drop for QueuedCaller<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::AcqRel);
     }

@@ -111,8 +111,8 @@ pub enum ConnectError {
         last: Box<ConnectError>,
     },
     /// This node cancelled the attempt, because it drops the address or closes its connections.
-    #[error("the attempt to connect to {addr} was called off by this node")]
-    CalledOff {
+    #[error("the attempt to connect to {addr} was cancelled by this node")]
+    Cancelled {
         /// The address in question.
         addr: String,
     },
@@ -140,7 +140,7 @@ impl ConnectError {
             Self::Refused { refusal, .. } => refusal.kind(),
             Self::Broken { .. } => "broken",
             Self::BackingOff { last, .. } => last.cause(),
-            Self::CalledOff { .. } => "called off",
+            Self::Cancelled { .. } => "cancelled",
         }
     }
 
@@ -165,7 +165,7 @@ impl ConnectError {
             | Self::TimedOut { .. }
             | Self::Broken { .. }
             | Self::Resolve { .. }
-            | Self::CalledOff { .. } => true,
+            | Self::Cancelled { .. } => true,
             Self::SecretRequired { .. } | Self::NotOurProtocol { .. } => false,
         }
     }
@@ -314,8 +314,8 @@ pub(crate) enum NotSentWhy {
     /// The connection had ended already.
     #[error("the connection has ended ({0})")]
     Closed(Closed),
-    /// The deadline passed while the request waited for a place in the queue.
-    #[error("no place in the queue within {}", duration_text(*.after))]
+    /// The deadline passed while the request waited for room in the queue.
+    #[error("no room in the queue within {}", duration_text(*.after))]
     Deadline {
         /// How long was waited.
         after: Duration,

@@ -63,7 +63,7 @@ pub(crate) struct Arrival {
     pub(crate) hello: Hello,
     pub(crate) accepted: Accepted,
     /// Its permit among the connections of the listener; released when dropped.
-    pub(crate) place: OwnedSemaphorePermit,
+    pub(crate) permit: OwnedSemaphorePermit,
 }
 
 /// Does the dialer's part on a fresh socket.
@@ -150,7 +150,7 @@ pub(crate) async fn accept(
     mut stream: Stream,
     config: &TransportConfig,
     admission: &dyn Admission,
-    places: &Arc<Semaphore>,
+    permits: &Arc<Semaphore>,
     slot: &Slot,
 ) -> Result<Arrival, HandshakeError> {
     let protection = match secure(&mut stream, config, slot).await {
@@ -165,11 +165,11 @@ pub(crate) async fn accept(
     };
     let mut halves = Halves::new(stream, protection, config.stall_timeout);
     let first = halves.reader.next().await.map_err(HandshakeError::Broken)?;
-    match decide(&first, config, admission, places) {
-        Ok((hello, accepted, place)) => {
+    match decide(&first, config, admission, permits) {
+        Ok((hello, accepted, permit)) => {
             let answer = Frame::control(FrameKind::Accepted, encode(&accepted));
             halves.writer.send(&answer).await.map_err(broken)?;
-            Ok(Arrival { halves, hello, accepted, place })
+            Ok(Arrival { halves, hello, accepted, permit })
         }
         Err(refusal) => {
             let _ = halves.writer.send(&Frame::control(FrameKind::Refused, encode(&refusal))).await;
@@ -223,7 +223,7 @@ fn decide(
     first: &Frame,
     config: &TransportConfig,
     admission: &dyn Admission,
-    places: &Arc<Semaphore>,
+    permits: &Arc<Semaphore>,
 ) -> Result<(Hello, Accepted, OwnedSemaphorePermit), Refusal> {
     if first.kind != FrameKind::Hello {
         return Err(Refusal::NotOurProtocol);
@@ -237,8 +237,8 @@ fn decide(
     }
     admission.admit(&hello)?;
     let busy = |_| Refusal::Busy { limit: config.max_connections };
-    let place = Arc::clone(places).try_acquire_owned().map_err(busy)?;
-    Ok((hello, accepted, place))
+    let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
+    Ok((hello, accepted, permit))
 }
 
 /// Why two sides with these preambles cannot talk; `None` if they can.

@@ -48,7 +48,7 @@ struct Shared {
     admission: Arc<dyn Admission>,
     service: Arc<dyn Service>,
     /// One permit for each connection that may be served.
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     newcomers: Newcomers,
     /// Limits the log lines about rejected peers, by address.
     rejected: FaultLog,
@@ -73,11 +73,17 @@ impl Listener {
         let socket = socket::listen(addr, &config).await?;
         let addr =
             socket.local_addr().map_err(|error| TransportError::Bind { listen: addr.to_owned(), error })?;
-        let places = Arc::new(Semaphore::new(config.max_connections));
+        let permits = Arc::new(Semaphore::new(config.max_connections));
         let orders = watch::Sender::new(Orders::default());
         let newcomers = Newcomers::new(config.max_handshakes, Arc::clone(&config.known_addresses));
-        let shared =
-            Arc::new(Shared { newcomers, config, admission, service, places, rejected: FaultLog::default() });
+        let shared = Arc::new(Shared {
+            newcomers,
+            config,
+            admission,
+            service,
+            permits,
+            rejected: FaultLog::default(),
+        });
         let accepting = accept_all(socket, shared, orders.subscribe());
         let accepting = OwnedTask::spawn(info_span!("listener", %addr), accepting);
         Ok(Self { addr, orders, accepting })
@@ -133,7 +139,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
                     pause = ACCEPT_PAUSE;
                     let span = debug_span!("peer", %remote);
                     let newcomer = shared.newcomers.admit(remote.ip());
-                    let connection = live(stream, remote, Arc::clone(&shared), newcomer, orders.clone());
+                    let connection = serve_socket(stream, remote, Arc::clone(&shared), newcomer, orders.clone());
                     connections.spawn(connection.instrument(span));
                 }
                 Err(error) => {
@@ -150,7 +156,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
 }
 
 /// Serves one accepted socket, from its handshake to its end.
-async fn live(
+async fn serve_socket(
     stream: Stream,
     remote: SocketAddr,
     shared: Arc<Shared>,
@@ -191,7 +197,7 @@ async fn live(
 
 async fn shake_hands(stream: Stream, shared: &Shared, slot: &Slot) -> Result<Arrival, HandshakeError> {
     let config = &shared.config;
-    let handshake = handshake::accept(stream, config, shared.admission.as_ref(), &shared.places, slot);
+    let handshake = handshake::accept(stream, config, shared.admission.as_ref(), &shared.permits, slot);
     let timed_out = HandshakeError::TimedOut { after: config.handshake_timeout };
     runtime::within(config.handshake_timeout, handshake).await.unwrap_or(Err(timed_out))
 }

@@ -32,7 +32,7 @@ pub(crate) enum Stage {
 pub(crate) struct Newcomers {
     known: Arc<KnownAddresses>,
     members: Arc<Slots>,
-    strangers: Arc<Slots>,
+    others: Arc<Slots>,
 }
 
 /// Slots for newcomers from one kind of address.
@@ -72,12 +72,12 @@ impl Newcomers {
     /// `limit` slots for each kind of address.
     pub(crate) fn new(limit: usize, known: Arc<KnownAddresses>) -> Self {
         let slots = || Arc::new(Slots { limit: limit.max(1), taken: Mutex::default() });
-        Self { known, members: slots(), strangers: slots() }
+        Self { known, members: slots(), others: slots() }
     }
 
     /// A slot for a newcomer from this address; never waits.
     pub(crate) fn admit(&self, from: IpAddr) -> (Slot, Displaced) {
-        let slots = if self.known.contains(from) { &self.members } else { &self.strangers };
+        let slots = if self.known.contains(from) { &self.members } else { &self.others };
         let (number, displaced) = slots.taken.lock().add(runtime::now(), slots.limit);
         (Slot { slots: Arc::clone(slots), number }, Displaced(displaced))
     }
@@ -85,7 +85,7 @@ impl Newcomers {
     /// Displaces one newcomer, from a member's address only if there is no other. Called when accepting fails, as
     /// when the process has no file descriptors left.
     pub(crate) fn displace_one(&self) {
-        if !self.strangers.taken.lock().displace(runtime::now()) {
+        if !self.others.taken.lock().displace(runtime::now()) {
             self.members.taken.lock().displace(runtime::now());
         }
     }
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_come_further_keeps_its_slot() {
+    fn a_dialer_that_has_come_further_keeps_its_slot() {
         let stage_of = |number| if number <= 3 { Stage::Speaking } else { Stage::Silent };
         assert_eq!(left(&[0, 1, 2, 3, 4, 5], stage_of), [1, 2, 3, 6]);
         let stage_of = |number| if number == 2 { Stage::Proven } else { Stage::Speaking };
@@ -182,10 +182,10 @@ mod tests {
         known.note(member);
         let newcomers = Newcomers::new(LIMIT, known);
         let (of_member, mut displaced) = newcomers.admit(member);
-        let strangers: Vec<_> = (0..100).map(|_| newcomers.admit(stranger)).collect();
+        let others: Vec<_> = (0..100).map(|_| newcomers.admit(stranger)).collect();
         assert!(displaced.0.try_recv().is_err_and(|why| why == oneshot::error::TryRecvError::Empty));
-        assert_eq!(newcomers.strangers.taken.lock().by_number.len(), LIMIT);
-        for (_slot, displaced) in strangers.into_iter().take(100 - LIMIT) {
+        assert_eq!(newcomers.others.taken.lock().by_number.len(), LIMIT);
+        for (_slot, displaced) in others.into_iter().take(100 - LIMIT) {
             displaced.wait().await;
         }
         drop(of_member);

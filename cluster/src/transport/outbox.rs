@@ -49,7 +49,7 @@ struct Queue {
     /// would then never read the acknowledgements of their parts.
     window: Option<Window>,
     /// When a part of a message last arrived at either end.
-    moved_at: Instant,
+    active_at: Instant,
     /// Requests of this connection that have no reply yet, and their bytes as far as this side keeps them.
     unanswered: usize,
     unanswered_bytes: usize,
@@ -85,7 +85,7 @@ impl Outbox {
             large: VecDeque::new(),
             large_bytes: 0,
             window,
-            moved_at: runtime::now(),
+            active_at: runtime::now(),
             unanswered: 0,
             unanswered_bytes: 0,
             taken_through: 0,
@@ -150,24 +150,24 @@ impl Outbox {
     }
 
     /// Notes that a part of a reply has arrived here.
-    pub(crate) fn moved(&self) {
-        self.queue.lock().moved_at = runtime::now();
+    pub(crate) fn note_activity(&self) {
+        self.queue.lock().active_at = runtime::now();
     }
 
     /// Notes that a part of a request has arrived at the other end; `false` if none was in flight.
     pub(crate) fn arrived(&self) -> bool {
         let mut queue = self.queue.lock();
         let now = runtime::now();
-        queue.moved_at = now;
-        let was_on_its_way = queue.window.as_mut().is_some_and(|window| window.arrived(now));
+        queue.active_at = now;
+        let was_in_flight = queue.window.as_mut().is_some_and(|window| window.arrived(now));
         drop(queue);
         self.filled.notify_one();
-        was_on_its_way
+        was_in_flight
     }
 
     /// When a part of a message last arrived at either end.
-    pub(crate) fn moved_at(&self) -> Instant {
-        self.queue.lock().moved_at
+    pub(crate) fn active_at(&self) -> Instant {
+        self.queue.lock().active_at
     }
 
     fn make_room(&self, how: impl FnOnce(&mut Queue)) {

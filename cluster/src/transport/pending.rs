@@ -71,8 +71,10 @@ impl Calls {
     fn take(&self, frame: Frame, incoming: &mut Incoming) -> Result<(), Closed> {
         match frame.kind {
             FrameKind::Arrived if self.outbox.arrived() => return Ok(()),
-            FrameKind::Arrived => return Err(Closed::Damaged { what: "word of a part that was not sent" }),
-            FrameKind::Part => self.outbox.moved(),
+            FrameKind::Arrived => {
+                return Err(Closed::Damaged { what: "an acknowledgement of a part that was not sent" });
+            }
+            FrameKind::Part => self.outbox.note_activity(),
             _ => {}
         }
         incoming.take(frame)?.map_or(Ok(()), |reply| self.take_reply(reply))

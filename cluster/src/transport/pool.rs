@@ -90,7 +90,7 @@ impl Pool {
                 Some(Ok(connection)) if !is_wanted(&connection, wants) => {}
                 Some(outcome) => return outcome,
                 None => {
-                    return Err(ConnectError::CalledOff { addr: addr.to_owned() });
+                    return Err(ConnectError::Cancelled { addr: addr.to_owned() });
                 }
             }
         }
@@ -194,7 +194,7 @@ impl Shared {
     }
 
     /// Notes how an attempt ended, unless it was cancelled.
-    fn settle(&self, key: &Key, attempt: u64, outcome: &Outcome) {
+    fn finish_dial(&self, key: &Key, attempt: u64, outcome: &Outcome) {
         let mut slots = self.slots.lock();
         let Some(slot) = slots.by_key.get_mut(key) else {
             return;
@@ -213,7 +213,7 @@ impl Shared {
     }
 }
 
-/// One attempt. `settle` drops the slot's handle of this task, which aborts it at its next await: none may follow.
+/// One attempt. `finish_dial` drops the slot's handle of this task, which aborts it at its next await: none may follow.
 async fn dial(
     shared: Arc<Shared>,
     key: Key,
@@ -225,7 +225,7 @@ async fn dial(
     let hello = (shared.greeting)(*lane, wants);
     let outcome = Connection::open(addr, hello, &shared.config).await;
     (shared.observer)(addr, outcome.as_ref().map(|_| ()));
-    shared.settle(&key, attempt, &outcome);
+    shared.finish_dial(&key, attempt, &outcome);
     sender.send_replace(Some(outcome));
 }
 

@@ -57,7 +57,7 @@ pub enum Refusal {
         theirs: u128,
     },
     /// The node at the address is not the expected one.
-    #[error("node {wanted} was expected at this address, but node {actual} lives there")]
+    #[error("node {wanted} was expected at this address, but node {actual} runs there")]
     WrongNode {
         /// The node id the dialer expected.
         wanted: u64,
@@ -99,7 +99,7 @@ pub enum Refusal {
     Other(String),
     /// The cluster knows a later incarnation of the dialing node, or another one that runs on a copy of its data.
     #[error(
-        "the cluster knows another incarnation of node {node}: its data directory was put back, or copied"
+        "the cluster knows another incarnation of node {node}: its data directory was restored, or copied"
     )]
     Outdated {
         /// The id of the dialing node.

@@ -25,7 +25,7 @@ pub(crate) async fn serve(
     config: &TransportConfig,
     ordered_to_end: impl Future<Output = ()>,
 ) {
-    let Arrival { halves: Halves { mut reader, writer }, hello, accepted, place } = arrival;
+    let Arrival { halves: Halves { mut reader, writer }, hello, accepted, permit } = arrival;
     let gate = Gate::new(config, &hello.from, &accepted.identity, false);
     reader.open_up(gate);
     let outbox = Arc::new(Outbox::new(config, None));
@@ -51,7 +51,7 @@ pub(crate) async fn serve(
     tracing::debug!(%why, "connection ended");
     session.closed(&why);
     writer.join().await;
-    drop(place);
+    drop(permit);
 }
 
 /// Hands requests to the session in the order in which they come, as long as not too many are unanswered.

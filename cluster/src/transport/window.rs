@@ -24,28 +24,28 @@ const STEP: usize = 8;
 pub(crate) struct Window {
     /// `BYTES_MIN <= bytes <= BYTES_MAX`.
     bytes: usize,
-    on_their_way: VecDeque<Instant>,
+    in_flight: VecDeque<Instant>,
     quickest: Duration,
 }
 
 impl Default for Window {
     fn default() -> Self {
-        Self { bytes: BYTES_MIN, on_their_way: VecDeque::new(), quickest: Duration::MAX }
+        Self { bytes: BYTES_MIN, in_flight: VecDeque::new(), quickest: Duration::MAX }
     }
 }
 
 impl Window {
     pub(crate) fn has_room(&self) -> bool {
-        self.on_their_way.len() * FRAME_BYTES_MAX < self.bytes
+        self.in_flight.len() * FRAME_BYTES_MAX < self.bytes
     }
 
     pub(crate) fn sent(&mut self, now: Instant) {
-        self.on_their_way.push_back(now);
+        self.in_flight.push_back(now);
     }
 
     /// Notes the arrival of the oldest part: parts arrive in order. Returns whether one was in flight.
     pub(crate) fn arrived(&mut self, now: Instant) -> bool {
-        let Some(sent) = self.on_their_way.pop_front() else { return false };
+        let Some(sent) = self.in_flight.pop_front() else { return false };
         let took = now.saturating_duration_since(sent);
         self.quickest = self.quickest.min(took);
         let step = FRAME_BYTES_MAX / STEP;

@@ -2,8 +2,9 @@
 
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
+use super::decided_state::DecidedState;
 use super::guard_check::check;
-use super::index_changes::moved_entries;
+use super::index_changes::changed_entries;
 use super::operations::operate;
 use super::overlay::Overlay;
 use super::pending_effects::{PendingEffects, Rules};
@@ -11,7 +12,6 @@ use super::quota::Count;
 use super::recent_changes::RecentChanges;
 use super::rejection::Rejection;
 use super::request::Request;
-use super::settled::Settled;
 use super::unique_index::claimed_values;
 
 /// What decisions are based on, besides a view.
@@ -31,8 +31,8 @@ impl Decider {
         Self { overlay: Overlay::default(), recent, next_version, rules }
     }
 
-    pub(super) fn settled<'a>(&'a self, view: &'a View) -> Settled<'a> {
-        Settled { view, overlay: &self.overlay }
+    pub(super) fn state<'a>(&'a self, view: &'a View) -> DecidedState<'a> {
+        DecidedState { view, overlay: &self.overlay }
     }
 
     /// Decides one request. Appends its effects to `effects`, and adds them to the overlay as pending in `entry`,
@@ -45,9 +45,9 @@ impl Decider {
         request: &Request,
         effects: &mut Vec<Effect>,
     ) -> Result<Vec<OpResult>, Rejection> {
-        let settled = Settled { view, overlay: &self.overlay };
+        let state = DecidedState { view, overlay: &self.overlay };
         let mut pending =
-            PendingEffects::new(settled, self.rules, owner, self.next_version, &request.record_versions);
+            PendingEffects::new(state, self.rules, owner, self.next_version, &request.record_versions);
         for guard in &request.guards {
             check(guard, &pending, &mut self.recent)?;
         }
@@ -57,13 +57,13 @@ impl Decider {
             pending.check_bytes()?;
         }
         let claims = claimed_values(&pending)?;
-        let moved = moved_entries(&pending, &self.recent.followed)?;
+        let entries = changed_entries(&pending, &self.recent.followed)?;
         let PendingEffects { growth, effects: mut decided, rows, next_version, .. } = pending;
         // A migrated record keeps its version, so it does not conflict with transactions that have read it.
         let first_version = std::mem::replace(&mut self.next_version, next_version);
         let is_change = |effect: &&Effect| effect.version().is_some_and(|version| version >= first_version);
         decided.iter().filter(is_change).for_each(|effect| self.recent.note(effect));
-        self.recent.note_moved(moved, next_version.saturating_sub(1));
+        self.recent.note_entries(entries, next_version.saturating_sub(1));
         effects.append(&mut decided);
         for (table, growth) in growth {
             if let Some(copy) = view.table(table) {

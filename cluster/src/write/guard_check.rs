@@ -75,7 +75,7 @@ pub(super) fn check(
                 return Err(conflict(pending, copy, None, false, 0));
             }
             let Some(change) = recent.change_after(*at, *table, space, low, high) else { return Ok(()) };
-            let key = change.key.map(|place| storage_key_at(copy, space, place));
+            let key = change.key.map(|entry| storage_key_at(copy, space, entry));
             Err(conflict(pending, copy, key.as_ref(), false, change.version))
         }
     }
@@ -94,10 +94,10 @@ fn conflict(
 }
 
 /// The storage key of a changed entry: in an index it follows the value.
-fn storage_key_at(copy: &TableView, space: &Space, place: Bytes) -> Bytes {
-    let Space::Index(name) = space else { return place };
+fn storage_key_at(copy: &TableView, space: &Space, entry: Bytes) -> Bytes {
+    let Space::Index(name) = space else { return entry };
     let value_type = copy.index(name).ok().and_then(|index| index.value_type());
     let value_bytes =
-        value_type.and_then(|value_type| value_type.split_key(&place)).map(|(value, _)| value.len());
-    place.slice(value_bytes.unwrap_or(0)..)
+        value_type.and_then(|value_type| value_type.split_key(&entry)).map(|(value, _)| value.len());
+    entry.slice(value_bytes.unwrap_or(0)..)
 }

@@ -21,8 +21,8 @@ pub(super) struct InFlight<E> {
 /// What the queue's owner does next.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Next<E> {
-    /// The oldest entry is settled, and no longer in the queue.
-    Settled(E, ProposalOutcome),
+    /// The oldest entry is resolved, and no longer in the queue.
+    Resolved(E, ProposalOutcome),
     /// An entry after the oldest one is lost: nothing more may be decided before the queue is empty.
     Lost,
 }
@@ -67,8 +67,8 @@ impl<E> InFlight<E> {
     /// What to do while entries are proposed; `None`: wait.
     pub(super) fn next(&mut self) -> Option<Next<E>> {
         let has_lost = self.entries.iter().any(|(_, known)| *known == Some(ProposalOutcome::Lost));
-        match self.settled() {
-            Some((entry, outcome)) => Some(Next::Settled(entry, outcome)),
+        match self.pop_resolved() {
+            Some((entry, outcome)) => Some(Next::Resolved(entry, outcome)),
             None if has_lost => {
                 simulation::mark!("entry lost behind one under way");
                 Some(Next::Lost)
@@ -77,8 +77,8 @@ impl<E> InFlight<E> {
         }
     }
 
-    /// Takes the oldest entry if it is settled.
-    pub(super) fn settled(&mut self) -> Option<(E, ProposalOutcome)> {
+    /// Takes the oldest entry if it is resolved.
+    pub(super) fn pop_resolved(&mut self) -> Option<(E, ProposalOutcome)> {
         let (_, known) = self.entries.front()?;
         let outcome = (*known)?;
         self.entries.pop_front().map(|(entry, _)| (entry, outcome))
@@ -101,37 +101,37 @@ mod tests {
         queue
     }
 
-    fn settle(queue: &mut InFlight<u32>, settled: u32, outcome: ProposalOutcome) {
+    fn resolve(queue: &mut InFlight<u32>, resolved: u32, outcome: ProposalOutcome) {
         let waker = futures::task::noop_waker();
-        queue.ask(&mut Context::from_waker(&waker), |entry, _| match *entry == settled {
+        queue.ask(&mut Context::from_waker(&waker), |entry, _| match *entry == resolved {
             true => Poll::Ready(outcome),
             false => Poll::Pending,
         });
     }
 
     #[test]
-    fn a_lost_entry_leaves_those_before_it_in_flight_until_they_are_settled() {
+    fn a_lost_entry_leaves_those_before_it_in_flight_until_they_are_resolved() {
         let mut queue = queue(7..=9);
-        settle(&mut queue, 8, LOST);
+        resolve(&mut queue, 8, LOST);
         assert_eq!(queue.next(), Some(Next::Lost), "7 may be in the log");
-        assert_eq!((queue.settled(), queue.len()), (None, 3));
-        settle(&mut queue, 7, APPLIED);
-        assert_eq!(queue.settled(), Some((7, APPLIED)), "its callers hear that it is committed");
-        assert_eq!(queue.settled(), Some((8, LOST)));
-        assert_eq!(queue.settled(), None, "9 may be in the log, and is dropped when it is applied");
-        settle(&mut queue, 9, LOST);
-        assert_eq!(queue.settled(), Some((9, LOST)));
+        assert_eq!((queue.pop_resolved(), queue.len()), (None, 3));
+        resolve(&mut queue, 7, APPLIED);
+        assert_eq!(queue.pop_resolved(), Some((7, APPLIED)), "its callers hear that it is committed");
+        assert_eq!(queue.pop_resolved(), Some((8, LOST)));
+        assert_eq!(queue.pop_resolved(), None, "9 may be in the log, and is dropped when it is applied");
+        resolve(&mut queue, 9, LOST);
+        assert_eq!(queue.pop_resolved(), Some((9, LOST)));
         assert!(queue.is_empty());
     }
 
     #[test]
-    fn entries_settle_in_the_order_of_their_decisions() {
+    fn entries_resolve_in_the_order_of_their_decisions() {
         let mut queue = queue(1..=2);
-        settle(&mut queue, 2, APPLIED);
+        resolve(&mut queue, 2, APPLIED);
         assert_eq!(queue.next(), None, "1 comes first");
-        settle(&mut queue, 1, APPLIED);
-        assert_eq!(queue.next(), Some(Next::Settled(1, APPLIED)));
-        assert_eq!(queue.next(), Some(Next::Settled(2, APPLIED)));
+        resolve(&mut queue, 1, APPLIED);
+        assert_eq!(queue.next(), Some(Next::Resolved(1, APPLIED)));
+        assert_eq!(queue.next(), Some(Next::Resolved(2, APPLIED)));
         assert_eq!(queue.next(), None);
     }
 
@@ -147,11 +147,11 @@ mod tests {
             let (mut left, mut is_over) = (Vec::new(), false);
             let all: Vec<u32> = order.iter().map(|index| index.index(count as usize) as u32).chain(0..count).collect();
             for entry in all {
-                settle(&mut queue, entry, outcome(entry));
+                resolve(&mut queue, entry, outcome(entry));
                 loop {
-                    let taken = if is_over { queue.settled().map(|(e, o)| Next::Settled(e, o)) } else { queue.next() };
+                    let taken = if is_over { queue.pop_resolved().map(|(e, o)| Next::Resolved(e, o)) } else { queue.next() };
                     match taken {
-                        Some(Next::Settled(entry, known)) => left.push((entry, known)),
+                        Some(Next::Resolved(entry, known)) => left.push((entry, known)),
                         Some(Next::Lost) => is_over = true,
                         None => break,
                     }

@@ -20,7 +20,7 @@ use super::rejection::Rejection;
 pub(crate) struct Followed(BTreeMap<TableId, BTreeMap<Arc<str>, u64>>);
 
 /// An index entry that was added or removed, or a record that was deleted with all others under its key.
-pub(super) struct Moved {
+pub(super) struct ChangedEntry {
     pub(super) table: TableId,
     pub(super) space: Space,
     pub(super) entry: Bytes,
@@ -42,30 +42,33 @@ impl Followed {
 }
 
 /// The entries of tracked indexes that a request adds or removes, and the records that it deletes by their key.
-pub(super) fn moved_entries(pending: &PendingEffects, followed: &Followed) -> Result<Vec<Moved>, Rejection> {
+pub(super) fn changed_entries(
+    pending: &PendingEffects,
+    followed: &Followed,
+) -> Result<Vec<ChangedEntry>, Rejection> {
     // The deletion of a key is one effect, but guards cover the single records under it.
     let emptied = pending.emptied.iter().cloned();
-    let mut moved: Vec<Moved> =
-        emptied.map(|(table, entry)| Moved { table, space: Space::Primary, entry }).collect();
+    let mut entries: Vec<ChangedEntry> =
+        emptied.map(|(table, entry)| ChangedEntry { table, space: Space::Primary, entry }).collect();
     let (mut old, mut new) = (IndexValues::default(), IndexValues::default());
     for ((table, key), row) in &pending.rows {
         let Some(followed) = followed.0.get(table) else { continue };
-        let Some(copy) = pending.settled.view.table(*table) else { continue };
-        let before = pending.settled.row(copy, key)?;
+        let Some(copy) = pending.state.view.table(*table) else { continue };
+        let before = pending.state.row(copy, key)?;
         for index in copy.indexes() {
             let Some((name, _)) = followed.get_key_value(index.def().name.as_str()) else { continue };
             gather(copy, index, before.as_ref(), &mut old);
             gather(copy, index, row.as_ref(), &mut new);
             let gone = old.iter().filter(|value| !new.contains(value));
             let come = new.iter().filter(|value| !old.contains(value));
-            moved.extend(gone.chain(come).map(|value| Moved {
+            entries.extend(gone.chain(come).map(|value| ChangedEntry {
                 table: *table,
                 space: Space::Index(Arc::clone(name)),
                 entry: [value, key.as_ref()].concat().into(),
             }));
         }
     }
-    Ok(moved)
+    Ok(entries)
 }
 
 fn gather(copy: &TableView, index: &IndexView, row: Option<&PendingRow>, values: &mut IndexValues) {

@@ -23,7 +23,7 @@ pub(crate) struct LockClient {
 }
 
 /// Asks this node's own sequencer.
-pub(crate) async fn lock_here(sequencer: &mpsc::Sender<Work>, keys: Vec<RecordKey>) -> LockAnswer {
+pub(crate) async fn lock_local(sequencer: &mpsc::Sender<Work>, keys: Vec<RecordKey>) -> LockAnswer {
     let (reply, answer) = oneshot::channel();
     if sequencer.send(Work::Lock(LockRequest { keys, reply })).await.is_err() {
         return LockAnswer::Unavailable;
@@ -36,7 +36,7 @@ impl LockClient {
     pub(crate) async fn lock(&self, keys: Vec<RecordKey>, deadline: Instant) -> LockAnswer {
         let call = Call::Lock { group: GROUP, keys: keys.clone() };
         let ask = || async {
-            let here = async { Answer::Lock(lock_here(&self.sequencer, keys.clone()).await) };
+            let here = async { Answer::Lock(lock_local(&self.sequencer, keys.clone()).await) };
             match self.leader.ask(&call, here).await {
                 Some(Answer::Lock(LockAnswer::Unavailable)) => Err(()),
                 Some(Answer::Lock(answer)) => Ok(answer),

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+use super::decided_state::DecidedState;
 use super::lock_table::{LockId, LockTable, RecordKey};
 use super::rejection::Rejection;
-use super::settled::Settled;
 use super::size::EFFECTS_BYTES_MAX;
 use crate::runtime;
 
@@ -38,10 +38,10 @@ pub(crate) struct LockRequest {
 }
 
 /// The records to lock. Fails if they are too large for one request to change: one answer holds all of them.
-fn records_at(keys: &[RecordKey], settled: Settled<'_>) -> Result<Vec<Option<Bytes>>, Rejection> {
+fn records_at(keys: &[RecordKey], state: DecidedState<'_>) -> Result<Vec<Option<Bytes>>, Rejection> {
     let (mut records, mut bytes) = (Vec::with_capacity(keys.len()), 0);
     for key in keys {
-        let record = settled.record(key)?;
+        let record = state.record(key)?;
         bytes += record.as_ref().map_or(0, Bytes::len);
         if bytes > EFFECTS_BYTES_MAX {
             let (bytes, limit) = (bytes as u64, EFFECTS_BYTES_MAX as u64);
@@ -64,49 +64,49 @@ impl LockService {
         Self { term, table: LockTable::default(), asking: HashMap::new() }
     }
 
-    pub(super) fn ask(&mut self, request: LockRequest, settled: Settled<'_>) {
+    pub(super) fn ask(&mut self, request: LockRequest, state: DecidedState<'_>) {
         if self.table.waiting() >= WAITING_MAX {
             let _ = request.reply.send(LockAnswer::Unavailable);
             return;
         }
         let lock = self.table.ask(request.keys);
         self.asking.insert(lock, request.reply);
-        self.grant(settled);
+        self.grant(state);
     }
 
     /// Releases a lock; one of another term is ignored.
-    pub(super) fn release(&mut self, lock: LockId, settled: Settled<'_>) {
+    pub(super) fn release(&mut self, lock: LockId, state: DecidedState<'_>) {
         if lock.term == self.term {
             self.table.release(lock.number);
             self.asking.remove(&lock.number);
-            self.grant(settled);
+            self.grant(state);
         }
     }
 
-    pub(super) fn expire(&mut self, settled: Settled<'_>) {
+    pub(super) fn expire(&mut self, state: DecidedState<'_>) {
         self.table.expire(runtime::now());
-        self.grant(settled);
+        self.grant(state);
     }
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {
         self.table.next_expiry()
     }
 
-    fn grant(&mut self, settled: Settled<'_>) {
+    fn grant(&mut self, state: DecidedState<'_>) {
         loop {
             let granted = self.table.grant(runtime::now() + LEASE);
             if granted.is_empty() {
                 return;
             }
             for (number, keys) in granted {
-                self.answer(number, &keys, settled);
+                self.answer(number, &keys, state);
             }
         }
     }
 
-    fn answer(&mut self, number: u64, keys: &[RecordKey], settled: Settled<'_>) {
+    fn answer(&mut self, number: u64, keys: &[RecordKey], state: DecidedState<'_>) {
         let Some(reply) = self.asking.remove(&number) else { return self.table.release(number) };
-        let (answer, is_granted) = match records_at(keys, settled) {
+        let (answer, is_granted) = match records_at(keys, state) {
             Ok(records) => {
                 let lock = LockId { term: self.term, number };
                 (LockAnswer::Granted { lock, records }, true)

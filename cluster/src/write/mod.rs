@@ -8,6 +8,7 @@
 mod decide;
 #[cfg(test)]
 mod decide_tests;
+mod decided_state;
 mod guard;
 mod guard_check;
 pub(crate) mod hot;
@@ -29,7 +30,6 @@ mod replies;
 mod request;
 mod send_attempts;
 mod sequencer;
-mod settled;
 mod size;
 #[cfg(test)]
 mod size_tests;
@@ -39,7 +39,7 @@ mod update;
 
 pub(crate) use guard::{Guard, Space, bound_bytes};
 pub(crate) use local::{is_local, write_local};
-pub(crate) use lock_client::{LockClient, lock_here};
+pub(crate) use lock_client::{LockClient, lock_local};
 pub(crate) use lock_service::LockAnswer;
 pub(crate) use lock_table::{LockId, RecordKey};
 pub(crate) use pending_effects::Rules;
@@ -50,4 +50,4 @@ pub(crate) use sequencer::{Sequencer, Work};
 pub(crate) use size::{EFFECTS_BYTES_MAX, MIGRATED_BYTES_MAX};
 pub(crate) use unique_index::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 pub use update::Delta;
-pub(crate) use update::{Change, Combine};
+pub(crate) use update::{Combine, Update};

@@ -15,7 +15,7 @@ use super::rejection::{Rejection, name, not_applicable};
 use super::request::Op;
 use super::size::{KEY_BYTES_MAX, check_schema};
 use super::unique_index::check_index_change;
-use super::update::Change;
+use super::update::Update;
 
 pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult, Rejection> {
     match op {
@@ -33,7 +33,7 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             Ok(OpResult::Count(copy.len()))
         }
         Op::Restart { table } => {
-            let copy = pending.settled.view.table(*table).ok_or(Rejection::NoSuchTable(table.0))?;
+            let copy = pending.state.view.table(*table).ok_or(Rejection::NoSuchTable(table.0))?;
             if copy.is_loading() {
                 pending.clear(copy);
             }
@@ -47,7 +47,7 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             Ok(OpResult::Done)
         }
         Op::Clock { at_ms, upto, after_ms } => {
-            let follows = pending.settled.view.logged_ms() == *after_ms;
+            let follows = pending.state.view.logged_ms() == *after_ms;
             if follows {
                 pending.push(Effect::Clock { at_ms: *at_ms, upto: *upto });
             }
@@ -145,7 +145,7 @@ fn update(
     pending: &mut PendingEffects,
     table: TableId,
     key: &Bytes,
-    change: &Change,
+    change: &Update,
 ) -> Result<OpResult, Rejection> {
     let copy = pending.writable(table)?;
     let before = pending.row(copy, key)?.map(|row| row.value);
@@ -167,7 +167,7 @@ fn update(
 }
 
 fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<OpResult, Rejection> {
-    let view = pending.settled.view;
+    let view = pending.state.view;
     check_index_change(view, change)?;
     match change {
         SchemaChange::Transform { table, shape } => return transform(pending, table, shape, 0),
@@ -189,7 +189,7 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
 
 fn change_members(pending: &mut PendingEffects, change: &MemberChange) -> Result<OpResult, Rejection> {
     // The index only dates the change, so any will do for the check.
-    let system = pending.system.as_ref().unwrap_or(pending.settled.view.system());
+    let system = pending.system.as_ref().unwrap_or(pending.state.view.system());
     let changed = system.apply(change, LogIndex(0));
     pending.system = Some(changed.map_err(|error| Rejection::Member(error.to_string()))?);
     pending.push(Effect::Member(change.clone()));
@@ -203,7 +203,7 @@ fn bag_keys(pending: &PendingEffects, copy: &TableView, key: &Bytes) -> Result<V
         let stored = found.map_err(|error| not_applicable(copy, error))?;
         keys.insert(Bytes::copy_from_slice(stored.key()), stored.version());
     }
-    let in_flight = pending.settled.overlay.prefix(copy.id(), key).map(|(key, pending)| (key, &pending.row));
+    let in_flight = pending.state.overlay.prefix(copy.id(), key).map(|(key, pending)| (key, &pending.row));
     for (key, row) in in_flight.chain(pending.changed_with_prefix(copy.id(), key)) {
         match row {
             Some(row) => keys.insert(key.clone(), row.version),

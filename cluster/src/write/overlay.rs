@@ -8,7 +8,7 @@ use tabularaft_schema::TableId;
 
 use super::lock_table::RecordKey;
 use super::quota::{Count, Growth};
-use super::unique_claims::Claims;
+use super::unique_claims::UniqueClaims;
 
 /// A record as an entry in flight leaves it; `None`: deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub(crate) struct Overlay {
     /// Invariant: holds exactly the keys of `rows`, once per entry that changed them.
     entries: VecDeque<(u64, Vec<RecordKey>)>,
     /// The values of unique indexes that these changes claim.
-    pub(super) claims: Claims,
+    pub(super) claims: UniqueClaims,
     /// What tables with a limit hold, entries in flight included.
     counts: BTreeMap<TableId, Count>,
 }

@@ -7,12 +7,12 @@ use bytes::Bytes;
 use tabularaft_schema::TableId;
 use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
 
+use super::decided_state::DecidedState;
 use super::lock_table::RecordKey;
 use super::overlay::PendingRow;
 use super::quota::{Count, Growth, check_growth, check_writable, is_limited};
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Rewritten;
-use super::settled::Settled;
 
 /// The limits for all requests of one decider.
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +27,7 @@ pub(crate) struct Rules {
 /// The effects of a request that is being decided, and the state as it leaves it.
 pub(super) struct PendingEffects<'a> {
     /// The state as it was before.
-    pub(super) settled: Settled<'a>,
+    pub(super) state: DecidedState<'a>,
     pub(super) rules: Rules,
     owner: Incarnation,
     /// See [`Request::record_versions`](super::request::Request::record_versions).
@@ -48,14 +48,14 @@ pub(super) struct PendingEffects<'a> {
 
 impl<'a> PendingEffects<'a> {
     pub(super) fn new(
-        settled: Settled<'a>,
+        state: DecidedState<'a>,
         rules: Rules,
         owner: Incarnation,
         next_version: u64,
         record_versions: &'a [(TableId, u32)],
     ) -> Self {
         Self {
-            settled,
+            state,
             rules,
             owner,
             record_versions,
@@ -70,7 +70,7 @@ impl<'a> PendingEffects<'a> {
     }
 
     pub(super) fn table(&self, id: TableId) -> Result<&'a TableView, Rejection> {
-        let copy = self.settled.view.table(id).ok_or(Rejection::NoSuchTable(id.0))?;
+        let copy = self.state.view.table(id).ok_or(Rejection::NoSuchTable(id.0))?;
         if copy.is_loading() {
             return Err(Rejection::TableLoading { table: name(copy) });
         }
@@ -117,7 +117,7 @@ impl<'a> PendingEffects<'a> {
     pub(super) fn row(&self, copy: &TableView, key: &Bytes) -> Result<Option<PendingRow>, Rejection> {
         match self.changed(copy.id(), key) {
             Some(row) => Ok(row.clone()),
-            None => self.settled.row(copy, key),
+            None => self.state.row(copy, key),
         }
     }
 
@@ -125,7 +125,7 @@ impl<'a> PendingEffects<'a> {
     pub(super) fn version(&self, copy: &TableView, key: &Bytes) -> Result<Option<u64>, Rejection> {
         match self.changed(copy.id(), key) {
             Some(row) => Ok(row.as_ref().map(|row| row.version)),
-            None => self.settled.version(copy, key),
+            None => self.state.version(copy, key),
         }
     }
 
@@ -224,7 +224,7 @@ impl<'a> PendingEffects<'a> {
             return Ok(());
         }
         let step = Growth::between(key.len(), self.stored_bytes(copy, key)?, after);
-        let in_flight = self.settled.overlay.count(copy.id(), Count::in_view(copy));
+        let in_flight = self.state.overlay.count(copy.id(), Count::in_view(copy));
         let growth = self.growth.entry(copy.id()).or_default();
         check_growth(copy, in_flight.grown(*growth), step)?;
         *growth = growth.and(step);
@@ -234,7 +234,7 @@ impl<'a> PendingEffects<'a> {
     /// How many bytes the record takes as it is stored, which may be in the shape of a former version.
     fn stored_bytes(&self, copy: &TableView, key: &Bytes) -> Result<Option<usize>, Rejection> {
         let is_changed =
-            self.changed(copy.id(), key).is_some() || self.settled.overlay.get(copy.id(), key).is_some();
+            self.changed(copy.id(), key).is_some() || self.state.overlay.get(copy.id(), key).is_some();
         if copy.upgrade().is_none() || is_changed {
             return Ok(self.row(copy, key)?.map(|row| row.value.len()));
         }

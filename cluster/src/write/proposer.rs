@@ -214,7 +214,7 @@ impl Task {
                     if changed.is_err() { return; }
                     self.hold_until = None;
                 }
-                Some(batch) = self.in_flight.next(), if !self.in_flight.is_empty() => self.settle(batch),
+                Some(batch) = self.in_flight.next(), if !self.in_flight.is_empty() => self.complete(batch),
                 () = runtime::sleep_until(held) => self.hold_until = None,
                 () = runtime::sleep_until(idle_at) => self.announce(),
                 received = self.incoming.recv_many(&mut gathered, room.min(BATCH_REQUESTS_MAX)), if room > 0 => {
@@ -268,8 +268,8 @@ impl Task {
             }
             let batch = self.batch_of(&mut requests, term);
             let deciding = match to {
-                None => decide_here(self.parts.sequencer.clone(), batch).boxed(),
-                Some(address) => decide_there(Arc::clone(&self.parts.peers), address, batch).boxed(),
+                None => send_local(self.parts.sequencer.clone(), batch).boxed(),
+                Some(address) => send_remote(Arc::clone(&self.parts.peers), address, batch).boxed(),
             };
             let applied = self.parts.applied.clone();
             let watched = self.parts.leadership.clone();
@@ -319,7 +319,7 @@ impl Task {
         }
     }
 
-    fn settle(&mut self, (mut requests, outcomes): SentBatch) {
+    fn complete(&mut self, (mut requests, outcomes): SentBatch) {
         self.active_at = runtime::now();
         if outcomes.is_empty() || outcomes.len() > requests.len() {
             self.requeue(requests);
@@ -358,7 +358,7 @@ fn unknown(why: &str) -> WriteError {
     WriteError::Unknown { why: why.to_owned() }
 }
 
-async fn decide_here(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<RequestOutcome> {
+async fn send_local(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<RequestOutcome> {
     let (reply, outcomes) = oneshot::channel();
     if sequencer.send(Work::Batch { batch, reply }).await.is_err() {
         return Vec::new();
@@ -366,7 +366,7 @@ async fn decide_here(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<Re
     outcomes.await.unwrap_or_default()
 }
 
-async fn decide_there(peers: Arc<Peers>, address: String, batch: WriteBatch) -> Vec<RequestOutcome> {
+async fn send_remote(peers: Arc<Peers>, address: String, batch: WriteBatch) -> Vec<RequestOutcome> {
     match peers.call(&address, &Call::Write { group: GROUP, batch }).await {
         Ok(Answer::Write(outcomes)) => return outcomes,
         Ok(other) => tracing::debug!(?other, "a write batch was not taken"),

@@ -13,7 +13,7 @@ use tabularaft_schema::TableId;
 use tabularaft_store::Effect;
 
 use super::guard::Space;
-use super::index_changes::{Followed, Moved};
+use super::index_changes::{ChangedEntry, Followed};
 
 /// How many changes are remembered, and how many bytes of keys: at 100,000 changes in a second, over half a second.
 const CHANGES_MAX: usize = 64 * 1024;
@@ -33,7 +33,7 @@ pub(crate) struct RecentChanges {
     order: VecDeque<(u64, ChangedKey)>,
     /// The version of the last change of each key, for the first `sorted` changes of `order`. Filled lazily: only
     /// the check of a range over many changes needs it, and writes should not pay for it.
-    places: BTreeMap<ChangedKey, u64>,
+    by_key: BTreeMap<ChangedKey, u64>,
     sorted: usize,
     /// When tables were last emptied as a whole.
     cleared: BTreeMap<TableId, u64>,
@@ -63,7 +63,7 @@ impl RecentChanges {
         Self {
             floor,
             order: VecDeque::new(),
-            places: BTreeMap::new(),
+            by_key: BTreeMap::new(),
             sorted: 0,
             cleared: BTreeMap::new(),
             key_bytes: 0,
@@ -84,9 +84,9 @@ impl RecentChanges {
         }
     }
 
-    /// Remembers the entries that a request has moved, under `version`, the last one that the request uses.
-    pub(super) fn note_moved(&mut self, moved: Vec<Moved>, version: u64) {
-        for Moved { table, space, entry } in moved {
+    /// Remembers the entries that a request has changed, under `version`, the last one that the request uses.
+    pub(super) fn note_entries(&mut self, entries: Vec<ChangedEntry>, version: u64) {
+        for ChangedEntry { table, space, entry } in entries {
             self.note_change(table, space, entry, version);
         }
     }
@@ -101,22 +101,22 @@ impl RecentChanges {
     }
 
     fn forget_oldest(&mut self) {
-        let Some((version, place)) = self.order.pop_front() else { return };
+        let Some((version, changed)) = self.order.pop_front() else { return };
         self.floor = version;
-        self.key_bytes -= place.2.len();
+        self.key_bytes -= changed.2.len();
         if self.sorted == 0 {
             return;
         }
         self.sorted -= 1;
-        if self.places.get(&place) == Some(&version) {
-            self.places.remove(&place);
+        if self.by_key.get(&changed) == Some(&version) {
+            self.by_key.remove(&changed);
         }
     }
 
-    /// Adds the changes since the last call to `places`.
+    /// Adds the changes since the last call to `by_key`.
     fn sort(&mut self) {
-        for (version, place) in self.order.range(self.sorted..) {
-            self.places.insert(place.clone(), *version);
+        for (version, changed) in self.order.range(self.sorted..) {
+            self.by_key.insert(changed.clone(), *version);
         }
         self.sorted = self.order.len();
     }
@@ -144,11 +144,11 @@ impl RecentChanges {
                 *t == table && s == space && RangeBounds::<Bytes>::contains(&bounds, key)
             });
             return found
-                .map(|(version, place)| UnseenChange { key: Some(place.2.clone()), version: *version });
+                .map(|(version, changed)| UnseenChange { key: Some(changed.2.clone()), version: *version });
         }
         self.sort();
         let found = self.between(table, space, low, high).find(|(_, version)| **version > at);
-        found.map(|(place, version)| UnseenChange { key: Some(place.2.clone()), version: *version })
+        found.map(|(changed, version)| UnseenChange { key: Some(changed.2.clone()), version: *version })
     }
 
     fn between<'a>(
@@ -158,14 +158,14 @@ impl RecentChanges {
         low: &Bound<Bytes>,
         high: &'a Bound<Bytes>,
     ) -> impl Iterator<Item = (&'a ChangedKey, &'a u64)> {
-        let place = |key: &Bytes| (table, space.clone(), key.clone());
+        let changed = |key: &Bytes| (table, space.clone(), key.clone());
         // Without an upper bound: the map panics if it is below the lower one, and the bounds come from a peer.
         let from = match low {
-            Bound::Unbounded => Bound::Included(place(&Bytes::new())),
-            low => low.as_ref().map(place),
+            Bound::Unbounded => Bound::Included(changed(&Bytes::new())),
+            low => low.as_ref().map(changed),
         };
         let below = (Bound::Unbounded, high.as_ref());
-        self.places.range((from, Bound::Unbounded)).take_while(move |((t, s, key), _)| {
+        self.by_key.range((from, Bound::Unbounded)).take_while(move |((t, s, key), _)| {
             *t == table && s == space && RangeBounds::<Bytes>::contains(&below, key)
         })
     }
@@ -187,7 +187,7 @@ mod tests {
         Effect::Delete { table: TABLE, key: key(number), version }
     }
 
-    fn found(recent: &mut RecentChanges, at: u64, low: Bound<u8>, high: Bound<u8>) -> Option<u64> {
+    fn unseen_version(recent: &mut RecentChanges, at: u64, low: Bound<u8>, high: Bound<u8>) -> Option<u64> {
         let change = recent.change_after(at, TABLE, &Space::Primary, &low.map(key), &high.map(key));
         change.map(|change| change.version)
     }
@@ -197,13 +197,13 @@ mod tests {
         let mut recent = RecentChanges::since(10);
         recent.note(&delete(5, 11));
         let all = (Bound::Unbounded, Bound::Unbounded);
-        assert_eq!(found(&mut recent, 10, all.0, all.1), Some(11));
-        assert_eq!(found(&mut recent, 11, all.0, all.1), None);
-        assert_eq!(found(&mut recent, 10, Bound::Excluded(5), all.1), None);
-        assert_eq!(found(&mut recent, 10, all.0, Bound::Excluded(5)), None);
-        assert_eq!(found(&mut recent, 10, Bound::Included(5), Bound::Included(5)), Some(11));
+        assert_eq!(unseen_version(&mut recent, 10, all.0, all.1), Some(11));
+        assert_eq!(unseen_version(&mut recent, 11, all.0, all.1), None);
+        assert_eq!(unseen_version(&mut recent, 10, Bound::Excluded(5), all.1), None);
+        assert_eq!(unseen_version(&mut recent, 10, all.0, Bound::Excluded(5)), None);
+        assert_eq!(unseen_version(&mut recent, 10, Bound::Included(5), Bound::Included(5)), Some(11));
         assert_eq!(
-            found(&mut recent, 10, Bound::Included(9), Bound::Included(1)),
+            unseen_version(&mut recent, 10, Bound::Included(9), Bound::Included(1)),
             None,
             "bounds in disorder"
         );
@@ -216,8 +216,8 @@ mod tests {
     fn what_is_no_longer_remembered_counts_as_changed() {
         let mut recent = RecentChanges::bounded(0, 2, 0);
         (1..=3).for_each(|version| recent.note(&delete(version as u8, version)));
-        assert_eq!(found(&mut recent, 0, Bound::Included(200), Bound::Unbounded), Some(1));
-        assert_eq!(found(&mut recent, 1, Bound::Included(200), Bound::Unbounded), None);
+        assert_eq!(unseen_version(&mut recent, 0, Bound::Included(200), Bound::Unbounded), Some(1));
+        assert_eq!(unseen_version(&mut recent, 1, Bound::Included(200), Bound::Unbounded), None);
         assert_eq!(recent.order.len(), 2);
         assert_eq!(recent.key_bytes, 2);
     }
@@ -226,8 +226,8 @@ mod tests {
     fn a_cleared_table_has_changed_everywhere() {
         let mut recent = RecentChanges::since(0);
         recent.note(&Effect::Clear { table: TABLE, version: 4 });
-        assert_eq!(found(&mut recent, 3, Bound::Included(200), Bound::Unbounded), Some(4));
-        assert_eq!(found(&mut recent, 4, Bound::Included(200), Bound::Unbounded), None);
+        assert_eq!(unseen_version(&mut recent, 3, Bound::Included(200), Bound::Unbounded), Some(4));
+        assert_eq!(unseen_version(&mut recent, 4, Bound::Included(200), Bound::Unbounded), None);
     }
 
     fn bound() -> impl Strategy<Value = Bound<u8>> {
@@ -259,7 +259,7 @@ mod tests {
             }
             let within = |n: &u8| (low, high).contains(n);
             let changed = changes.iter().any(|(key, version)| *version > at && within(key));
-            let answer = found(&mut recent, at, low, high).is_some();
+            let answer = unseen_version(&mut recent, at, low, high).is_some();
             let remembered = at >= recent.floor;
             prop_assert!(answer || !changed, "missed");
             prop_assert!(!answer || changed || !remembered, "made up");

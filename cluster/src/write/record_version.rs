@@ -8,7 +8,7 @@ use super::pending_effects::PendingEffects;
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Rewritten;
 use super::size::check_schema;
-use super::update::Change;
+use super::update::Update;
 use crate::tables::transform;
 
 /// A record that the request brings, in the table's shape: the request may have been on its way while the table was
@@ -37,11 +37,11 @@ fn present_field(pending: &PendingEffects, copy: &TableView, field: u32) -> Resu
     if written == shape.version {
         return Ok(field);
     }
-    let table = pending.settled.view.schema().table_by_id(copy.id());
+    let table = pending.state.view.schema().table_by_id(copy.id());
     let former = table.and_then(|table| table.shape(written));
     let named = former.and_then(|former| former.fields.get(field as usize));
-    let place = named.and_then(|field| shape.position(&field.name));
-    place.map(|place| place as u32).ok_or_else(|| Rejection::RecordVersion {
+    let position = named.and_then(|field| shape.position(&field.name));
+    position.map(|position| position as u32).ok_or_else(|| Rejection::RecordVersion {
         table: name(copy),
         written,
         present: shape.version,
@@ -53,10 +53,10 @@ fn present_field(pending: &PendingEffects, copy: &TableView, field: u32) -> Resu
 pub(super) fn in_present_terms(
     pending: &PendingEffects,
     copy: &TableView,
-    change: &Change,
-) -> Result<Change, Rejection> {
+    change: &Update,
+) -> Result<Update, Rejection> {
     let mut change = change.clone();
-    if let Change::Combine { field, otherwise, .. } | Change::Append { field, otherwise, .. } = &mut change {
+    if let Update::Combine { field, otherwise, .. } | Update::Append { field, otherwise, .. } = &mut change {
         *field = present_field(pending, copy, *field)?;
         if let Some(record) = otherwise {
             *record = in_present_shape(pending, copy, record)?;
@@ -105,7 +105,7 @@ pub(super) fn rewrite(
     let mut count = 0;
     for record in records {
         if pending.changed(table, &record.key).is_some()
-            || pending.settled.overlay.get(table, &record.key).is_some()
+            || pending.state.overlay.get(table, &record.key).is_some()
         {
             continue;
         }
@@ -129,7 +129,7 @@ pub(super) fn transform(
 ) -> Result<OpResult, Rejection> {
     let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
     let refused = |error: &dyn std::fmt::Display| Rejection::Schema(error.to_string());
-    let next = match pending.settled.view.schema().apply(&change) {
+    let next = match pending.state.view.schema().apply(&change) {
         Ok(Some(next)) => next,
         Ok(None) => return Ok(OpResult::Found(false)),
         Err(error) => return Err(refused(&error)),
@@ -145,6 +145,6 @@ pub(super) fn transform(
 
 /// Whether the request names the table's present record version: what it says of former ones is valid only then.
 pub(super) fn names_present_version(pending: &PendingEffects, table: &TableName) -> bool {
-    let table = pending.settled.view.schema().table(table.as_str());
+    let table = pending.state.view.schema().table(table.as_str());
     table.is_some_and(|table| pending.written_version(table.id) == table.def.shape.version)
 }

@@ -7,7 +7,7 @@ use tabularaft_store::{LogIndex, MemberChange, OpResult};
 
 use super::guard::Guard;
 use super::lock_table::LockId;
-use super::update::Change;
+use super::update::Update;
 
 /// What each function call counts for in the proposer's room, so that the results of all calls in flight fit into
 /// [`RESULT_BYTES_PER_INCARNATION`](tabularaft_store::RESULT_BYTES_PER_INCARNATION).
@@ -69,7 +69,7 @@ impl Request {
     /// How many bytes it takes of the room for requests without an outcome. Results of functions are kept until
     /// they have arrived, so calls count for more: the exactly-once window has room for all calls in flight.
     pub(crate) fn room_bytes(&self) -> usize {
-        let is_call = |op: &&Op| matches!(op, Op::Update { change: Change::Call { .. }, .. });
+        let is_call = |op: &&Op| matches!(op, Op::Update { change: Update::Call { .. }, .. });
         let calls = if self.silent { 0 } else { self.ops.iter().filter(is_call).count() };
         self.bytes() + calls * CALL_ROOM_BYTES
     }
@@ -113,7 +113,7 @@ pub(crate) enum Op {
     Update {
         table: TableId,
         key: Bytes,
-        change: Change,
+        change: Update,
     },
     /// Deletes every record of the table.
     Clear {

@@ -143,19 +143,19 @@ impl Sequencer {
             locks: LockService::new(term),
         };
         while self.step(&mut state).await.is_ok() {}
-        self.settle(term, state.in_flight).await;
+        self.drain(term, state.in_flight).await;
     }
 
     /// A leader also rejects proposals when it has had no contact with a quorum for a while. Earlier proposals are
     /// then in its log but in no view, so nothing may be decided in this term before their outcomes are known.
-    async fn settle(&mut self, term: u64, mut in_flight: InFlight<Proposed>) {
+    async fn drain(&mut self, term: u64, mut in_flight: InFlight<Proposed>) {
         let waits = !simulation::has(Mutation::LostEntryNotWaitedFor);
         while waits && !in_flight.is_empty() && self.leads(term) {
             tokio::select! {
                 // Both arms are cancel-safe: a watch change, and oneshots polled in place.
                 biased;
                 changed = self.leadership.changed() => if changed.is_err() { break },
-                (entry, outcome) = next_outcome(&mut in_flight, InFlight::settled) => Self::answer(entry, outcome),
+                (entry, outcome) = next_outcome(&mut in_flight, InFlight::pop_resolved) => Self::answer(entry, outcome),
             }
         }
     }
@@ -171,7 +171,7 @@ impl Sequencer {
             next = next_outcome(&mut state.in_flight, InFlight::next) => Self::finish(state, next),
             () = runtime::sleep_until(state.locks.next_expiry()) => {
                 let view = self.store.view();
-                state.locks.expire(state.decider.settled(&view));
+                state.locks.expire(state.decider.state(&view));
                 Ok(())
             }
             work = self.work.recv(), if room => self.sequence(state, work.ok_or(SessionOver)?).await,
@@ -186,8 +186,8 @@ impl Sequencer {
         while let Some(work) = next {
             match work {
                 Work::Batch { batch, reply } => self.take(state, &mut open, batch, reply).await?,
-                Work::Lock(request) => state.locks.ask(request, state.decider.settled(&open.view)),
-                Work::Unlock(lock) => state.locks.release(lock, state.decider.settled(&open.view)),
+                Work::Lock(request) => state.locks.ask(request, state.decider.state(&open.view)),
+                Work::Unlock(lock) => state.locks.release(lock, state.decider.state(&open.view)),
             }
             let has_room = open.entry == entry && open.bytes < ENTRY_BYTES;
             next = if has_room { self.work.try_recv().ok() } else { None };
@@ -214,17 +214,17 @@ impl Sequencer {
                 return Ok(());
             }
             if request.is_exclusive() {
-                self.settle_all(state, open).await?;
+                self.apply_all(state, open).await?;
             } else if open.bytes >= ENTRY_BYTES {
                 self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
             }
             let (exclusive, releases) = (request.is_exclusive(), request.releases);
             outcomes.push(self.decide(state, open, id, completed_below, request));
             if let Some(lock) = releases {
-                state.locks.release(lock, state.decider.settled(&open.view));
+                state.locks.release(lock, state.decider.state(&open.view));
             }
             if exclusive {
-                self.settle_all(state, open).await?;
+                self.apply_all(state, open).await?;
             }
         }
         open.replies.push(PendingReply { reply, outcomes });
@@ -292,7 +292,7 @@ impl Sequencer {
     }
 
     /// Proposes the open entry and waits until all in flight is applied, so that the next decision sees it.
-    async fn settle_all(&mut self, state: &mut Session<'_>, open: &mut Open) -> Result<(), SessionOver> {
+    async fn apply_all(&mut self, state: &mut Session<'_>, open: &mut Open) -> Result<(), SessionOver> {
         self.open_next(state, open, 1).await?;
         state.decider.overlay.forget_counts();
         Ok(())
@@ -357,7 +357,7 @@ impl Sequencer {
     }
 
     fn finish(state: &mut Session<'_>, next: Next<Proposed>) -> Result<(), SessionOver> {
-        let Next::Settled(entry, outcome) = next else { return Err(SessionOver) };
+        let Next::Resolved(entry, outcome) = next else { return Err(SessionOver) };
         state.decider.overlay.retire(entry.entry);
         for request in &entry.requests {
             state.deciding.remove(request);

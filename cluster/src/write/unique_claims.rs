@@ -6,24 +6,24 @@ use bytes::Bytes;
 use tabularaft_schema::TableId;
 
 /// A value of one unique index: the table, the place of the index in its definition, and the encoded value.
-pub(super) type Claimed = (TableId, usize, Bytes);
+pub(super) type UniqueValue = (TableId, usize, Bytes);
 
 /// Claimed values, and the records that claim them. None is missing, but some may be outdated: check the record.
 #[derive(Debug, Default)]
-pub(super) struct Claims {
-    keys: BTreeMap<Claimed, Vec<(u64, Bytes)>>,
+pub(super) struct UniqueClaims {
+    keys: BTreeMap<UniqueValue, Vec<(u64, Bytes)>>,
     /// Invariant: holds exactly the claims of `keys`, by entry.
-    entries: VecDeque<(u64, Claimed)>,
+    entries: VecDeque<(u64, UniqueValue)>,
 }
 
-impl Claims {
-    pub(super) fn add(&mut self, entry: u64, claimed: Claimed, storage_key: Bytes) {
+impl UniqueClaims {
+    pub(super) fn add(&mut self, entry: u64, claimed: UniqueValue, storage_key: Bytes) {
         self.keys.entry(claimed.clone()).or_default().push((entry, storage_key));
         self.entries.push_back((entry, claimed));
     }
 
     /// The storage keys of records that have claimed the value.
-    pub(super) fn of(&self, claimed: &Claimed) -> impl Iterator<Item = &Bytes> {
+    pub(super) fn of(&self, claimed: &UniqueValue) -> impl Iterator<Item = &Bytes> {
         self.keys.get(claimed).into_iter().flatten().map(|(_, key)| key)
     }
 
@@ -47,8 +47,8 @@ mod tests {
 
     #[test]
     fn a_claim_lasts_until_its_entry_is_in_the_view() {
-        let value: Claimed = (TableId(1), 0, Bytes::from_static(b"v"));
-        let mut claims = Claims::default();
+        let value: UniqueValue = (TableId(1), 0, Bytes::from_static(b"v"));
+        let mut claims = UniqueClaims::default();
         claims.add(1, value.clone(), Bytes::from_static(b"a"));
         claims.add(2, value.clone(), Bytes::from_static(b"b"));
         claims.retire(1);

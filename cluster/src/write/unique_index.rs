@@ -14,22 +14,22 @@ use super::overlay::PendingRow;
 use super::pending_effects::PendingEffects;
 use super::rejection::{DuplicateValue, Rejection, name, not_applicable};
 use super::size::abridged;
-use super::unique_claims::Claimed;
+use super::unique_claims::UniqueValue;
 
 /// Values that are listed when an index cannot become unique.
 pub(crate) const DUPLICATES_LISTED_MAX: usize = 10;
 
 /// Checks the records as a request leaves them, and returns the values that they claim.
-pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<Claimed, Bytes>, Rejection> {
+pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<UniqueValue, Bytes>, Rejection> {
     let mut claims = BTreeMap::new();
     let mut values = IndexValues::default();
     for ((table, key), row) in &pending.rows {
-        let (Some(row), Some(copy)) = (row, pending.settled.view.table(*table)) else { continue };
-        for (place, index) in enforced(copy) {
+        let (Some(row), Some(copy)) = (row, pending.state.view.table(*table)) else { continue };
+        for (position, index) in enforced(copy) {
             require_complete(copy, index)?;
             copy.index_values(index, &row.value, &mut values);
             for value in values.iter().filter(|value| !index.is_missing(value)) {
-                let claimed = (*table, place, Bytes::copy_from_slice(value));
+                let claimed = (*table, position, Bytes::copy_from_slice(value));
                 let holder = claims.get(&claimed).cloned();
                 if let Some(holder) = holder.or_else(|| holder_of(&claimed, pending, copy, index, key)) {
                     return Err(taken(copy, index, value, &holder));
@@ -43,13 +43,13 @@ pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<Claime
 
 /// Another record, untouched by this request, that has the value.
 fn holder_of(
-    claimed: &Claimed,
+    claimed: &UniqueValue,
     pending: &PendingEffects,
     copy: &TableView,
     index: &IndexView,
     own: &Bytes,
 ) -> Option<Bytes> {
-    let (value, overlay) = (&claimed.2, pending.settled.overlay);
+    let (value, overlay) = (&claimed.2, pending.state.overlay);
     let mut values = IndexValues::default();
     let others = |key: &Bytes| key != own && pending.changed(copy.id(), key).is_none();
     for entry in index.entries(&IndexBounds::value(value), false) {

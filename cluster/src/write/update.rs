@@ -14,7 +14,7 @@ const RESULT_BYTES_MAX: usize = 64 * 1024;
 
 /// How a record becomes another one. Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Change {
+pub(crate) enum Update {
     /// Combines a numeric field with a number; `otherwise` is the record to start from if there is none.
     Combine { field: u32, how: Combine, number: Delta, otherwise: Option<Bytes> },
     /// Appends an item, as postcard, to a list.
@@ -55,15 +55,15 @@ pub(crate) enum Combine {
 /// The outcome of a change: the record, or `None` if there is none any more, and the result for the caller.
 pub(crate) type Changed = (Option<Bytes>, OpResult);
 
-impl Change {
+impl Update {
     /// An estimate of the bytes this change adds to a batch.
     pub(crate) fn bytes(&self) -> usize {
         match self {
-            Change::Combine { otherwise, .. } => 16 + otherwise.as_ref().map_or(0, Bytes::len),
-            Change::Append { item, otherwise, .. } => {
+            Update::Combine { otherwise, .. } => 16 + otherwise.as_ref().map_or(0, Bytes::len),
+            Update::Append { item, otherwise, .. } => {
                 8 + item.len() + otherwise.as_ref().map_or(0, Bytes::len)
             }
-            Change::Call { function, argument } => 8 + function.len() + argument.len(),
+            Update::Call { function, argument } => 8 + function.len() + argument.len(),
         }
     }
 
@@ -79,13 +79,13 @@ impl Change {
             before.cloned().or_else(|| otherwise.clone()).ok_or_else(none)
         };
         let changed = match self {
-            Change::Combine { field, how, number, otherwise } => {
+            Update::Combine { field, how, number, otherwise } => {
                 combined(def, &start(otherwise)?, *field, *how, *number).map_err(not_applicable)?
             }
-            Change::Append { field, item, otherwise } => {
+            Update::Append { field, item, otherwise } => {
                 appended(def, &start(otherwise)?, *field, item).map_err(not_applicable)?
             }
-            Change::Call { function, argument } => return call(def, before, function, argument),
+            Update::Call { function, argument } => return call(def, before, function, argument),
         };
         Ok((Some(changed.0), changed.1))
     }
@@ -201,7 +201,7 @@ mod tests {
     }
 
     fn combine(field: u32, how: Combine, number: Delta) -> Result<OpResult, Rejection> {
-        let change = Change::Combine { field, how, number, otherwise: None };
+        let change = Update::Combine { field, how, number, otherwise: None };
         change.apply(&def(), Some(&record())).map(|(_, result)| result)
     }
 
@@ -222,10 +222,10 @@ mod tests {
             }
         }
         let most =
-            Change::Combine { field: 3, how: Combine::Max, number: Delta::Float(f64::MAX), otherwise: None };
+            Update::Combine { field: 3, how: Combine::Max, number: Delta::Float(f64::MAX), otherwise: None };
         let (most, _) = most.apply(&def(), Some(&record())).unwrap();
         let more =
-            Change::Combine { field: 3, how: Combine::Add, number: Delta::Float(f64::MAX), otherwise: None };
+            Update::Combine { field: 3, how: Combine::Add, number: Delta::Float(f64::MAX), otherwise: None };
         assert!(more.apply(&def(), most.as_ref()).unwrap_err().to_string().contains("overflow"));
         assert!(combine(1, Combine::Add, integer(-6)).unwrap_err().to_string().contains("overflow"));
         assert!(combine(0, Combine::Add, integer(1)).unwrap_err().to_string().contains("part of the key"));
@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn an_item_is_appended_to_a_list_of_its_type() {
-        let append = |field, item: Bytes| Change::Append { field, item, otherwise: None };
+        let append = |field, item: Bytes| Update::Append { field, item, otherwise: None };
         let item = Bytes::from(postcard::to_stdvec("b").unwrap());
         let (after, result) = append(4, item.clone()).apply(&def(), Some(&record())).unwrap();
         assert_eq!(result, OpResult::Count(2));
@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn a_function_that_this_program_does_not_have_is_named() {
-        let change = Change::Call { function: "nothing".to_owned(), argument: Bytes::new() };
+        let change = Update::Call { function: "nothing".to_owned(), argument: Bytes::new() };
         let error = change.apply(&def(), None).unwrap_err();
         assert_eq!(error, Rejection::NoSuchFunction { function: "nothing".to_owned() });
     }

@@ -100,7 +100,7 @@ pub(super) async fn run(args: NodeArgs) -> Result<(), String> {
         builder = builder.secret(Secret::load(file).map_err(|error| error.to_string())?);
     }
     if args.weakness == Weakness::UncheckedReads {
-        simulation::put_back_in_process(Mutation::ReadsUnchecked);
+        simulation::mutate_process(Mutation::ReadsUnchecked);
     }
     let node = builder.start().await.map_err(|error| error.to_string())?;
     answer(0, Answer::Started);

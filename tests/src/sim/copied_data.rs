@@ -78,7 +78,7 @@ fn serves(world: &World, host: Host) -> bool {
 fn put_back(seed: u64, restarts: bool, bug: Option<Mutation>) -> Vec<String> {
     let mut world = formed(seed);
     if let Some(bug) = bug {
-        simulation::put_back(bug);
+        simulation::mutate(bug);
     }
     let copy = world.machine(COPIED).disc.copy();
     if restarts {

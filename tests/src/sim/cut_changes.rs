@@ -93,7 +93,7 @@ fn run(world: &mut World, host: Host) -> Result<(), String> {
 fn join_cut(nodes: usize, killed_after_ms: u64, bug: Option<Mutation>) -> Result<bool, String> {
     let mut world = formed(killed_after_ms, nodes, nodes + 1);
     if let Some(bug) = bug {
-        simulation::put_back(bug);
+        simulation::mutate(bug);
     }
     let joiner = nodes;
     world.start(joiner, Some(FOUNDER));
@@ -199,7 +199,7 @@ fn a_founder_that_is_killed_while_the_second_node_joins_goes_on_with_it() {
 
 #[test]
 fn a_joiner_with_a_vote_that_goes_back_to_what_it_was_is_found() {
-    let bug = Some(Mutation::PromotedBeforeSettled);
+    let bug = Some(Mutation::PromotedBeforeAnnounced);
     let found = (60..260).step_by(3).any(|killed_after_ms| join_cut(1, killed_after_ms, bug).is_err());
     assert!(found, "a vote that is given too early goes unnoticed");
 }

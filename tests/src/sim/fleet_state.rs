@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft::simulation::{self, Affliction};
+use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{CopyMode, LocalData, Node, NodeName, RemoveOptions, TableDef, TableName};
 
 use super::client_log::ClientLog;
@@ -235,10 +235,10 @@ impl FleetState {
                     self.split(&[leader]);
                 }
             }
-            Fault::Starve(host) => self.afflict(Affliction::Starved, *host),
-            Fault::Feed => simulation::relieve(Affliction::Starved),
-            Fault::Forget(host) => self.afflict(Affliction::Forgetful, *host),
-            Fault::Remember => simulation::relieve(Affliction::Forgetful),
+            Fault::Starve(host) => self.inject_node_fault(NodeFault::Starved, *host),
+            Fault::Feed => simulation::clear(NodeFault::Starved),
+            Fault::Forget(host) => self.inject_node_fault(NodeFault::LosesRecords, *host),
+            Fault::Remember => simulation::clear(NodeFault::LosesRecords),
             Fault::Heal => self.world.network.wires().heal(),
             Fault::Break(a, b) => self.world.network.wires().break_between(*a, *b),
             Fault::Disturb { slow_ms, loses_one_in } => {
@@ -319,9 +319,9 @@ impl FleetState {
         }
     }
 
-    fn afflict(&self, affliction: Affliction, host: Host) {
+    fn inject_node_fault(&self, fault: NodeFault, host: Host) {
         if let Some(standing) = self.node(host).and_then(Node::standing) {
-            simulation::afflict(affliction, standing.node);
+            simulation::inject(fault, standing.node);
         }
     }
 
@@ -417,8 +417,8 @@ impl FleetState {
             wires.disturb(0, 0);
             wires.widen();
         }
-        simulation::relieve(Affliction::Starved);
-        simulation::relieve(Affliction::Forgetful);
+        simulation::clear(NodeFault::Starved);
+        simulation::clear(NodeFault::LosesRecords);
         for host in 0..self.world.machines().len() {
             let machine = self.world.machine(host);
             machine.disc.set_full(false);

@@ -115,7 +115,7 @@ impl Machine {
         let builder = Node::builder(self.name.to_string())
             .listen(self.address.to_string())
             .data_dir(Path::new("/data"))
-            .disc(Arc::new(self.disc.mount(Arc::clone(alive))))
+            .disk(Arc::new(self.disc.mount(Arc::clone(alive))))
             .threads(Arc::new(threads.clone()))
             .network(Arc::new(Socket { network: self.network.clone(), host: self.number }))
             .boot_id(format!("boot {} of {}", self.boots, self.name));

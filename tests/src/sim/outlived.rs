@@ -68,7 +68,7 @@ fn outlive(seed: u64, bug: Option<Mutation>) -> Option<u64> {
     let held = |world: &World| world.machines()[LEARNER].node().and_then(|node| Some(words(node)?.len()));
     assert!(world.wait(5_000, |world| held(world) == Some(10)));
     if let Some(bug) = bug {
-        simulation::put_back(bug);
+        simulation::mutate(bug);
     }
     for host in VOTERS {
         world.machine(host).lose_power();
@@ -102,6 +102,6 @@ fn a_learner_that_outlives_all_voters_holds_what_they_hold_and_nothing_that_they
 
 #[test]
 fn a_learner_that_proves_nothing_differs_from_the_voters() {
-    let outcomes: Vec<_> = (0..6).map(|seed| outlive(seed, Some(Mutation::PlaceUnproven))).collect();
+    let outcomes: Vec<_> = (0..6).map(|seed| outlive(seed, Some(Mutation::DivergenceUnchecked))).collect();
     assert!(outcomes.iter().any(Option::is_none), "the test finds nothing: {outcomes:?}");
 }

@@ -159,7 +159,7 @@ impl Run {
             world.learners.insert(LEARNER);
         }
         if let Some(bug) = plan.bug {
-            simulation::put_back(bug);
+            simulation::mutate(bug);
         }
         let clock = world.clock();
         let ledger = ClientLog::new(move || clock.now_ms() * 1_000);

@@ -7,7 +7,7 @@ use tabularaft_schema::{CopyMode, FieldType, IndexDef, IndexOn, TableDef, TableI
 use crate::ClusterPosition;
 use crate::admin::protocol::{
     ADMIN_VERSION, AdminReply, AdminRequest, Cursor, FieldFilter, OperationId, OperationStatus, Outcome,
-    Page, ReadMode, ScanRequest, TableRef, TableSwap, WatchPlace, WatchRecords, WatchRequest, WatchScope,
+    Page, ReadMode, ScanRequest, TableRef, TableSwap, WatchCursor, WatchRecords, WatchRequest, WatchScope,
 };
 use crate::admin::{AdminError, AdminErrorKind, RecordFilter, TableVerdict, VerifyReport};
 use crate::membership::LocalData;
@@ -57,7 +57,7 @@ fn requests() -> Vec<AdminRequest> {
         AdminRequest::SwapTables { swaps: vec![swap()], empty: vec![TableId(3)] },
         AdminRequest::Watch(WatchRequest {
             scope: WatchScope::Table { table: reference(), records: WatchRecords::Key(bytes()) },
-            after: Some(WatchPlace { position: position(), given: 6 }),
+            after: Some(WatchCursor { position: position(), given: 6 }),
             wait_ms: 7,
         }),
         AdminRequest::TableTransform { table: table(), shape: def().shape, now: true },

@@ -20,7 +20,7 @@ async fn refused_on_both_sides(ours: &TransportConfig, theirs: &TransportConfig)
     let mut server = Server::echo(ours.clone()).await;
     let refusal = refused(&server, hello(), theirs).await;
     match server.next_rejected().await {
-        HandshakeError::Refused(told) => assert_eq!(told, refusal),
+        HandshakeError::Refused(notified) => assert_eq!(notified, refusal),
         other => panic!("the listener reports {other}"),
     }
     refusal
@@ -52,7 +52,9 @@ async fn a_dialer_of_another_version_gets_both_versions_named() {
     let expected = Refusal::ProtocolVersion { acceptor: PROTOCOL_VERSION, dialer: 7 };
     assert_eq!(step[0], 2, "the step is a refusal");
     assert_eq!(postcard::from_bytes::<Refusal>(&step[3..]).unwrap(), expected);
-    assert!(matches!(server.next_rejected().await, HandshakeError::Refused(told) if told == expected));
+    assert!(
+        matches!(server.next_rejected().await, HandshakeError::Refused(notified) if notified == expected)
+    );
 }
 
 /// A listener that answers any input with these bytes.

@@ -118,6 +118,6 @@ async fn closing_all_ends_connections_and_attempts_and_the_pool_can_go_on() {
     soon("the close", pool.close_all()).await;
     assert!(matches!(soon("the end", connection.closed()).await, Closed::Here));
     let error = soon("the end of the attempt", attempt).await.unwrap_err();
-    assert!(matches!(error, ConnectError::CalledOff { .. }), "{error}");
+    assert!(matches!(error, ConnectError::Cancelled { .. }), "{error}");
     call(&pool.get(&server.addr, Lane::Calls, None).await.unwrap(), "x").await.unwrap();
 }

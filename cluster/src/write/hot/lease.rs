@@ -70,12 +70,12 @@ impl HotRecords {
     ) -> Option<Lease> {
         let (wake, lease) = oneshot::channel();
         let step = self.groups.lock().join(keys, wake);
-        self.go_on(step.into_iter().collect());
+        self.run_steps(step.into_iter().collect());
         runtime::until(deadline, lease).await?.ok()
     }
 
     /// Runs the steps, and those that follow if a member no longer waits for its lease.
-    fn go_on(self: &Arc<Self>, steps: Vec<Step<oneshot::Sender<Lease>>>) {
+    fn run_steps(self: &Arc<Self>, steps: Vec<Step<oneshot::Sender<Lease>>>) {
         let mut steps = std::collections::VecDeque::from(steps);
         while let Some(step) = steps.pop_front() {
             match step {
@@ -100,7 +100,7 @@ impl HotRecords {
 
     fn granted(self: &Arc<Self>, group: u64, lock: LockId, contents: Contents) {
         let steps = self.groups.lock().granted(group, lock, contents);
-        self.go_on(steps);
+        self.run_steps(steps);
     }
 
     /// Closes the channels of all waiting members, which then continue without a lease.
@@ -124,7 +124,7 @@ impl Lease {
     fn end(&mut self, left: Option<Contents>) {
         if !std::mem::replace(&mut self.is_over, true) {
             let steps = self.records.groups.lock().ended(self.group, left);
-            self.records.go_on(steps);
+            self.records.run_steps(steps);
         }
     }
 }

@@ -40,7 +40,7 @@ fn keep(args: &RecoverArgs) -> Outcome {
         show(args, &plan)?;
         return Err(Failure::new("nothing was changed: give --yes to do it"));
     }
-    let record = survivor.go_on(&plan).map_err(|error| Failure::of(&error))?;
+    let record = survivor.recover(&plan).map_err(|error| Failure::of(&error))?;
     show(args, &plan)?;
     if args.output.json {
         return Ok(());
@@ -61,12 +61,12 @@ async fn rebuild(global: &GlobalArgs, args: &RecoverArgs, peer: &str) -> Outcome
         DamagedNode::open(&args.data_dir, args.name.clone()).map_err(|error| Failure::of(&error))?;
     let builder = builder(global, args, &damaged)?.join(peer);
     let name = damaged.name().clone();
-    let aside = damaged.put_aside().map_err(|error| Failure::of(&error))?;
-    let kept = aside.path().display().to_string();
+    let retired = damaged.retire().map_err(|error| Failure::of(&error))?;
+    let kept = retired.path().display().to_string();
     let node = match builder.start().await {
         Ok(node) => node,
         Err(error) => {
-            let back = match aside.bring_back() {
+            let back = match retired.restore() {
                 Ok(()) => "the data is back as it was".to_owned(),
                 Err(error) => format!("and the data is still in {kept}: {error}"),
             };

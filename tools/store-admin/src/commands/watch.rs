@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Map, Value, json};
 use tabularaft::admin::protocol::{
-    WATCH_WAIT_MAX_MS, WatchPage, WatchPlace, WatchRecords, WatchRequest, WatchScope, WatchedChange,
+    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
 };
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 
@@ -25,7 +25,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &WatchArgs) -> Outcome {
         opened = open(global, args) => opened?,
         _ = signals.next() => return Ok(()),
     };
-    let after = args.from.map(|position| WatchPlace { position, given: 0 });
+    let after = args.from.map(|position| WatchCursor { position, given: 0 });
     let addresses = vec![global.node.clone()];
     let mut watch = Watch { client, global, addresses, scope, after };
     watch.learn_addresses().await;
@@ -61,7 +61,7 @@ struct Watch<'a> {
     /// The addresses of the cluster's nodes, that of the client first: any of them can resume from any position.
     addresses: Vec<String>,
     scope: WatchScope,
-    after: Option<WatchPlace>,
+    after: Option<WatchCursor>,
 }
 
 impl Watch<'_> {

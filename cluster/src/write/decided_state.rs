@@ -9,12 +9,12 @@ use super::overlay::{Overlay, PendingRow};
 use super::rejection::{Rejection, not_applicable};
 
 #[derive(Clone, Copy)]
-pub(super) struct Settled<'a> {
+pub(super) struct DecidedState<'a> {
     pub(super) view: &'a View,
     pub(super) overlay: &'a Overlay,
 }
 
-impl Settled<'_> {
+impl DecidedState<'_> {
     /// The version of the record, without copying the record.
     pub(super) fn version(&self, copy: &TableView, key: &Bytes) -> Result<Option<u64>, Rejection> {
         if let Some(pending) = self.overlay.get(copy.id(), key) {

@@ -8,24 +8,24 @@ use crate::node::shared::NodeShared;
 
 /// The node that answers the requests.
 #[derive(Clone, Copy)]
-pub(crate) enum Asked<'a> {
+pub(crate) enum Endpoint<'a> {
     /// The node of this process.
-    Here(&'a Arc<NodeShared>),
+    Local(&'a Arc<NodeShared>),
     /// A remote node.
-    There(&'a AdminClient),
+    Remote(&'a AdminClient),
 }
 
-impl Asked<'_> {
+impl Endpoint<'_> {
     pub(super) async fn ask(&self, request: AdminRequest) -> Result<AdminReply, AdminError> {
         match self {
-            Asked::Here(node) => admin::answer(node, request).await,
-            Asked::There(client) => client.ask(&request).await,
+            Endpoint::Local(node) => admin::answer(node, request).await,
+            Endpoint::Remote(client) => client.ask(&request).await,
         }
     }
 
     /// Releases the view of a backup, if the local node holds it.
     pub(super) fn forget_backup(&self, backup: u64) {
-        if let Asked::Here(node) = self {
+        if let Endpoint::Local(node) = self {
             node.admin.forget_backup(backup);
         }
     }
