@@ -11,7 +11,7 @@ pub struct Progress {
     pub records_total: u64,
     /// Bytes done; 0 where only records are counted.
     pub bytes: u64,
-    /// Bytes to do, as far as known.
+    /// Bytes to do; 0 if that is not known.
     pub bytes_total: u64,
 }
 
@@ -23,4 +23,4 @@ impl Progress {
 }
 
 /// Receives the progress.
-pub(crate) type Tell<'a> = dyn Fn(Progress) + Send + Sync + 'a;
+pub(crate) type OnProgress<'a> = dyn Fn(Progress) + Send + Sync + 'a;

@@ -6,51 +6,44 @@ use tabularaft_schema::NodeName;
 
 use super::AdminError;
 use super::operations::{self, Reporter};
-use super::protocol::{AdminReply, OnLocalData, Outcome};
+use super::protocol::{AdminResult, Outcome};
 use crate::membership::outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::{self, LocalData};
 use crate::node::lifecycle::{Lifecycle, Reason};
 use crate::node::shared::NodeShared;
 
-type Answer = Result<AdminReply, AdminError>;
-
-pub(super) fn join(node: &Arc<NodeShared>, peer: String, on_local_data: OnLocalData) -> Answer {
-    operations::start(node, "joining", |node, reporter| join_and_tell(node, peer, on_local_data, reporter))
+pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) -> AdminResult {
+    operations::start(node, "joining", |node, reporter| join_and_report(node, peer, local_data, reporter))
 }
 
-pub(super) fn leave(node: &Arc<NodeShared>) -> Answer {
+pub(super) fn leave(node: &Arc<NodeShared>) -> AdminResult {
     operations::start(node, "leaving", |node, _| async move {
         membership::leave(&node).await?;
         Ok(Outcome::Done)
     })
 }
 
-pub(super) fn remove(node: &Arc<NodeShared>, name: NodeName, options: RemoveOptions) -> Answer {
+pub(super) fn remove(node: &Arc<NodeShared>, name: NodeName, options: RemoveOptions) -> AdminResult {
     operations::start(node, "removing", |node, _| async move {
         let removed = membership::remove_member(&node, &name, options).await?;
         Ok(Outcome::Removed { changed: removed == Removed::Removed })
     })
 }
 
-pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -> Answer {
+pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -> AdminResult {
     operations::start(node, "changing the voters", |node, _| async move {
         membership::let_vote(&node, &name, may_vote).await?;
         Ok(Outcome::Done)
     })
 }
 
-async fn join_and_tell(
+async fn join_and_report(
     node: Arc<NodeShared>,
     peer: String,
-    on_local_data: OnLocalData,
+    local_data: LocalData,
     reporter: Reporter,
 ) -> Result<Outcome, AdminError> {
-    let local_data = match on_local_data {
-        OnLocalData::Refuse => LocalData::Refuse,
-        OnLocalData::Export => LocalData::Export,
-        OnLocalData::Discard => LocalData::Discard,
-    };
-    let mut events = node.hub.subscribe();
+    let mut events = node.lifecycle.subscribe();
     let joining = membership::join(&node, &peer, local_data, Reason::Join);
     tokio::pin!(joining);
     let joined = loop {
@@ -58,7 +51,7 @@ async fn join_and_tell(
             biased;
             // The join is polled in place; a missed event only delays the progress report.
             joined = &mut joining => break joined?,
-            Ok(event) = events.recv() => tell(&reporter, event),
+            Ok(event) = events.recv() => report(&reporter, event),
         }
     };
     Ok(match joined {
@@ -70,7 +63,7 @@ async fn join_and_tell(
     })
 }
 
-fn tell(reporter: &Reporter, event: Lifecycle) {
+fn report(reporter: &Reporter, event: Lifecycle) {
     match event {
         Lifecycle::Copying { table, progress } => reporter.working("copying", &table, progress),
         Lifecycle::Retired => reporter.phase("local data moved away"),

@@ -12,8 +12,8 @@ use tabularaft_store::{
 
 use super::access::{self, Access};
 use super::protocol::{
-    AdminReply, BATCH_RECORDS_MAX, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanRequest,
-    TableRef,
+    AdminReply, AdminResult, BATCH_RECORDS_MAX, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode,
+    ScanRequest, TableRef,
 };
 use super::response::{no_table, replica, same_table, written};
 use super::{AdminError, RecordFilter};
@@ -26,9 +26,7 @@ use crate::write::{Op, Request};
 /// caller times out.
 const LOOKED_AT_MAX: usize = 200_000;
 
-type Answer = Result<AdminReply, AdminError>;
-
-pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: Vec<Bytes>) -> Answer {
+pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: Vec<Bytes>) -> AdminResult {
     if records.len() > BATCH_RECORDS_MAX {
         return Err(AdminError::invalid(format!(
             "{} records in one request, at most {BATCH_RECORDS_MAX} are taken",
@@ -51,18 +49,23 @@ pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: 
 fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError> {
     def.check_record(&record)
         .map_err(|error| AdminError::invalid(format!("table {}: {error}", table.name)))?;
-    let key = def.key_of_record(&record).map_err(|error| AdminError::invalid(error.to_string()))?;
+    let key = def.key_of_record(&record).map_err(AdminError::invalid)?;
     Ok(Op::Put { table: table.id, key: key.into_bytes().into(), value: record })
 }
 
-pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, key: Bytes) -> Answer {
+pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, key: Bytes) -> AdminResult {
     let replica = replica(node)?;
     same_table(&replica, table)?;
     let request = Request::one(Op::Delete { table: table.id, key });
     Ok(written(&node.write(request, runtime::now() + node.config.write_timeout()).await?))
 }
 
-pub(super) async fn get(node: &Arc<NodeShared>, table: &TableRef, key: &Bytes, read: ReadMode) -> Answer {
+pub(super) async fn get(
+    node: &Arc<NodeShared>,
+    table: &TableRef,
+    key: &Bytes,
+    read: ReadMode,
+) -> AdminResult {
     let replica = replica(node)?;
     wait(node, &replica, read).await?;
     let view = replica.store.view();
@@ -71,10 +74,10 @@ pub(super) async fn get(node: &Arc<NodeShared>, table: &TableRef, key: &Bytes, r
         // The records of a key may not fit into one message, so they are returned in pages.
         return scan(node, ScanRequest::of_key(table.clone(), key.clone(), ReadMode::Local)).await;
     }
-    let records = copy.get_all(key).map_err(|error| AdminError::not_ready(error.to_string()))?;
+    let records = copy.get_all(key).map_err(AdminError::not_ready)?;
     let bytes = |record| copy.record_bytes(record).map(|record| Bytes::copy_from_slice(&record));
     let records = records.iter().map(bytes).collect::<Result<_, _>>();
-    let records = records.map_err(|error| AdminError::internal(error.to_string()))?;
+    let records = records.map_err(AdminError::internal)?;
     Ok(AdminReply::Page(Page { records, next: None, log_index: view.applied_index().0 }))
 }
 
@@ -84,9 +87,7 @@ pub(super) async fn wait(node: &NodeShared, replica: &Replica, read: ReadMode) -
         return Ok(());
     }
     let Some(read_index) = replica.read_index() else {
-        return Err(AdminError::not_ready(
-            "this node takes no part in its cluster; a local read is still possible",
-        ));
+        return Err(AdminError::not_ready("this node is excluded from Raft; a local read is still possible"));
     };
     read_index.wait(runtime::now() + node.config.write_timeout()).await?;
     Ok(())
@@ -121,7 +122,7 @@ pub(crate) struct HeldScan {
     sorted: OnceLock<Vec<Vec<u8>>>,
 }
 
-pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> Answer {
+pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResult {
     let replica = replica(node)?;
     let resumed = scan.after.as_ref().map(|cursor| resume(node, cursor)).transpose()?;
     if resumed.is_none() {
@@ -129,18 +130,18 @@ pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> Answer {
     }
     let inner = Arc::clone(node);
     let page = runtime::blocking(move || match resumed {
-        Some((held, place)) => page(&inner, &held, Some(place), &scan),
+        Some((held, resumed_at)) => page(&inner, &held, Some(resumed_at), &scan),
         None => page(&inner, &Arc::new(HeldScan::begin(replica.store.view())), None, &scan),
     });
-    page.await.map_err(|error| AdminError::internal(error.to_string()))?.map(AdminReply::Page)
+    page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
 
 fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCursor), AdminError> {
-    let place: ScanCursor = postcard::from_bytes(&cursor.0)
+    let resumed_at: ScanCursor = postcard::from_bytes(&cursor.0)
         .map_err(|_| AdminError::invalid("the cursor is none of this node's"))?;
     let gone = || AdminError::not_found("the view of this scan is not held any more; start the scan again");
-    let held = node.admin.scans.get(place.view).ok_or_else(gone)?;
-    Ok((held, place))
+    let held = node.admin.scans.get(resumed_at.view).ok_or_else(gone)?;
+    Ok((held, resumed_at))
 }
 
 impl HeldScan {
@@ -156,7 +157,7 @@ impl HeldScan {
         bounds: KeyBounds<'a>,
         reverse: bool,
         few: Option<usize>,
-    ) -> Result<Box<dyn Iterator<Item = Found<'a>> + 'a>, AdminError> {
+    ) -> Result<Box<dyn Iterator<Item = ReadResult<'a>> + 'a>, AdminError> {
         if copy.is_ordered() {
             return Ok(Box::new(copy.range(bounds, reverse, None)));
         }
@@ -185,54 +186,53 @@ impl HeldScan {
         }
         let keys = copy.in_key_order(bounds, false, None);
         let keys = keys.map(|stored| stored.map(|stored| stored.key().to_vec())).collect::<Result<_, _>>();
-        let keys = keys.map_err(|error: StoreError| AdminError::internal(error.to_string()))?;
+        let keys = keys.map_err(AdminError::internal)?;
         Ok(self.sorted.get_or_init(|| keys))
     }
 }
 
-type Found<'a> = Result<StoredRecord<'a>, StoreError>;
+type ReadResult<'a> = Result<StoredRecord<'a>, StoreError>;
 
 fn page(
     node: &NodeShared,
     held: &Arc<HeldScan>,
-    place: Option<ScanCursor>,
+    resumed_at: Option<ScanCursor>,
     scan: &ScanRequest,
 ) -> Result<Page, AdminError> {
     let log_index = held.view.applied_index().0;
     let copy = copy(&held.view, &scan.table)?;
     let filter = RecordFilter::new(copy.def(), &scan.filters)?;
     let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
-    let (access, _) =
-        Access::choose(copy, &filter).map_err(|error| AdminError::internal(error.to_string()))?;
+    let (access, _) = Access::choose(copy, &filter).map_err(AdminError::internal)?;
     let prefix = match &access {
         Access::KeyPrefix(prefix) => Some(prefix.as_slice()),
         _ => None,
     };
-    let (low, high) = bounds(scan, prefix, place.as_ref().map(|place| place.key.as_slice()));
+    let (low, high) = bounds(scan, prefix, resumed_at.as_ref().map(|resumed_at| resumed_at.key.as_slice()));
     let (low, high) = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
     let (mut records, mut bytes, mut last) = (Vec::new(), 0, None);
     // For a set in memory the first page sorts no more than it returns: most scans have no second page.
-    let few = (place.is_none() && scan.filters.is_empty()).then_some(limit.saturating_add(1));
+    let few = (resumed_at.is_none() && scan.filters.is_empty()).then_some(limit.saturating_add(1));
     let found = match access {
         Access::Key(key) => keyed(copy, &key, (low, high), scan.reverse)?,
         Access::Index(index, value) => indexed(copy, index, &value, (low, high), scan.reverse),
         Access::KeyPrefix(_) | Access::All => held.records(copy, (low, high), scan.reverse, few)?,
     };
     for (looked_at, stored) in found.enumerate() {
-        let stored = stored.map_err(|error| AdminError::internal(error.to_string()))?;
+        let stored = stored.map_err(AdminError::internal)?;
         if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
-            let token = place.map(|place| place.view);
+            let token = resumed_at.map(|resumed_at| resumed_at.view);
             return Ok(Page { records, next: next(node, held, token, last)?, log_index });
         }
         last = Some(stored.key().to_vec());
-        let record = copy.record_bytes(&stored).map_err(|error| AdminError::internal(error.to_string()))?;
+        let record = copy.record_bytes(&stored).map_err(AdminError::internal)?;
         if filter.passes(copy.def(), &record) {
             bytes += record.len();
             records.push(Bytes::copy_from_slice(&record));
         }
     }
-    if let Some(place) = place {
-        node.admin.scans.close(place.view);
+    if let Some(resumed_at) = resumed_at {
+        node.admin.scans.close(resumed_at.view);
     }
     Ok(Page { records, next: None, log_index })
 }
@@ -243,8 +243,8 @@ fn keyed<'a>(
     key: &[u8],
     bounds: KeyBounds<'_>,
     reverse: bool,
-) -> Result<Box<dyn Iterator<Item = Found<'a>> + 'a>, AdminError> {
-    let mut found = copy.get_all(key).map_err(|error| AdminError::internal(error.to_string()))?;
+) -> Result<Box<dyn Iterator<Item = ReadResult<'a>> + 'a>, AdminError> {
+    let mut found = copy.get_all(key).map_err(AdminError::internal)?;
     found.retain(|stored| RangeBounds::<[u8]>::contains(&bounds, stored.key()));
     found.sort_by(|a, b| a.key().cmp(b.key()));
     let found = found.into_iter().map(Ok);
@@ -258,7 +258,7 @@ fn indexed<'a>(
     value: &[u8],
     bounds: KeyBounds<'_>,
     reverse: bool,
-) -> Box<dyn Iterator<Item = Found<'a>> + 'a> {
+) -> Box<dyn Iterator<Item = ReadResult<'a>> + 'a> {
     let within = |bound: Bound<&[u8]>, otherwise| match bound {
         Bound::Included(key) => Bound::Included([value, key].concat()),
         Bound::Excluded(key) => Bound::Excluded([value, key].concat()),
@@ -271,11 +271,11 @@ fn indexed<'a>(
     Box::new(index.entries(&bounds, reverse).filter_map(find))
 }
 
-pub(super) fn explain(node: &NodeShared, scan: &ScanRequest) -> Answer {
+pub(super) fn explain(node: &NodeShared, scan: &ScanRequest) -> AdminResult {
     let view = replica(node)?.store.view();
     let copy = copy(&view, &scan.table)?;
     let filter = RecordFilter::new(copy.def(), &scan.filters)?;
-    let plan = access::plan(copy, &filter).map_err(|error| AdminError::internal(error.to_string()))?;
+    let plan = access::plan(copy, &filter).map_err(AdminError::internal)?;
     Ok(AdminReply::Plan(plan))
 }
 
@@ -288,8 +288,7 @@ fn next(
     let Some(key) = last else { return Ok(None) };
     let busy = || AdminError::not_ready("too many scans are open on this node; try again later");
     let view = token.or_else(|| node.admin.scans.hold(Arc::clone(held))).ok_or_else(busy)?;
-    let bytes = postcard::to_stdvec(&ScanCursor { view, key })
-        .map_err(|error| AdminError::internal(error.to_string()))?;
+    let bytes = postcard::to_stdvec(&ScanCursor { view, key }).map_err(AdminError::internal)?;
     Ok(Some(Cursor(bytes.into())))
 }
 

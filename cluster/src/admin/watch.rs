@@ -3,56 +3,56 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use tabularaft_schema::{Key, RecordError, TableDef, TableKind};
+use tabularaft_schema::{Key, RecordError, TableKind};
 use tabularaft_store::{Change, View};
 
 use super::AdminError;
 use super::protocol::{AdminReply, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, TableRef};
 use super::response::{no_table, replica};
 use super::watch_request::{
-    WATCH_WAIT_MAX_MS, WatchPage, WatchPlace, WatchRecords, WatchRequest, WatchScope, WatchedChange,
+    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
 use crate::events::{
-    ChangeKind, ClusterPosition, Feed, Given, MemberEvent, Selector, SubscribeError, check_followed,
+    ChangeKind, ClusterPosition, Feed, MemberEvent, SelectedChange, Selector, SubscribeError, check_followed,
 };
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
 use crate::runtime;
 
 pub(super) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Result<AdminReply, AdminError> {
     let replica = replica(node)?;
     let view = replica.store.view();
-    let Some(place) = request.after else {
+    let Some(cursor) = request.after else {
         check_there(&view, &request.scope)?;
         let position = ClusterPosition::new(view.system(), view.applied());
-        return Ok(AdminReply::Watched(page(WatchPlace { position, given: 0 })));
+        return Ok(AdminReply::Watched(page(WatchCursor { position, given: 0 })));
     };
     let mut feed = Feed::new(&replica, selector(&view, &request.scope));
     // The replica may be stopped while this waits, so no reference to it or its view is held.
     drop((view, replica));
     let deadline = runtime::now() + runtime::ms(u64::from(request.wait_ms.min(WATCH_WAIT_MAX_MS)));
-    feed.resume(place.position, deadline).await.map_err(refusal)?;
-    match runtime::until(deadline, fill(&mut feed, place)).await {
+    feed.resume(cursor.position, deadline).await.map_err(refusal)?;
+    match runtime::until(deadline, fill(&mut feed, cursor)).await {
         Some(filled) => filled.map(AdminReply::Watched),
         None => {
-            // Changes outside the watched scope advance the place, too.
+            // Changes outside the watched scope advance the cursor, too.
             let next =
-                if place.given == 0 { WatchPlace { position: feed.position(), given: 0 } } else { place };
-            check_still_there(node, &request.scope)?;
+                if cursor.given == 0 { WatchCursor { position: feed.position(), given: 0 } } else { cursor };
+            // If the table was dropped before the cursor, no change after the cursor reports that.
+            check_there(&super::response::replica(node)?.store.view(), &request.scope)?;
             Ok(AdminReply::Watched(page(next)))
         }
     }
 }
 
-fn page(next: WatchPlace) -> WatchPage {
+fn page(next: WatchCursor) -> WatchPage {
     WatchPage { changes: Vec::new(), next, ended: false }
 }
 
 /// Waits for a first change and adds those that are available without waiting, up to the size of a page.
-async fn fill(feed: &mut Feed, place: WatchPlace) -> Result<WatchPage, AdminError> {
-    let mut page = page(place);
-    for _ in 0..place.given {
+async fn fill(feed: &mut Feed, cursor: WatchCursor) -> Result<WatchPage, AdminError> {
+    let mut page = page(cursor);
+    for _ in 0..cursor.given {
         if feed.next().await.map_err(refusal)?.is_none() {
             page.ended = true;
             return Ok(page);
@@ -70,8 +70,8 @@ async fn fill(feed: &mut Feed, place: WatchPlace) -> Result<WatchPage, AdminErro
         let change = watched(&given, feed.position())?;
         bytes += change.old.as_ref().map_or(0, String::len) + change.new.as_ref().map_or(0, String::len);
         page.next = match given.more {
-            true => WatchPlace { given: page.next.given + 1, ..page.next },
-            false => WatchPlace { position: feed.position(), given: 0 },
+            true => WatchCursor { given: page.next.given + 1, ..page.next },
+            false => WatchCursor { position: feed.position(), given: 0 },
         };
         page.changes.push(change);
     }
@@ -83,7 +83,8 @@ fn selector(view: &View, scope: &WatchScope) -> Selector {
     match scope {
         WatchScope::Members => Selector::Members,
         WatchScope::Table { table, records } => {
-            let is_bag = view.schema().table_by_id(table.id).is_some_and(|table| is_bag(&table.def));
+            let is_bag =
+                view.schema().table_by_id(table.id).is_some_and(|table| table.def.kind == TableKind::Bag);
             let (low, high) = match records {
                 WatchRecords::All => (Bound::Unbounded, Bound::Unbounded),
                 WatchRecords::Key(key) if !is_bag => {
@@ -99,14 +100,10 @@ fn selector(view: &View, scope: &WatchScope) -> Selector {
     }
 }
 
-fn is_bag(def: &TableDef) -> bool {
-    def.kind == TableKind::Bag
-}
-
 /// Whether the table can be watched here.
 fn check_there(view: &View, scope: &WatchScope) -> Result<(), AdminError> {
     let WatchScope::Table { table, .. } = scope else { return Ok(()) };
-    check_followed(view, table.id).map_err(|error| AdminError::refused(error.to_string()))?;
+    check_followed(view, table.id).map_err(AdminError::refused)?;
     match view.table(table.id) {
         Some(copy) if copy.is_ready() => Ok(()),
         Some(_) => {
@@ -126,12 +123,6 @@ fn no_copy(view: &View, table: &TableRef) -> AdminError {
     }
 }
 
-/// Checks that the table still exists: if it was dropped before the place, no change after the place reports that.
-fn check_still_there(node: &NodeShared, scope: &WatchScope) -> Result<(), AdminError> {
-    let replica: Arc<Replica> = replica(node)?;
-    check_there(&replica.store.view(), scope)
-}
-
 fn refusal(error: SubscribeError) -> AdminError {
     match error {
         SubscribeError::Read(error) => error.into(),
@@ -145,7 +136,7 @@ fn refusal(error: SubscribeError) -> AdminError {
     }
 }
 
-fn watched(given: &Given, position: ClusterPosition) -> Result<WatchedChange, AdminError> {
+fn watched(given: &SelectedChange, position: ClusterPosition) -> Result<WatchedChange, AdminError> {
     let change = &given.change;
     let unreadable =
         |error: &dyn std::fmt::Display| AdminError::internal(format!("a changed record: {error}"));

@@ -9,7 +9,7 @@ use tabularaft_schema::TableName;
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem};
 use tokio::sync::mpsc;
 
-use super::asked::{Asked, unexpected};
+use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
 use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
 use crate::runtime;
@@ -19,12 +19,13 @@ pub(super) const WAITING_MAX: usize = 4;
 
 /// Items of a backup, in order.
 pub(super) type Items = mpsc::Receiver<Result<BackupItem, BackupFailure>>;
+type ItemSender = mpsc::Sender<Result<BackupItem, BackupFailure>>;
 
 const READ_BYTES: u64 = 256 * 1024;
 
 /// A backup that is read from a node.
 pub(super) struct Pull<'a> {
-    asked: Asked<'a>,
+    endpoint: Endpoint<'a>,
     backup: u64,
     next: u64,
     /// How many records there are in all.
@@ -41,13 +42,13 @@ pub(super) struct Pulled {
 
 impl<'a> Pull<'a> {
     pub(super) async fn begin(
-        asked: Asked<'a>,
+        endpoint: Endpoint<'a>,
         tables: Vec<TableName>,
         read: ReadMode,
     ) -> Result<Self, BackupFailure> {
-        match asked.ask(AdminRequest::BackupBegin { tables, read }).await? {
+        match endpoint.ask(AdminRequest::BackupBegin { tables, read }).await? {
             AdminReply::BackupBegun { backup, records_total } => {
-                Ok(Self { asked, backup, next: 0, records_total })
+                Ok(Self { endpoint, backup, next: 0, records_total })
             }
             other => Err(unexpected(&other).into()),
         }
@@ -55,7 +56,7 @@ impl<'a> Pull<'a> {
 
     pub(super) async fn next(&mut self) -> Result<Pulled, BackupFailure> {
         let request = AdminRequest::BackupRead { backup: self.backup, part: self.next };
-        match self.asked.ask(request).await? {
+        match self.endpoint.ask(request).await? {
             AdminReply::BackupPart { bytes, records, last } => {
                 self.next += 1;
                 Ok(Pulled { bytes, records, last })
@@ -66,7 +67,7 @@ impl<'a> Pull<'a> {
 
     /// Asks the node to release the view. If the request is lost, the node releases it after a timeout.
     pub(super) async fn end(self) {
-        let _ = self.asked.ask(AdminRequest::BackupEnd { backup: self.backup }).await;
+        let _ = self.endpoint.ask(AdminRequest::BackupEnd { backup: self.backup }).await;
     }
 }
 
@@ -74,16 +75,12 @@ impl Drop for Pull<'_> {
     /// Releases the view if the local node holds it. A dropped future cannot send a request to a remote node,
     /// which releases the view after a timeout.
     fn drop(&mut self) {
-        self.asked.forget_backup(self.backup);
+        self.endpoint.forget_backup(self.backup);
     }
 }
 
 /// Reads a table from a node, item by item, until the receiver is dropped.
-pub(super) async fn from_node(
-    mut pull: Pull<'_>,
-    name: String,
-    items: mpsc::Sender<Result<BackupItem, BackupFailure>>,
-) {
+pub(super) async fn from_node(mut pull: Pull<'_>, name: String, items: ItemSender) {
     let mut decoder = BackupDecoder::new(name);
     let ended = loop {
         let pulled = match pull.next().await {
@@ -101,14 +98,12 @@ pub(super) async fn from_node(
     };
     pull.end().await;
     if let Err(failure) = ended {
-        give_up(&items, failure).await;
+        // The receiver may have been dropped already.
+        let _ = items.send(Err(failure)).await;
     }
 }
 
-async fn pass_on(
-    decoder: &mut BackupDecoder,
-    items: &mpsc::Sender<Result<BackupItem, BackupFailure>>,
-) -> Result<bool, BackupFailure> {
+async fn pass_on(decoder: &mut BackupDecoder, items: &ItemSender) -> Result<bool, BackupFailure> {
     while let Some(item) = decoder.next_item()? {
         if items.send(Ok(item)).await.is_err() {
             return Ok(false);
@@ -118,17 +113,17 @@ async fn pass_on(
 }
 
 /// Reads a file item by item, until the receiver is dropped.
-pub(super) async fn from_file(path: PathBuf, items: mpsc::Sender<Result<BackupItem, BackupFailure>>) {
+pub(super) async fn from_file(path: PathBuf, items: ItemSender) {
     let mut reading = FileItems::new(path);
     loop {
         let read = runtime::blocking(move || reading.some().map(|some| (reading, some)));
         let some = match read.await {
-            Ok(Ok((going_on, some))) => {
-                reading = going_on;
+            Ok(Ok((rest, some))) => {
+                reading = rest;
                 some
             }
-            Ok(Err(error)) => return give_up(&items, error.into()).await,
-            Err(_) => return give_up(&items, BackupFailure::Panicked).await,
+            Ok(Err(error)) => return drop(items.send(Err(error.into())).await),
+            Err(_) => return drop(items.send(Err(BackupFailure::Panicked)).await),
         };
         if some.is_empty() {
             return;
@@ -137,11 +132,6 @@ pub(super) async fn from_file(path: PathBuf, items: mpsc::Sender<Result<BackupIt
             let Ok(()) = items.send(Ok(item)).await else { return };
         }
     }
-}
-
-async fn give_up(items: &mpsc::Sender<Result<BackupItem, BackupFailure>>, failure: BackupFailure) {
-    // The receiver may have been dropped already.
-    let _ = items.send(Err(failure)).await;
 }
 
 /// A file that is read block by block, with blocking calls.

@@ -8,7 +8,7 @@ use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest};
 
 use super::message::{BulkAnswer, BulkCall, OfferedTable};
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::rpc::client::Peers;
 use crate::rpc::error::PeerError;
 use crate::rpc::message::{self, GROUP};
@@ -18,17 +18,16 @@ use crate::transport::{Lane, Order};
 
 const CHUNK_BYTES: u32 = 256 * 1024;
 /// How long to wait for a chunk while no part of it arrives, before the request is sent again.
-const CHUNK_PATIENCE: Duration = Duration::from_secs(20);
+const CHUNK_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a source may be unreachable before the copy fails.
-const PATIENCE: Duration = Duration::from_secs(5);
+const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
 /// The longest that a source may take to apply the requested index, or to compute the digest of a table.
 const SLOW_CALL: Duration = Duration::from_secs(120);
 
 /// Why a copy failed. What was received so far is discarded.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub(crate) enum CopyError {
-    #[error("the source {address} is out of reach: {source}")]
+    #[error("the source {address} is unreachable: {source}")]
     Source { address: String, source: PeerError },
     #[error("the source {address} no longer holds the view that was copied from")]
     ViewGone { address: String },
@@ -40,9 +39,9 @@ pub(crate) enum CopyError {
 
 /// A view held at a source, and what is in it.
 pub(crate) struct OpenedCopy {
-    peers: Arc<Peers>,
-    address: String,
-    token: u64,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) address: String,
+    pub(crate) token: u64,
     /// The index of the view.
     pub(crate) at: LogIndex,
     /// Schema, members and windows as of the view.
@@ -68,18 +67,6 @@ impl OpenedCopy {
         }
     }
 
-    /// A view that a source has offered without being asked.
-    pub(crate) fn offered(
-        peers: Arc<Peers>,
-        address: String,
-        token: u64,
-        at: LogIndex,
-        image: Bytes,
-        tables: Vec<OfferedTable>,
-    ) -> Self {
-        Self { peers, address, token, at, image, tables }
-    }
-
     pub(crate) fn offers(&self, table: TableId) -> Option<&OfferedTable> {
         self.tables.iter().find(|offered| offered.id == table)
     }
@@ -89,11 +76,11 @@ impl OpenedCopy {
         &self,
         table: &OfferedTable,
         mut builder: TableBuilder,
-        tell: &Tell<'_>,
+        on_progress: &OnProgress<'_>,
     ) -> Result<LoadedTable, CopyError> {
         let mut progress =
             Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
-        tell(progress);
+        on_progress(progress);
         let mut arrived = Some(self.chunk(table.id, None).await?);
         while let Some((chunk, next)) = arrived {
             progress.bytes += chunk.len() as u64;
@@ -105,7 +92,7 @@ impl OpenedCopy {
             let (taken, following) = tokio::join!(take, self.chunk_after(table.id, next));
             (builder, progress.records) = taken?;
             arrived = following?;
-            tell(progress);
+            on_progress(progress);
         }
         // The source reads all its records for the digest while this node builds the table.
         let (built, digest) = tokio::join!(blocking(move || builder.build()), self.digest(table.id));
@@ -113,10 +100,10 @@ impl OpenedCopy {
         let digest = if simulation::has(Mutation::CopyUnchecked) { built.digest() } else { digest? };
         let checked = blocking(move || built.check(digest)).await;
         if let Err(CopyError::Store(StoreError::CopyDiffers { .. })) = &checked {
-            simulation::count("copy refused for its digest");
+            simulation::mark!("copy refused for its digest");
         }
         if checked.is_ok() {
-            simulation::count("table copied");
+            simulation::mark!("table copied");
         }
         checked
     }
@@ -125,14 +112,14 @@ impl OpenedCopy {
     pub(crate) async fn fetch_store(
         &self,
         store: &Arc<Store>,
-        tell: &(dyn Fn(&TableName, Progress) + Send + Sync),
+        on_progress: &(dyn Fn(&TableName, Progress) + Send + Sync),
     ) -> Result<Staging, CopyError> {
         let (opened, image) = (Arc::clone(store), self.image.clone());
         let mut staging = blocking(move || opened.begin_install(&image)).await?;
         for held in staging.tables() {
             let Some(offered) = self.offers(held.id) else { continue };
-            let tell = |progress| tell(&held.def.name, progress);
-            let loaded = self.fetch(offered, staging.builder(held.id)?, &tell).await?;
+            let on_progress = |progress| on_progress(&held.def.name, progress);
+            let loaded = self.fetch(offered, staging.builder(held.id)?, &on_progress).await?;
             staging.add(loaded)?;
         }
         Ok(staging)
@@ -145,7 +132,7 @@ impl OpenedCopy {
         cursor: Option<Bytes>,
     ) -> Result<(Bytes, Option<Bytes>), CopyError> {
         let call = BulkCall::Chunk { token: self.token, table, cursor, bytes_max: CHUNK_BYTES };
-        match self::call(&self.peers, &self.address, &call, CHUNK_PATIENCE).await? {
+        match self::call(&self.peers, &self.address, &call, CHUNK_IDLE_TIMEOUT).await? {
             BulkAnswer::Chunk { chunk, next } => Ok((chunk, next)),
             other => Err(unexpected(&self.address, other)),
         }
@@ -174,9 +161,9 @@ impl OpenedCopy {
     /// Asks the source to release the view. If the request is lost, the source releases it after a timeout.
     pub(crate) async fn close(self) {
         let call = BulkCall::Close { token: self.token };
-        let patience = Duration::from_secs(1);
-        let closing = once(&self.peers, &self.address, &call, patience);
-        let _ = runtime::until(runtime::now() + patience, closing).await;
+        let timeout = Duration::from_secs(1);
+        let closing = once(&self.peers, &self.address, &call, timeout);
+        let _ = runtime::within(timeout, closing).await;
     }
 }
 
@@ -186,26 +173,19 @@ async fn call(
     peers: &Peers,
     address: &str,
     call: &BulkCall,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<BulkAnswer, CopyError> {
-    let give_up = runtime::now() + PATIENCE;
-    loop {
-        match once(peers, address, call, patience).await {
-            Ok(answer) => return Ok(answer),
-            Err(source) if runtime::now() >= give_up || is_in_vain(&source) => {
-                return Err(CopyError::Source { address: address.to_owned(), source });
-            }
-            Err(error) => tracing::debug!(%error, address, "a bulk call is repeated"),
-        }
-        runtime::sleep(runtime::ms(100)).await;
-    }
+    let give_up = runtime::now() + GIVE_UP_AFTER;
+    let attempt = || once(peers, address, call, timeout);
+    let answer = runtime::retry_until(give_up, runtime::ms(100), may_repeat, attempt).await;
+    answer.map_err(|source| CopyError::Source { address: address.to_owned(), source })
 }
 
-fn is_in_vain(error: &PeerError) -> bool {
+fn may_repeat(error: &PeerError) -> bool {
     match error {
-        PeerError::Connect(error) => error.says_process_is_gone(),
-        PeerError::Call(error) => error.is_too_large(),
-        PeerError::Message(_) | PeerError::TimedOut(_) => false,
+        PeerError::Connect(error) => !error.says_process_is_gone(),
+        PeerError::Call(error) => !error.is_too_large(),
+        PeerError::Message(_) | PeerError::TimedOut(_) => true,
     }
 }
 
@@ -213,10 +193,10 @@ async fn once(
     peers: &Peers,
     address: &str,
     call: &BulkCall,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<BulkAnswer, PeerError> {
     let connection = peers.connect(address, Lane::Bulk, None).await?;
-    let answer = connection.call_patiently(message::encode(call)?, Order::Any, patience).await?;
+    let answer = connection.call_unless_idle(message::encode(call)?, Order::Any, timeout).await?;
     message::decode(&answer)
 }
 
@@ -229,7 +209,8 @@ fn unexpected(address: &str, answer: BulkAnswer) -> CopyError {
     }
 }
 
-async fn blocking<T: Send + 'static>(
+/// Runs work on the store on a thread for blocking work.
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, tabularaft_store::StoreError> + Send + 'static,
 ) -> Result<T, CopyError> {
     match runtime::blocking(work).await {

@@ -37,10 +37,7 @@ impl Session for BulkSession {
                 (None, Ok(_)) => BulkAnswer::Failed("this node is restarting".to_owned()),
                 (_, Err(error)) => BulkAnswer::Failed(error.to_string()),
             };
-            match message::encode(&answer) {
-                Ok(bytes) => reply.send(bytes),
-                Err(error) => tracing::error!(%error, "a bulk answer cannot be encoded"),
-            }
+            reply.send_encoded(&answer);
         });
     }
 }
@@ -72,18 +69,15 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
 }
 
 async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnswer {
-    if !replica.has_proven_place(term) {
+    if !replica.matches_quorum(term) {
         return BulkAnswer::Failed(
             "this node does not vote, and has had no recent contact with the leader: its data may differ from that of the voters"
                 .to_owned(),
         );
     }
     let mut applied = replica.applied.clone();
-    let deadline = runtime::now() + runtime::ms(APPLY_WAIT_MS);
-    if !matches!(
-        runtime::until(deadline, applied.wait_for(|applied| *applied >= at_least.0)).await,
-        Some(Ok(_))
-    ) {
+    let reached = applied.wait_for(|applied| *applied >= at_least.0);
+    if !matches!(runtime::within(runtime::ms(APPLY_WAIT_MS), reached).await, Some(Ok(_))) {
         return BulkAnswer::Failed(format!("this node has not applied index {at_least} yet"));
     }
     let view = replica.store.view();
@@ -116,7 +110,7 @@ fn chunk(view: &View, table: TableId, cursor: Option<Bytes>, bytes_max: u32, nod
     };
     match copy.chunk_after(cursor.as_deref(), bytes_max.min(CHUNK_BYTES_MAX) as usize) {
         Ok(chunk) => {
-            let chunk = simulation::remembered(node, chunk);
+            let chunk = simulation::chunk_to_send(node, chunk);
             BulkAnswer::Chunk { chunk: chunk.bytes, next: chunk.next.map(Bytes::from) }
         }
         Err(error) => BulkAnswer::Failed(error.to_string()),

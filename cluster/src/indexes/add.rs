@@ -10,15 +10,15 @@ use super::report::{self, ReportedState};
 use crate::error::{ReadError, TableError, WriteError};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::replica::Replica;
 use crate::runtime;
 use crate::write::Rejection;
 
-const LOOK_EVERY_MS: u64 = 20;
+const POLL_MS: u64 = 20;
 
 /// The state of an index that was added.
-enum Standing {
+enum BuildState {
     Active,
     Building,
     /// The index or its table was dropped.
@@ -76,9 +76,9 @@ impl Node {
         &self,
         table: &TableName,
         index: IndexDef,
-        tell: &(dyn Fn(Progress) + Send + Sync),
+        on_progress: &(dyn Fn(Progress) + Send + Sync),
     ) -> Result<(), TableError> {
-        add(&self.inner, table, index, tell).await
+        add(&self.inner, table, index, on_progress).await
     }
 
     /// Drops a secondary index.
@@ -112,23 +112,8 @@ impl Node {
         timeout: Duration,
     ) -> Result<(), ReadError> {
         let deadline = runtime::now() + timeout;
-        loop {
-            match self.readable(table, index) {
-                Err(error) if error.is_retryable() && runtime::now() < deadline => {
-                    runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
-                }
-                outcome => return outcome,
-            }
-        }
-    }
-
-    fn readable(&self, table: &TableName, index: &str) -> Result<(), ReadError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
-        let view = replica.store.view();
-        let known =
-            view.schema().table(table.as_str()).ok_or_else(|| ReadError::NoSuchTable(table.clone()))?;
-        let copy = view.table(known.id).ok_or_else(|| ReadError::NoCopy(table.clone()))?;
-        Ok(copy.index(index).map(drop)?)
+        let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
+        runtime::retry_until(deadline, runtime::ms(POLL_MS), ReadError::is_retryable, readable).await
     }
 }
 
@@ -137,35 +122,32 @@ pub(crate) async fn add(
     node: &Arc<NodeShared>,
     table: &TableName,
     index: IndexDef,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<(), TableError> {
     let name = index.name.clone();
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    let id = replica.store.view().schema().table(table.as_str()).map(|table| table.id);
-    let id = id.ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-    drop(replica);
+    let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
     node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
-        match standing(&replica, id, &name) {
-            Standing::Active => return Ok(()),
-            Standing::Gone => return Err(gone(table, &name)),
-            Standing::Building => {}
+        match build_state(&replica, id, &name) {
+            BuildState::Active => return Ok(()),
+            BuildState::Gone => return Err(gone(table, &name)),
+            BuildState::Building => {}
         }
-        if all_have_built(node, &replica, table, id, &name, tell).await? {
+        if all_have_built(node, &replica, table, id, &name, on_progress).await? {
             activate(node, table, &name).await?;
         } else {
-            runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
+            runtime::sleep(runtime::ms(POLL_MS)).await;
         }
     }
 }
 
-fn standing(replica: &Replica, table: TableId, index: &str) -> Standing {
+fn build_state(replica: &Replica, table: TableId, index: &str) -> BuildState {
     let view = replica.store.view();
     match view.schema().table_by_id(table) {
-        Some(known) if known.building.contains(index) => Standing::Building,
-        Some(known) if known.def.index(index).is_some() => Standing::Active,
-        _ => Standing::Gone,
+        Some(known) if known.building.contains(index) => BuildState::Building,
+        Some(known) if known.def.index(index).is_some() => BuildState::Active,
+        _ => BuildState::Gone,
     }
 }
 
@@ -176,15 +158,14 @@ async fn all_have_built(
     table: &TableName,
     id: TableId,
     index: &str,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<bool, TableError> {
     let mut furthest_behind: Option<Progress> = None;
     for (member, state) in report::of_members(replica, id, index).await {
         match state {
             ReportedState::Ready => {}
-            ReportedState::Building { records, records_total } => {
-                let progress = Progress::of_records(records, records_total);
-                if furthest_behind.is_none_or(|behind| records < behind.records) {
+            ReportedState::Building(progress) => {
+                if furthest_behind.is_none_or(|behind| progress.records < behind.records) {
                     furthest_behind = Some(progress);
                 }
             }
@@ -196,7 +177,7 @@ async fn all_have_built(
         }
     }
     if let Some(progress) = furthest_behind {
-        tell(progress);
+        on_progress(progress);
     }
     Ok(furthest_behind.is_none())
 }

@@ -15,7 +15,6 @@ use crate::write::{Op, Rejection, Request};
 
 /// How long the node that added an index has to activate it, before the leader does so.
 const ADDER_MS: u64 = 10_000;
-const WRITE_MS: u64 = 5_000;
 
 type IndexName = (TableId, String);
 
@@ -30,16 +29,16 @@ impl Reconcile for IndexCompletion {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let building = building(replica);
-        self.built_since.retain(|place, _| building.iter().any(|(known, _)| known == place));
+        self.built_since.retain(|index, _| building.iter().any(|(known, _)| known == index));
         let next = if building.is_empty() { Next::OnChange } else { Next::Soon };
-        for (place, table) in building {
-            let states = report::of_members(replica, place.0, &place.1).await;
+        for (index, table) in building {
+            let states = report::of_members(replica, index.0, &index.1).await;
             if !states.iter().all(|(_, state)| *state == ReportedState::Ready) {
                 continue;
             }
-            let since = *self.built_since.entry(place.clone()).or_insert_with(runtime::now);
+            let since = *self.built_since.entry(index.clone()).or_insert_with(runtime::now);
             if runtime::now().saturating_duration_since(since) >= runtime::ms(ADDER_MS) {
-                finish(replica, &table, &place.1).await;
+                finish(replica, &table, &index.1).await;
             }
         }
         next
@@ -48,29 +47,24 @@ impl Reconcile for IndexCompletion {
 
 fn building(replica: &Replica) -> Vec<(IndexName, TableName)> {
     let view = replica.store.view();
-    let places = view.schema().tables().flat_map(|table| {
+    let indexes = view.schema().tables().flat_map(|table| {
         table.building.iter().map(|index| ((table.id, index.clone()), table.def.name.clone()))
     });
-    places.collect()
+    indexes.collect()
 }
 
 async fn finish(replica: &Arc<Replica>, table: &TableName, index: &str) {
-    let (table_name, index_name) = (table.clone(), index.to_owned());
-    let activation = SchemaChange::ActivateIndex { table: table_name, index: index_name };
-    match write(replica, activation).await {
-        Ok(()) => tracing::info!(%table, index, "an index was activated in place of its adder"),
+    let write = |change| replica.write_for_task(Request::one(Op::Schema(change)));
+    let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
+    match write(activation).await {
+        Ok(_) => tracing::info!(%table, index, "an index was activated in place of its adder"),
         Err(WriteError::Rejected(Rejection::Duplicates { values, .. })) => {
             tracing::warn!(%table, index, values, "an index cannot be unique and is dropped again");
             let dropped = SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() };
-            if let Err(error) = write(replica, dropped).await {
+            if let Err(error) = write(dropped).await {
                 tracing::debug!(%error, %table, index, "the index is not dropped yet");
             }
         }
         Err(error) => tracing::debug!(%error, %table, index, "an index is not activated yet"),
     }
-}
-
-async fn write(replica: &Arc<Replica>, change: SchemaChange) -> Result<(), WriteError> {
-    let request = Request::one(Op::Schema(change));
-    replica.write(request, runtime::now() + runtime::ms(WRITE_MS)).await.map(drop)
 }

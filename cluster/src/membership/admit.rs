@@ -6,8 +6,9 @@ use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::MemberChange;
 
 use super::leader_answer::{not_leader, refusal, write};
-use super::reachability::{lives, reach};
+use super::reachability::{is_alive, reach};
 use super::vote_changes::take_vote;
+use crate::raft::Peer;
 use crate::replica::Replica;
 use crate::rpc::message::Answer;
 use crate::write::Op;
@@ -46,7 +47,7 @@ pub(crate) async fn admit(replica: &Arc<Replica>, applicant: Applicant) -> Answe
     let replaces = former.is_some();
     if let Some((former, member)) = &former {
         let former_address = &replica.peers.address_of(*former).unwrap_or_else(|| member.address.clone());
-        if lives(replica, *former, former_address).await {
+        if is_alive(replica, *former, former_address).await {
             return Answer::Failed(format!("the name {name} is taken by the node at {former_address}"));
         }
         if let Err(error) = take_vote(replica, raft, *former, false).await {
@@ -90,7 +91,7 @@ pub(crate) async fn finish(replica: &Arc<Replica>, node: NodeId) -> Answer {
     drop(view);
     let added = async {
         let _one_at_a_time = replica.membership.lock().await;
-        raft.add_learner(node, member.name.clone(), member.address).await
+        raft.add_learner(node, Peer { name: member.name.clone(), address: member.address }).await
     };
     if let Err(error) = added.await {
         return refusal(replica, error, "");

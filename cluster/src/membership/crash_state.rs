@@ -1,41 +1,40 @@
 //! What a replica knows of crashes: its own, and those that have cost other members their ids.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock};
 
 use tabularaft_schema::NodeId;
 
-use crate::raft::Remembered;
+use crate::mutex::Mutex;
+use crate::raft::StoredVoters;
 
 #[derive(Default)]
 pub(crate) struct CrashState {
     /// This incarnation began after a crash of the machine; see `crash_rejoin`.
     crashed: AtomicBool,
     /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.
-    remembered: OnceLock<Remembered>,
+    remembered: OnceLock<StoredVoters>,
     /// Members whose ids are lost: their nodes run again without them.
     gone: Mutex<BTreeSet<NodeId>>,
 }
 
 impl CrashState {
-    pub(crate) fn remember(&self, remembered: Remembered) {
+    pub(crate) fn remember(&self, remembered: StoredVoters) {
         let _ = self.remembered.set(remembered);
     }
 
-    pub(crate) fn remembered(&self) -> Option<&Remembered> {
+    pub(crate) fn remembered(&self) -> Option<&StoredVoters> {
         self.remembered.get()
     }
 
     /// Another node runs at this member's address: the member will not return under its id.
     pub(crate) fn note_gone(&self, member: NodeId) {
-        if let Ok(mut gone) = self.gone.lock() {
-            gone.insert(member);
-        }
+        self.gone.lock().insert(member);
     }
 
     pub(crate) fn gone(&self) -> BTreeSet<NodeId> {
-        self.gone.lock().map(|gone| gone.clone()).unwrap_or_default()
+        self.gone.lock().clone()
     }
 
     pub(crate) fn note_crash(&self) {

@@ -135,7 +135,7 @@ impl Reconcile for IncarnationCheck {
         {
             let outdated = IncarnationStatus::Outdated { newest: replica.incarnation.start, term };
             node.accept_later(Arc::downgrade(replica), outdated);
-        } else if !discovery::is_found(replica)
+        } else if !discovery::is_connected(replica)
             && !simulation::has(Mutation::CopiesTrusted)
             && let Some(address) = self.asked_next.next_of(other_members(replica))
         {

@@ -1,7 +1,7 @@
 //! Stops a node for good, and runs its replica again after a change of its membership. No failure leaves a running
 //! node without a replica.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -31,25 +31,25 @@ impl NodeShared {
     async fn stop(&self) {
         let _cycle = self.cycle.lock().await;
         if self.replica().is_some() {
-            if let Err(failed) = self.hub.prepare(Reason::Shutdown).await {
+            if let Err(failed) = self.lifecycle.prepare(Reason::Shutdown).await {
                 tracing::warn!(
                     hook = failed.hook,
                     why = failed.why,
                     "a prepare hook objects to the shutdown, which continues"
                 );
             }
-            if self.home.is_diskless()
+            if self.storage.is_diskless()
                 && let Some(replica) = self.replica()
             {
                 membership::give_vote_back(&replica).await;
             }
             self.stop_replica().await;
         }
-        let listener = self.listener.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let listener = self.listener.lock().take();
         if let Some(listener) = listener {
             listener.shutdown().await;
         }
-        self.home.close();
+        self.storage.close();
     }
 
     /// Whether the node was stopped for good, or is about to be.
@@ -76,7 +76,7 @@ impl NodeShared {
                 Ok(()) => return true,
                 Err(error) => tracing::error!(%error, what, ?pause, "failed, it is tried again"),
             }
-            let _ = runtime::until(runtime::now() + pause, self.stopping()).await;
+            let _ = runtime::within(pause, self.stopping()).await;
             pause = (pause * 2).min(RETRY_MAX);
         }
         false
@@ -84,12 +84,12 @@ impl NodeShared {
 
     /// Stops the replica and starts another one on the same data.
     pub(crate) async fn run_again(self: &Arc<Self>) -> bool {
-        let former = self.set_replica_aside().await;
+        let former = self.suspend_replica().await;
         let start = || -> BoxFuture<'_, _> {
             Box::pin(async {
                 // A failed attempt may have left a replica.
                 if self.replica().is_some() {
-                    self.set_replica_aside().await;
+                    self.suspend_replica().await;
                 }
                 self.start_replica(former.as_deref()).await.map(drop)
             })
@@ -98,8 +98,8 @@ impl NodeShared {
     }
 
     /// As [`NodeShared::stop_replica`], but a diskless node keeps store and log open: its data exists only there.
-    pub(crate) async fn set_replica_aside(&self) -> Option<Arc<Replica>> {
-        if !self.home.is_diskless() {
+    pub(crate) async fn suspend_replica(&self) -> Option<Arc<Replica>> {
+        if !self.storage.is_diskless() {
             self.stop_replica().await;
             return None;
         }
@@ -109,7 +109,37 @@ impl NodeShared {
             replica.peers.close().await;
         }
         self.disconnect_all();
-        self.hub.tell(Lifecycle::Stopped);
+        self.lifecycle.emit(Lifecycle::Stopped);
         replica
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::membership::outcome::RemoveOptions;
+    use crate::node::config::NodeConfig;
+    use crate::node::handle::Node;
+    use crate::transport::Links;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_diskless_node_that_runs_again_detects_its_removal_without_a_notification() {
+        let links = Links::new();
+        let builder = |name: &str| Node::builder(name).diskless().listen("127.0.0.1:0").links(links.clone());
+        let leader = builder("n1@localhost").start().await.unwrap();
+        let learner = builder("n2@localhost").config(NodeConfig { voter: false, ..NodeConfig::default() });
+        let learner = learner.join(leader.listen_address().to_string()).start().await.unwrap();
+        assert!(learner.inner.run_again().await);
+        learner.wait_for_tables(&[], Duration::from_secs(30)).await.unwrap();
+
+        // Neither the log entry of the removal nor the leader's notification arrives.
+        links.register(learner.listen_address().to_string(), learner.name().clone());
+        links.refuse(leader.name(), learner.name());
+        let mut events = learner.lifecycle();
+        leader.remove(learner.name(), RemoveOptions { live: true, force: false }).await.unwrap();
+        let removed = async { while !matches!(events.recv().await.unwrap(), Lifecycle::Removed { .. }) {} };
+        runtime::within(Duration::from_secs(30), removed).await.expect("the node detects its removal");
+        learner.shutdown().await;
+        leader.shutdown().await;
     }
 }

@@ -1,7 +1,7 @@
 //! Where a node keeps its data and its identity: in the data directory, or only in memory.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use tabularaft_schema::{NodeId, NodeName};
@@ -15,6 +15,7 @@ use tabularaft_store::{
 use tokio::sync::watch;
 
 use crate::error::StartError;
+use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::node::lifecycle::Reason;
 use crate::replica::Replica;
@@ -42,7 +43,7 @@ pub(crate) struct NodeStorage {
 /// The operating system's interfaces, as a node uses them. Tests and simulations replace them.
 #[derive(Clone)]
 pub(crate) struct StorageSeams {
-    pub(crate) disc: Arc<dyn FileSystem>,
+    pub(crate) disk: Arc<dyn FileSystem>,
     pub(crate) threads: Arc<dyn Threads>,
     /// `None`: the kernel's.
     pub(crate) boot_id: Option<String>,
@@ -52,7 +53,7 @@ pub(crate) struct StorageSeams {
 
 impl Default for StorageSeams {
     fn default() -> Self {
-        Self { disc: Arc::new(OsFiles), threads: Arc::new(OsThreads), boot_id: None, forget_crashes: false }
+        Self { disk: Arc::new(OsFiles), threads: Arc::new(OsThreads), boot_id: None, forget_crashes: false }
     }
 }
 
@@ -75,7 +76,7 @@ impl NodeStorage {
         dir: Option<&Path>,
         seams: StorageSeams,
     ) -> Result<Self, StartError> {
-        let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disc))).transpose()?;
+        let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disk))).transpose()?;
         if let Some(dir) = &dir
             && let Some(retired) = dir.pending_retirement()?
         {
@@ -97,7 +98,7 @@ impl NodeStorage {
     }
 
     pub(crate) fn identity(&self) -> Option<Identity> {
-        self.lock().clone()
+        self.identity.lock().clone()
     }
 
     /// The folder for exports. `None` on a diskless node: records must not go to a directory that others share.
@@ -131,7 +132,12 @@ impl NodeStorage {
     }
 
     /// Makes the identity of a node that joins a cluster.
-    pub(crate) fn settle(&self, cluster_id: u128, node: NodeId, advertise: &str) -> Result<(), StartError> {
+    pub(crate) fn assign_identity(
+        &self,
+        cluster_id: u128,
+        node: NodeId,
+        advertise: &str,
+    ) -> Result<(), StartError> {
         self.make_identity(cluster_id, node, advertise, false)
     }
 
@@ -168,13 +174,13 @@ impl NodeStorage {
         if let Some(dir) = self.dir() {
             identity.save(&dir)?;
         }
-        *self.lock() = Some(identity);
+        *self.identity.lock() = Some(identity);
         Ok(())
     }
 
     /// Begins an incarnation: opens the store and the log that the last one left.
     pub(crate) fn begin_incarnation(&self) -> Result<Opened, StartError> {
-        let mut identity = self.lock();
+        let mut identity = self.identity.lock();
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         let dir = self.dir();
         let machine_crashed = dir.is_some() && identity.start > 0 && identity.machine_crashed(&self.boot_id);
@@ -183,10 +189,10 @@ impl NodeStorage {
             None => count_start(identity),
         }
         let (changed, storage) = watch::channel(());
-        let StorageSeams { disc, threads, forget_crashes, .. } = self.seams.clone();
+        let StorageSeams { disk, threads, forget_crashes, .. } = self.seams.clone();
         let options = LogOptions {
             machine_crashed,
-            files: Arc::clone(&disc),
+            files: Arc::clone(&disk),
             threads: Arc::clone(&threads),
             ..LogOptions::default()
         };
@@ -202,14 +208,14 @@ impl NodeStorage {
         log.on_failure(move || failed.send_replace(()));
         let store = Store::open(StoreOptions {
             dir: dir.as_ref().map(|dir| dir.path().to_owned()),
-            files: disc,
+            files: disk,
             threads,
             checkpoint_bytes: self.config.checkpoint_bytes as usize,
             history_bytes: usize::try_from(self.config.history_bytes).unwrap_or(usize::MAX),
             replayed_upto: log.bounds().last.map(|last| LogIndex(last.index)),
             purged_upto: log.bounds().purged.map(|purged| LogIndex(purged.index)),
             purge_limit: log.purge_limit(),
-            retained: self.retained().clone().filter(|_| !simulation::has(Mutation::MemoryDropped)),
+            retained: self.retained.lock().clone().filter(|_| !simulation::has(Mutation::MemoryDropped)),
             on_change: Some(Arc::new(move || changed.send_replace(()))),
             ..StoreOptions::new(self.name.clone())
         })?;
@@ -220,7 +226,7 @@ impl NodeStorage {
 
     /// Begins an incarnation on the store and the log of a paused replica without a disk.
     pub(crate) fn continue_in_memory(&self, former: &Replica) -> Result<Opened, StartError> {
-        let mut identity = self.lock();
+        let mut identity = self.identity.lock();
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         count_start(identity);
         Ok(Opened {
@@ -234,16 +240,12 @@ impl NodeStorage {
 
     /// Keeps what a stopped replica held only in memory, until the next one on the same data runs.
     pub(crate) fn retain(&self, tables: Option<RetainedTables>) {
-        *self.retained() = tables;
+        *self.retained.lock() = tables;
     }
 
     /// Takes what was [retained](Self::retain), because the data that it belongs to is about to be replaced.
     pub(crate) fn take_retained(&self) -> Option<RetainedTables> {
-        self.retained().take()
-    }
-
-    fn retained(&self) -> MutexGuard<'_, Option<RetainedTables>> {
-        self.retained.lock().unwrap_or_else(PoisonError::into_inner)
+        self.retained.lock().take()
     }
 
     /// Marks a clean end: everything that was acknowledged is on disk.
@@ -252,7 +254,7 @@ impl NodeStorage {
     }
 
     /// Notes that the node may vote again after a crash of its machine.
-    pub(crate) fn settle_crash(&self) {
+    pub(crate) fn clear_crash(&self) {
         self.change_on_disk(Identity::clear_crash);
     }
 
@@ -308,7 +310,7 @@ impl NodeStorage {
     }
 
     fn change_on_disk(&self, change: fn(&mut Identity, &DataDir) -> Result<(), IdentityError>) {
-        if let (Some(dir), Some(identity)) = (self.dir(), self.lock().as_mut())
+        if let (Some(dir), Some(identity)) = (self.dir(), self.identity.lock().as_mut())
             && let Err(error) = change(identity, &dir)
         {
             tracing::error!(%error, "the identity file was not written");
@@ -323,7 +325,7 @@ impl NodeStorage {
 
     /// Changes the identity on disk, if there is one, and only after that in memory.
     fn try_change(&self, change: impl FnOnce(&mut Identity)) -> Result<(), IdentityError> {
-        match (self.dir(), self.lock().as_mut()) {
+        match (self.dir(), self.identity.lock().as_mut()) {
             (Some(dir), Some(identity)) => identity.change(&dir, change),
             (None, Some(identity)) if self.diskless => {
                 change(identity);
@@ -336,21 +338,21 @@ impl NodeStorage {
     /// Moves the data away (see `Retired`); `None` without a disk. A rejoining node keeps tables with local data.
     pub(crate) fn retire(&self, reason: Reason) -> Result<Option<Retired>, StartError> {
         let retire = |dir: Arc<DataDir>| match reason {
-            Reason::Heal => dir.retire_but_local_tables("rejoin"),
+            Reason::Rejoin => dir.retire_but_local_tables("rejoin"),
             Reason::Leave => dir.retire("leave"),
             Reason::Join | Reason::Shutdown => dir.retire("join"),
         };
         let retired = self.dir().map(retire).transpose()?;
-        *self.lock() = None;
+        *self.identity.lock() = None;
         Ok(retired)
     }
 
     /// Restores the retired data, in place of the present data. May be called again after an error.
-    pub(crate) fn bring_back(&self, identity: Option<Identity>) -> Result<(), StartError> {
+    pub(crate) fn restore_retired(&self, identity: Option<Identity>) -> Result<(), StartError> {
         if let Some(dir) = self.dir() {
             dir.undo_retirement()?;
         }
-        *self.lock() = identity;
+        *self.identity.lock() = identity;
         Ok(())
     }
 
@@ -361,10 +363,6 @@ impl NodeStorage {
             dir.discard(retired)?;
         }
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Identity>> {
-        self.identity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

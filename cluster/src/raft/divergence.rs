@@ -72,10 +72,10 @@ impl DivergenceCheck {
     }
 
     fn note(&self, leader: u64) -> bool {
-        if simulation::has(Mutation::PlaceUnproven) {
+        if simulation::has(Mutation::DivergenceUnchecked) {
             return false;
         }
-        simulation::count("node that had applied what the quorum forgot");
+        simulation::mark!("node that had applied what the quorum forgot");
         self.contradicted_by.send_replace(Some(leader));
         true
     }

@@ -10,7 +10,6 @@ use tabularaft_store::Store;
 use tabularaft_store::log::RaftLog;
 
 use super::codec;
-use super::log_store::to_io;
 use super::state_machine::{applied_state, apply_entry};
 use super::types::{Peer, position};
 
@@ -19,7 +18,7 @@ const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// What a node knows about its cluster from its own disk.
 #[derive(Debug, Default)]
-pub(crate) struct Remembered {
+pub(crate) struct StoredVoters {
     /// The voters of every membership that may be in force, with the addresses they were admitted with.
     pub(crate) voters: BTreeMap<NodeId, String>,
     /// The voters of the newest membership in the log: two sets in a joint configuration.
@@ -27,16 +26,16 @@ pub(crate) struct Remembered {
 }
 
 /// Applies the entries that are known to be committed. Blocks.
-pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<Remembered> {
+pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<StoredVoters> {
     let (applied, membership) = applied_state(&store.view())?;
-    let mut remembered = Remembered::default();
+    let mut remembered = StoredVoters::default();
     remembered.note(membership.membership());
     let applied = applied.as_ref().map(position);
     let (first, last) = (log.bounds().purged.map_or(0, |purged| purged.index + 1), log.bounds().last);
     let mut next = applied.map_or(first, |applied| applied.index + 1);
     let end = last.map_or(0, |last| last.index + 1);
     while next < end {
-        let read = log.read(next..end, READ_BYTES_MAX).map_err(to_io)?;
+        let read = log.read(next..end, READ_BYTES_MAX).map_err(io::Error::other)?;
         let Some(read_last) = read.last() else { break };
         next = read_last.position.index + 1;
         let mut writer = store.writer();
@@ -60,7 +59,7 @@ pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<Remembered> {
     Ok(remembered)
 }
 
-impl Remembered {
+impl StoredVoters {
     fn note(&mut self, membership: &openraft::Membership<NodeId, Peer>) {
         self.newest = voter_sets(membership);
         self.voters.extend(self.newest.iter().flatten().map(|(id, address)| (*id, address.clone())));
@@ -72,4 +71,11 @@ pub(super) fn voter_sets(membership: &openraft::Membership<NodeId, Peer>) -> Vec
     let address = |id: &NodeId| membership.get_node(id).map(|peer| peer.address.clone()).unwrap_or_default();
     let set = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| (*id, address(id))).collect();
     membership.get_joint_config().iter().map(set).collect()
+}
+
+/// The voters of the membership that a view has applied, with the addresses they were admitted with.
+pub(crate) fn voters_of(view: &tabularaft_store::View) -> BTreeMap<NodeId, String> {
+    let state = applied_state(view)
+        .inspect_err(|error| tracing::error!(%error, "the stored membership cannot be read"));
+    state.iter().flat_map(|(_, stored)| voter_sets(stored.membership())).flatten().collect()
 }

@@ -10,14 +10,14 @@ use tabularaft_store::{CopyState, LogIndex, TableBuilder};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
-use crate::copy::{CopyError, OpenedCopy};
+use crate::copy::{CopyError, OpenedCopy, blocking};
 use crate::raft::Hearing;
 use crate::rpc::fault_log::Report;
 use crate::rpc::message::{Answer, Call, Description};
 use crate::runtime;
 use crate::write::{Op, Request};
 
-const LOOK_EVERY_MS: u64 = 50;
+const POLL_MS: u64 = 50;
 /// All members are asked at once. While none has the wanted tables, the interval doubles, up to this.
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
 const ANSWER_MS: u64 = 1_000;
@@ -39,7 +39,7 @@ pub(crate) struct CopyLoader {
 }
 
 impl Reconcile for CopyLoader {
-    const PAUSE_MS: u64 = LOOK_EVERY_MS;
+    const PAUSE_MS: u64 = POLL_MS;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let wanted = wanted(replica);
@@ -70,7 +70,7 @@ impl Asking {
     /// Whether to ask now for these tables: at once if the set has changed, else after a pause that doubles.
     fn is_due(&mut self, now: Instant, wanted: Vec<TableId>) -> bool {
         if wanted != self.wanted {
-            *self = Self { wanted, due: None, pause_ms: LOOK_EVERY_MS };
+            *self = Self { wanted, due: None, pause_ms: POLL_MS };
         }
         if self.due.is_some_and(|due| now < due) {
             return false;
@@ -84,8 +84,7 @@ impl Asking {
 /// Before there is a leader nothing is certain: the node that is elected may have the copy. The leader recorded on
 /// this node's disk may have been replaced, so only recent contact counts.
 fn knows_leader(replica: &Replica) -> bool {
-    let hearing = replica.raft().map(|raft| raft.hearing(replica.config.election_ms));
-    replica.is_leading() || matches!(hearing, Some(Hearing::Majority(_)))
+    replica.is_leading() || matches!(replica.hearing(), Hearing::Majority(_))
 }
 
 /// The copies to load, those with the highest load order first.
@@ -105,19 +104,10 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
 
 /// What the other members report that they hold, with their addresses; and whether all of them answered.
 async fn descriptions(replica: &Replica) -> (Vec<(String, Description)>, bool) {
-    let view = replica.store.view();
-    let others: Vec<String> = view
-        .system()
-        .members
-        .iter()
-        .filter(|(id, _)| **id != replica.node())
-        .map(|(id, member)| replica.peers.address_of(*id).unwrap_or_else(|| member.address.clone()))
-        .collect();
-    drop(view);
-    let asked = others.iter().map(|address| async move {
-        let deadline = runtime::now() + runtime::ms(ANSWER_MS);
-        match replica.peers.call_until(address, &Call::Describe, deadline).await {
-            Ok(Answer::Describe(description)) => Some((address.clone(), *description)),
+    let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
+    let asked = others.map(|member| async move {
+        match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
+            Ok(Answer::Describe(description)) => Some((member.address, *description)),
             _ => None,
         }
     });
@@ -163,8 +153,8 @@ async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(
     let loaded = match source.offers(table.id) {
         Some(offered) => {
             let builder = TableBuilder::new(table.id, Arc::clone(&table.def), table.mode, &replica.store);
-            let tell = |progress| replica.loading.tell(table.id, progress);
-            source.fetch(offered, builder, &tell).await.map(Some)
+            let on_progress = |progress| replica.loading.set_progress(table.id, progress);
+            source.fetch(offered, builder, &on_progress).await.map(Some)
         }
         None => Ok(None),
     };
@@ -173,15 +163,13 @@ async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(
     replica.loading.ended(table.id);
     let Some(loaded) = loaded? else { return Ok(()) };
     let store = Arc::clone(&replica.store);
-    let installed = runtime::blocking(move || {
+    let installed = blocking(move || {
         let mut writer = store.writer();
         writer.install_table(loaded, at)?;
         writer.publish();
-        Ok::<(), tabularaft_store::StoreError>(())
+        Ok(())
     });
-    installed
-        .await
-        .map_err(|error| CopyError::Failed { address: "this node".to_owned(), why: error.to_string() })??;
+    installed.await?;
     tracing::info!(table = %table.def.name, %at, "copy loaded");
     Ok(())
 }
@@ -201,7 +189,7 @@ async fn restart_if_lost(
     }
     tracing::warn!(table = %table.def.name, "no live copy of this ram table is left, it starts again empty");
     let request = Request::one(Op::Restart { table: table.id });
-    if let Err(error) = replica.write(request, runtime::now() + runtime::ms(5_000)).await {
+    if let Err(error) = replica.write_for_task(request).await {
         tracing::debug!(%error, "the table was not restarted");
     }
 }
@@ -214,7 +202,7 @@ mod tests {
     fn members_that_have_nothing_are_asked_ever_more_seldom_and_at_once_for_something_else() {
         let (begin, mut asking) = (runtime::now(), Asking::default());
         let (first, second) = (vec![TableId(1)], vec![TableId(1), TableId(2)]);
-        let looks = (0..10_000).step_by(LOOK_EVERY_MS as usize);
+        let looks = (0..10_000).step_by(POLL_MS as usize);
         let asked = looks.filter(|ms| asking.is_due(begin + runtime::ms(*ms), first.clone())).count();
         assert!((10..=16).contains(&asked), "{asked} times in ten seconds");
         assert!(asking.is_due(begin + runtime::ms(10_000), second));

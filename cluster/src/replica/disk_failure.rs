@@ -87,7 +87,7 @@ pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
 }
 
 async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: DiskFailure) {
-    if node.upgrade().is_none_or(|node| node.home.is_diskless()) {
+    if node.upgrade().is_none_or(|node| node.storage.is_diskless()) {
         return;
     }
     if let Some(replica) = replica.upgrade() {
@@ -95,52 +95,46 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
         // the failure.
         replica.pause().await;
     }
-    tracing::error!(why = disk_failure.why, "this node takes no part until it can write again");
+    tracing::error!(why = disk_failure.why, "this node is excluded from Raft until it can write again");
     let mut pause = PAUSE_MIN;
     loop {
         runtime::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
         let Some(node) = node.upgrade() else { return };
         match node.start_over(&replica, &disk_failure).await {
-            Ok(Again::Running | Again::NotWanted) => return,
+            Ok(()) => return,
             Err(error) => tracing::warn!(%error, "this node still cannot write"),
         }
     }
 }
 
-/// The outcome of an attempt to start over.
-enum Again {
-    Running,
-    /// The node was stopped meanwhile, or is another incarnation by now.
-    NotWanted,
-}
-
 impl NodeShared {
-    /// Begins another incarnation if the disk takes writes again.
+    /// Begins another incarnation if the disk takes writes again. Does nothing if the node was stopped meanwhile,
+    /// or is another incarnation by now.
     async fn start_over(
         self: &Arc<Self>,
         failed: &Weak<Replica>,
         disk_failure: &DiskFailure,
-    ) -> Result<Again, Box<dyn std::error::Error + Send + Sync>> {
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let _cycle = self.cycle.lock().await;
         let replaced =
             self.replica().is_some_and(|replica| !std::ptr::eq(Arc::as_ptr(&replica), failed.as_ptr()));
         if replaced || self.is_stopping() {
-            return Ok(Again::NotWanted);
+            return Ok(());
         }
         let (node, may_have_forgotten) = (Arc::clone(self), disk_failure.may_have_forgotten);
         runtime::blocking(move || {
-            node.home.try_writing()?;
-            if may_have_forgotten { node.home.note_possible_loss() } else { Ok(()) }
+            node.storage.try_writing()?;
+            if may_have_forgotten { node.storage.note_possible_loss() } else { Ok(()) }
         })
         .await??;
         if self.replica().is_some() {
             self.stop_replica().await;
         }
         let node = Arc::clone(self);
-        runtime::blocking(move || node.home.drop_caches()).await??;
+        runtime::blocking(move || node.storage.drop_caches()).await??;
         self.start_replica(None).await?;
         tracing::info!("this node can write again and has rejoined");
-        Ok(Again::Running)
+        Ok(())
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tabularaft_schema::NodeId;
+use tabularaft_schema::NodeName;
 use tabularaft_store::{Incarnation, Store, View};
 use tokio::sync::watch;
 
@@ -21,7 +22,7 @@ use crate::transport::{
 
 /// How long to wait for the answer to a call without a deadline, unless a large message is still being
 /// transferred.
-const CALL_PATIENCE: Duration = Duration::from_secs(30);
+const CALL_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The feature level of this build; peers use the lower of both levels.
 pub(crate) const FEATURE_LEVEL: u32 = 1;
 
@@ -35,6 +36,13 @@ pub(crate) struct Peers {
     /// Empty for a node that only asks whether it may join.
     store: Option<Arc<Store>>,
     book: AddressBook,
+}
+
+/// A member, with the newest address that this node knows of.
+pub(crate) struct KnownMember {
+    pub(crate) id: NodeId,
+    pub(crate) name: NodeName,
+    pub(crate) address: String,
 }
 
 /// How this node introduces itself.
@@ -73,13 +81,12 @@ impl Peers {
             wants,
         });
         let faults = Arc::new(FaultLog::default());
-        let pool = match &store {
-            Some(store) => {
-                Pool::observed(config.clone(), greeting, observer(Arc::clone(&faults), Arc::clone(store)))
-            }
+        let observer = match &store {
+            Some(store) => observer(Arc::clone(&faults), Arc::clone(store)),
             // A node that asks whether it may join learns of a failure from the answer.
-            None => Pool::new(config.clone(), greeting),
+            None => Arc::new(|_: &str, _: Result<(), &ConnectError>| ()),
         };
+        let pool = Pool::new(config.clone(), greeting, observer);
         Self { pool, faults, config, introduction, store, book: AddressBook::default() }
     }
 
@@ -106,6 +113,16 @@ impl Peers {
         let member = view.system().members.get(&node);
         let logged = member.map(|member| (member.start, member.address.as_str()));
         self.book.newest(node, logged).map(|(_, address)| address)
+    }
+
+    /// All members, this node included.
+    pub(crate) fn members(&self) -> Vec<KnownMember> {
+        let Some(view) = self.store.as_ref().map(|store| store.view()) else { return Vec::new() };
+        let members = view.system().members.iter().map(|(id, member)| {
+            let address = self.address_of(*id).unwrap_or_else(|| member.address.clone());
+            KnownMember { id: *id, name: member.name.clone(), address }
+        });
+        members.collect()
     }
 
     /// This node's address.
@@ -139,11 +156,11 @@ impl Peers {
 
     /// Records the address of a node. The peer that reports it has proven that it knows the secret. That the node
     /// is there is proven by the handshake with it, which names the wanted node.
-    pub(crate) fn learn(&self, said: &NodeAddress) {
-        let Some(store) = self.store.as_ref().filter(|_| said.node != self.own()) else { return };
-        let is_removed = || store.view().system().removed.contains_key(&said.node);
-        if self.book.is_news(said) && !is_removed() && self.book.learn(said) {
-            tracing::info!(node = said.node, address = said.address, "a node is at this address");
+    pub(crate) fn learn(&self, reported: &NodeAddress) {
+        let Some(store) = self.store.as_ref().filter(|_| reported.node != self.own()) else { return };
+        let is_removed = || store.view().system().removed.contains_key(&reported.node);
+        if self.book.is_news(reported) && !is_removed() && self.book.learn(reported) {
+            tracing::info!(node = reported.node, address = reported.address, "a node is at this address");
         }
     }
 
@@ -178,7 +195,7 @@ impl Peers {
         wants: Option<NodeId>,
         deadline: Instant,
     ) -> Result<Connection, ConnectError> {
-        self.learn_outcome(address, wants, self.pool.get_until(address, lane, wants, deadline.into()).await)
+        self.learn_outcome(address, wants, self.pool.get_until(address, lane, wants, deadline).await)
     }
 
     fn learn_outcome(
@@ -198,7 +215,11 @@ impl Peers {
 
     pub(crate) async fn call(&self, address: &str, call: &Call) -> Result<Answer, PeerError> {
         let connection = self.connect(address, Lane::Calls, None).await?;
-        decode(&connection.call_patiently(call.encode()?, call.order(), CALL_PATIENCE).await?)
+        decode(&connection.call_unless_idle(call.encode()?, call.order(), CALL_IDLE_TIMEOUT).await?)
+    }
+
+    pub(crate) async fn call_within(&self, address: &str, call: &Call, ms: u64) -> Result<Answer, PeerError> {
+        self.call_until(address, call, runtime::now() + runtime::ms(ms)).await
     }
 
     pub(crate) async fn call_until(
@@ -226,14 +247,14 @@ fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
     Arc::new(move |address, outcome| match outcome {
         Ok(()) => {
             if faults.over(address) {
-                tracing::info!(peer = name_at(&store, address), address, "a peer is in reach again");
+                tracing::info!(peer = name_at(&store, address), address, "a peer is reachable again");
             }
         }
-        Err(ConnectError::CalledOff { .. }) => {}
+        Err(ConnectError::Cancelled { .. }) => {}
         Err(error) => {
             if let Some(Report { times, .. }) = faults.note(address, error.cause()) {
                 let peer = name_at(&store, address);
-                tracing::warn!(peer, address, times, %error, "a peer is out of reach");
+                tracing::warn!(peer, address, times, %error, "a peer is unreachable");
             }
         }
     })

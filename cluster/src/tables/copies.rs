@@ -2,27 +2,21 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableId, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::TableDigest;
 
 use super::compare;
 use crate::error::{TableError, WriteError};
 use crate::node::shared::NodeShared;
-use crate::progress::{Progress, Tell};
+use crate::progress::{OnProgress, Progress};
 use crate::replica::Replica;
+use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DescribedTable, DigestOf};
 use crate::runtime;
 
-const LOOK_EVERY_MS: u64 = 50;
+const POLL_MS: u64 = 50;
 /// How long a node may be unreachable while its copy is made.
-const PATIENCE_MS: u64 = 15_000;
-
-/// A member, as calls reach it.
-struct Target {
-    id: NodeId,
-    name: NodeName,
-    address: String,
-}
+const GIVE_UP_MS: u64 = 15_000;
 
 /// A copy that was made and compared with the others.
 pub(crate) struct Copied {
@@ -42,15 +36,11 @@ pub(crate) async fn copy_table(
     to: &NodeName,
     from: Option<&NodeName>,
     mode: CopyMode,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<Copied, TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
-    let id = view
-        .schema()
-        .table(table.as_str())
-        .map(|table| table.id)
-        .ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+    let id = replica.table_id(table)?;
     let target = member(&replica, to)?;
     let held_before = view.schema().mode_on(table.as_str(), to).is_some();
     drop(view);
@@ -60,12 +50,12 @@ pub(crate) async fn copy_table(
         call(&replica, &target, &Call::PreferSource { table: id, from: from.clone() }).await?;
     }
     node.change_schema(SchemaChange::SetCopy { table: table.clone(), node: to.clone(), mode }).await?;
-    let copied = loaded(&replica, &target, id, mode, tell).await?;
+    let copied = loaded(&replica, &target, id, mode, on_progress).await?;
     if mode != CopyMode::Ram {
         call(&replica, &target, &Call::Checkpoint).await?;
     }
     let digest = equal_digest(node, id, to, table).await?;
-    tell(progress(&copied));
+    on_progress(progress(&copied));
     let from = if held_before { None } else { from.cloned() };
     Ok(Copied { records: copied.records, bytes: copied.bytes, digest, from })
 }
@@ -77,9 +67,7 @@ pub(crate) async fn delete_copy(
     on: &NodeName,
 ) -> Result<(), TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
-    if replica.store.view().schema().table(table.as_str()).is_none() {
-        return Err(WriteError::NoSuchTable(table.clone()).into());
-    }
+    replica.table_id(table)?;
     let target = member(&replica, on)?;
     may_be_without(&replica, &target, table)?;
     node.change_schema(SchemaChange::DeleteCopy { table: table.clone(), node: on.clone() }).await?;
@@ -93,7 +81,7 @@ pub(crate) async fn move_copy(
     table: &TableName,
     from: &NodeName,
     to: &NodeName,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<Copied, TableError> {
     if from == to {
         return Err(TableError::Copy(format!(
@@ -105,7 +93,7 @@ pub(crate) async fn move_copy(
     let mode = replica.store.view().schema().mode_on(table.as_str(), from);
     let mode = mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {table} to move")))?;
     drop(replica);
-    let copied = copy_table(node, table, to, Some(from), mode, tell).await?;
+    let copied = copy_table(node, table, to, Some(from), mode, on_progress).await?;
     delete_copy(node, table, from).await?;
     Ok(copied)
 }
@@ -116,33 +104,31 @@ pub(crate) async fn set_default_copy(
     node: &Arc<NodeShared>,
     table: &TableName,
     mode: CopyMode,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<(), TableError> {
     node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
     let Some(id) = view.schema().table(table.as_str()).map(|table| table.id) else { return Ok(()) };
-    let names = view.system().members.values().map(|member| member.name.clone());
-    let holders: Vec<NodeName> =
-        names.filter(|name| view.schema().mode_on(table.as_str(), name).is_some()).collect();
+    let mut holders = replica.peers.members();
+    holders.retain(|member| view.schema().mode_on(table.as_str(), &member.name).is_some());
     drop(view);
-    for holder in holders {
-        let target = member(&replica, &holder)?;
+    for target in holders {
         if let Err(error) = described(&replica, &target, id).await {
-            tracing::warn!(%error, node = %holder, "a node follows a change of mode when it is back");
+            tracing::warn!(%error, node = %target.name, "a node follows a change of mode when it is back");
             continue;
         }
-        let held = loaded(&replica, &target, id, mode, tell).await?;
+        let held = loaded(&replica, &target, id, mode, on_progress).await?;
         if mode != CopyMode::Ram {
             call(&replica, &target, &Call::Checkpoint).await?;
         }
-        tell(progress(&held));
+        on_progress(progress(&held));
     }
     Ok(())
 }
 
 /// A voter holds every table, since it may become the leader and decide on any of them.
-fn may_be_without(replica: &Replica, target: &Target, table: &TableName) -> Result<(), TableError> {
+fn may_be_without(replica: &Replica, target: &KnownMember, table: &TableName) -> Result<(), TableError> {
     let on = &target.name;
     let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
     if voters.contains(&target.id) {
@@ -154,20 +140,15 @@ fn may_be_without(replica: &Replica, target: &Target, table: &TableName) -> Resu
     Ok(())
 }
 
-fn member(replica: &Replica, name: &NodeName) -> Result<Target, TableError> {
-    let view = replica.store.view();
-    let found = view.system().member_named(name).map(|(id, member)| (id, member.address.clone()));
-    let unknown = || {
+fn member(replica: &Replica, name: &NodeName) -> Result<KnownMember, TableError> {
+    replica.peers.members().into_iter().find(|member| member.name == *name).ok_or_else(|| {
         TableError::Copy(format!(
             "{name} is not a member of the cluster; `store-admin cluster status` lists them"
         ))
-    };
-    let (id, address) = found.ok_or_else(unknown)?;
-    let address = replica.peers.address_of(id).unwrap_or(address);
-    Ok(Target { id, name: name.clone(), address })
+    })
 }
 
-async fn call(replica: &Arc<Replica>, target: &Target, call: &Call) -> Result<Answer, TableError> {
+async fn call(replica: &Arc<Replica>, target: &KnownMember, call: &Call) -> Result<Answer, TableError> {
     match replica.peers.call(&target.address, call).await {
         Ok(Answer::Failed(why)) => Err(TableError::Copy(format!("{}: {why}", target.name))),
         Ok(answer) => Ok(answer),
@@ -177,7 +158,7 @@ async fn call(replica: &Arc<Replica>, target: &Target, call: &Call) -> Result<An
 
 async fn described(
     replica: &Arc<Replica>,
-    target: &Target,
+    target: &KnownMember,
     table: TableId,
 ) -> Result<Option<DescribedTable>, TableError> {
     match call(replica, target, &Call::Describe).await? {
@@ -186,7 +167,7 @@ async fn described(
     }
 }
 
-async fn holds(replica: &Arc<Replica>, source: &Target, table: TableId) -> Result<(), TableError> {
+async fn holds(replica: &Arc<Replica>, source: &KnownMember, table: TableId) -> Result<(), TableError> {
     match described(replica, source, table).await? {
         Some(held) if !held.loading => Ok(()),
         _ => Err(TableError::Copy(format!("{} holds no loaded copy to copy from", source.name))),
@@ -196,19 +177,19 @@ async fn holds(replica: &Arc<Replica>, source: &Target, table: TableId) -> Resul
 /// Waits until the copy is loaded in this mode.
 async fn loaded(
     replica: &Arc<Replica>,
-    target: &Target,
+    target: &KnownMember,
     table: TableId,
     mode: CopyMode,
-    tell: &Tell<'_>,
+    on_progress: &OnProgress<'_>,
 ) -> Result<DescribedTable, TableError> {
-    let mut give_up = runtime::now() + runtime::ms(PATIENCE_MS);
+    let mut give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
     loop {
         match described(replica, target, table).await {
             Ok(Some(held)) => {
-                give_up = runtime::now() + runtime::ms(PATIENCE_MS);
+                give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
                 // A copy in another mode has yet to be converted.
                 if held.loading {
-                    tell(progress(&held));
+                    on_progress(progress(&held));
                 }
                 if !held.loading && held.mode == mode {
                     return Ok(held);
@@ -221,7 +202,7 @@ async fn loaded(
             Err(error) if runtime::now() >= give_up => return Err(error),
             Err(_) => {}
         }
-        runtime::sleep(runtime::ms(LOOK_EVERY_MS)).await;
+        runtime::sleep(runtime::ms(POLL_MS)).await;
     }
 }
 

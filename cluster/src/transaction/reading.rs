@@ -76,7 +76,7 @@ impl<'t> Reading<'t> {
         read: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>, ReadError> {
         let table = self.copy.id();
-        if let Some(record) = state.turn.get(&(table, key.clone())) {
+        if let Some(record) = state.leased.get(&(table, key.clone())) {
             state.reads.content(table, key, record.clone());
             return Ok(record.as_deref().map(read));
         }
@@ -91,7 +91,7 @@ impl<'t> Reading<'t> {
     }
 
     pub(super) fn check_size(&self) -> Result<(), ReadError> {
-        self.state.map_or(Ok(()), |state| state.borrow().check_reads())
+        self.state.map_or(Ok(()), |state| state.borrow().check_size().map_err(ReadError::TooLarge))
     }
 
     /// Passes the records of the span to `visit` in key order, until it returns `Break`. Records that `visit`
@@ -105,7 +105,7 @@ impl<'t> Reading<'t> {
             return Ok(());
         }
         let (reached, outcome) = self.visit_all(span, visit);
-        self.note_range(span, reached);
+        self.note_range(Space::Primary, span, reached);
         outcome?;
         self.check_size()
     }
@@ -119,8 +119,8 @@ impl<'t> Reading<'t> {
         for found in self.merge(span) {
             let next = found.and_then(|found| {
                 let record = match &found {
-                    Found::Stored(stored) => self.copy.record_bytes(stored)?,
-                    Found::Own(_, record) => Cow::Borrowed(&record[..]),
+                    ScannedRecord::Stored(stored) => self.copy.record_bytes(stored)?,
+                    ScannedRecord::Own(_, record) => Cow::Borrowed(&record[..]),
                 };
                 let next = visit(found.key(), &record)?;
                 Ok(next.is_break().then(|| Bytes::copy_from_slice(found.key())))
@@ -134,14 +134,15 @@ impl<'t> Reading<'t> {
         (None, Ok(()))
     }
 
-    fn note_range(&self, span: &Span, reached: Option<Bytes>) {
+    /// Records that the span was read, up to the key at which the visitor stopped.
+    pub(super) fn note_range(&self, space: Space, span: &Span, reached: Option<Bytes>) {
         let Some(state) = self.state else { return };
         let (low, high) = match (reached.map(Bound::Included), span.reverse) {
             (None, _) => (span.low.clone(), span.high.clone()),
             (Some(reached), false) => (span.low.clone(), reached),
             (Some(reached), true) => (reached, span.high.clone()),
         };
-        state.borrow_mut().reads.range(Range { table: self.copy.id(), space: Space::Primary, low, high });
+        state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
     }
 
     fn merge(&self, span: &Span) -> Visits<'_> {
@@ -176,12 +177,12 @@ impl<'t> Reading<'t> {
 }
 
 /// A record that a scan finds.
-enum Found<'v> {
+enum ScannedRecord<'v> {
     Stored(StoredRecord<'v>),
     Own(Bytes, Bytes),
 }
 
-impl Found<'_> {
+impl ScannedRecord<'_> {
     fn key(&self) -> &[u8] {
         match self {
             Self::Stored(stored) => stored.key(),
@@ -201,7 +202,7 @@ struct Visits<'v> {
 }
 
 impl<'v> Visits<'v> {
-    fn take(&mut self) -> Result<Option<Found<'v>>, ReadError> {
+    fn take(&mut self) -> Result<Option<ScannedRecord<'v>>, ReadError> {
         loop {
             let order = match (self.stored.peek(), self.own.peek()) {
                 (None, None) => return Ok(None),
@@ -214,7 +215,7 @@ impl<'v> Visits<'v> {
             let stored = stored.filter(|stored| !self.wiped.contains(self.copy.record_key(stored)));
             if order.is_lt() {
                 match stored {
-                    Some(stored) => return Ok(Some(Found::Stored(stored))),
+                    Some(stored) => return Ok(Some(ScannedRecord::Stored(stored))),
                     None => continue,
                 }
             }
@@ -224,14 +225,14 @@ impl<'v> Visits<'v> {
             let before = stored.map(before).transpose()?;
             let Some(state) = self.state else { continue };
             if let Some(record) = state.borrow().writes.after(self.copy.def(), &own, before)? {
-                return Ok(Some(Found::Own(key, record)));
+                return Ok(Some(ScannedRecord::Own(key, record)));
             }
         }
     }
 }
 
 impl<'v> Iterator for Visits<'v> {
-    type Item = Result<Found<'v>, ReadError>;
+    type Item = Result<ScannedRecord<'v>, ReadError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.take().transpose()

@@ -19,7 +19,7 @@ pub(super) struct TxState {
     pub(super) reads: Reads,
     pub(super) writes: Writes,
     /// The records on which this transaction has a lease, as the holders before it leave them.
-    pub(super) turn: BTreeMap<RecordKey, Option<Bytes>>,
+    pub(super) leased: BTreeMap<RecordKey, Option<Bytes>>,
     /// The records that were read for update without a lease.
     pub(super) wanted: BTreeSet<RecordKey>,
     /// The record versions of the tables in the view, where they are not 1.
@@ -45,48 +45,33 @@ impl Limits {
 }
 
 impl TxState {
-    pub(super) fn new(limits: Limits, turn: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
+    pub(super) fn new(limits: Limits, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
         let (reads, writes) = (Reads::default(), Writes::default());
-        Self { reads, writes, turn, wanted: BTreeSet::new(), record_versions: BTreeMap::new(), limits }
+        Self { reads, writes, leased, wanted: BTreeSet::new(), record_versions: BTreeMap::new(), limits }
     }
 
     /// The record is about to be changed, so this transaction should have a lease on it.
     pub(super) fn want(&mut self, key: RecordKey) {
-        if !self.turn.contains_key(&key) {
+        if !self.leased.contains_key(&key) {
             self.wanted.insert(key);
         }
     }
 
     pub(super) fn check_size(&self) -> Result<(), TooLarge> {
+        let check = |what, found, setting, limit| match found > limit {
+            true => Err(TooLarge { what, found, setting, limit }),
+            false => Ok(()),
+        };
         let records = self.reads.count() + self.writes.count();
-        if records > self.limits.records_max {
-            return Err(TooLarge {
-                what: "reads and writes",
-                found: records,
-                setting: "transaction_records_max",
-                limit: self.limits.records_max,
-            });
-        }
+        check("reads and writes", records, "transaction_records_max", self.limits.records_max)?;
         let bytes = self.reads.bytes() + self.writes.bytes();
-        if bytes > self.limits.bytes_max {
-            return Err(TooLarge {
-                what: "bytes of reads and writes",
-                found: bytes,
-                setting: "transaction_bytes_max",
-                limit: self.limits.bytes_max,
-            });
-        }
-        Ok(())
-    }
-
-    pub(super) fn check_reads(&self) -> Result<(), ReadError> {
-        self.check_size().map_err(ReadError::TooLarge)
+        check("bytes of reads and writes", bytes, "transaction_bytes_max", self.limits.bytes_max)
     }
 
     /// The new contents of the leased records that the transaction changes.
     pub(super) fn left(&self, view: &View) -> Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError> {
         let mut left = BTreeMap::new();
-        for (key, before) in &self.turn {
+        for (key, before) in &self.leased {
             let own = self.writes.shadow(key.0).and_then(|shadow| shadow.own(&key.1));
             if let (Some(own), Some(copy)) = (own, view.table(key.0)) {
                 left.insert(key.clone(), self.writes.after(copy.def(), own, before.clone())?);

@@ -22,11 +22,6 @@ pub struct ReadView {
 }
 
 impl ReadView {
-    pub(super) fn of(node: &Arc<NodeShared>) -> Result<Self, ReadError> {
-        let replica = node.replica().ok_or(ReadError::Stopped)?;
-        Ok(Self::at(node, replica.store.view()))
-    }
-
     pub(crate) fn at(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
         Self { node: Arc::clone(node), view }
     }
@@ -37,7 +32,7 @@ impl ReadView {
     ///
     /// When there is no such table, or this node has no loaded copy of it.
     pub fn table<R: Record>(&self) -> Result<ReadTable<'_, R>, ReadError> {
-        let copy = self.node.known_types.copy_of::<R>(&self.view)?;
+        let copy = self.node.type_checks.copy_of::<R>(&self.view)?;
         Ok(ReadTable::new(Reading { copy, state: None }))
     }
 

@@ -57,7 +57,7 @@ pub enum Refusal {
         theirs: u128,
     },
     /// The node at the address is not the expected one.
-    #[error("node {wanted} was expected at this address, but node {actual} lives there")]
+    #[error("node {wanted} was expected at this address, but node {actual} runs there")]
     WrongNode {
         /// The node id the dialer expected.
         wanted: u64,
@@ -99,7 +99,7 @@ pub enum Refusal {
     Other(String),
     /// The cluster knows a later incarnation of the dialing node, or another one that runs on a copy of its data.
     #[error(
-        "the cluster knows another incarnation of node {node}: its data directory was put back, or copied"
+        "the cluster knows another incarnation of node {node}: its data directory was restored, or copied"
     )]
     Outdated {
         /// The id of the dialing node.
@@ -133,8 +133,7 @@ impl Refusal {
 ///
 /// Persistent: add at the end, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum CallRefusal {
+pub(crate) enum CallRefusal {
     /// The service dropped the request without a reply. The request may have been carried out.
     #[error("it gave no answer to the request")]
     NoAnswer,

@@ -6,9 +6,8 @@
 //! the window shrinks.
 
 use std::collections::VecDeque;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::clock::Instant;
 use super::frame::FRAME_BYTES_MAX;
 
 /// Always allowed: what a link of 10 Mbit/s carries in a fifth of a second. That is enough to use such a link with
@@ -25,28 +24,28 @@ const STEP: usize = 8;
 pub(crate) struct Window {
     /// `BYTES_MIN <= bytes <= BYTES_MAX`.
     bytes: usize,
-    on_their_way: VecDeque<Instant>,
+    in_flight: VecDeque<Instant>,
     quickest: Duration,
 }
 
 impl Default for Window {
     fn default() -> Self {
-        Self { bytes: BYTES_MIN, on_their_way: VecDeque::new(), quickest: Duration::MAX }
+        Self { bytes: BYTES_MIN, in_flight: VecDeque::new(), quickest: Duration::MAX }
     }
 }
 
 impl Window {
     pub(crate) fn has_room(&self) -> bool {
-        self.on_their_way.len() * FRAME_BYTES_MAX < self.bytes
+        self.in_flight.len() * FRAME_BYTES_MAX < self.bytes
     }
 
     pub(crate) fn sent(&mut self, now: Instant) {
-        self.on_their_way.push_back(now);
+        self.in_flight.push_back(now);
     }
 
     /// Notes the arrival of the oldest part: parts arrive in order. Returns whether one was in flight.
     pub(crate) fn arrived(&mut self, now: Instant) -> bool {
-        let Some(sent) = self.on_their_way.pop_front() else { return false };
+        let Some(sent) = self.in_flight.pop_front() else { return false };
         let took = now.saturating_duration_since(sent);
         self.quickest = self.quickest.min(took);
         let step = FRAME_BYTES_MAX / STEP;
@@ -59,12 +58,12 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::clock;
+    use crate::runtime;
 
     /// Simulates sending for `lasting` over a link of this rate and round trip. Returns how many bytes arrived,
     /// and the longest time that a part took in the second half.
     fn send(bytes_per_s: u64, round_trip: Duration, lasting: Duration) -> (usize, Duration) {
-        let (began, mut window) = (clock::now(), Window::default());
+        let (began, mut window) = (runtime::now(), Window::default());
         let serialized = Duration::from_secs_f64(FRAME_BYTES_MAX as f64 / bytes_per_s as f64);
         let (mut now, mut free_at, mut due) = (began, began, VecDeque::new());
         let (mut through, mut longest) = (0, Duration::ZERO);
@@ -100,6 +99,6 @@ mod tests {
 
     #[test]
     fn an_arrival_of_nothing_is_noticed() {
-        assert!(!Window::default().arrived(clock::now()));
+        assert!(!Window::default().arrived(runtime::now()));
     }
 }

@@ -159,7 +159,7 @@ impl Run {
             world.learners.insert(LEARNER);
         }
         if let Some(bug) = plan.bug {
-            simulation::put_back(bug);
+            simulation::mutate(bug);
         }
         let clock = world.clock();
         let ledger = ClientLog::new(move || clock.now_ms() * 1_000);
@@ -397,7 +397,7 @@ impl Run {
     fn tally(&self) -> EventCounts {
         let mut tally = self.stage.tally.clone();
         tally.add(self.stage.world.network.wires().tally());
-        tally.add_all(&simulation::counted());
+        tally.add_all(&super::marks::counted());
         for machine in self.stage.world.machines() {
             tally.add(&machine.disc.tally());
         }

@@ -20,7 +20,7 @@ async fn refused_on_both_sides(ours: &TransportConfig, theirs: &TransportConfig)
     let mut server = Server::echo(ours.clone()).await;
     let refusal = refused(&server, hello(), theirs).await;
     match server.next_rejected().await {
-        HandshakeError::Refused(told) => assert_eq!(told, refusal),
+        HandshakeError::Refused(notified) => assert_eq!(notified, refusal),
         other => panic!("the listener reports {other}"),
     }
     refusal
@@ -52,7 +52,9 @@ async fn a_dialer_of_another_version_gets_both_versions_named() {
     let expected = Refusal::ProtocolVersion { acceptor: PROTOCOL_VERSION, dialer: 7 };
     assert_eq!(step[0], 2, "the step is a refusal");
     assert_eq!(postcard::from_bytes::<Refusal>(&step[3..]).unwrap(), expected);
-    assert!(matches!(server.next_rejected().await, HandshakeError::Refused(told) if told == expected));
+    assert!(
+        matches!(server.next_rejected().await, HandshakeError::Refused(notified) if notified == expected)
+    );
 }
 
 /// A listener that answers any input with these bytes.
@@ -178,7 +180,7 @@ async fn a_full_listener_says_so_and_has_room_again_when_a_connection_ends() {
     assert_eq!(refused(&server, hello(), &config).await, Refusal::Busy { limit: 1 });
     drop(first);
     server.next_closed().await;
-    let pool = Pool::new(config, Arc::new(|_, _| hello()));
+    let pool = Pool::new(config, Arc::new(|_, _| hello()), Arc::new(|_, _| ()));
     let second = pool.get_until(&server.addr, Lane::Calls, None, deadline()).await.unwrap();
     call(&second, "x").await.unwrap();
 }
