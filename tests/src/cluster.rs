@@ -62,7 +62,7 @@ impl TestCluster {
     /// # Errors
     ///
     /// As [`NodeBuilder::start`].
-    pub async fn found(&mut self, at: usize) -> Result<(), StartError> {
+    pub async fn start_alone(&mut self, at: usize) -> Result<(), StartError> {
         self.start_with(at, |builder| builder).await
     }
 

@@ -51,7 +51,8 @@ impl ClusterBuilder {
         let mut cluster = self.idle();
         for at in 0..count {
             let at = cluster.add(&format!("n{}@localhost", at + 1));
-            let outcome = if at == 0 { cluster.found(at).await } else { cluster.start_joining(at, 0).await };
+            let outcome =
+                if at == 0 { cluster.start_alone(at).await } else { cluster.start_joining(at, 0).await };
             outcome.unwrap_or_else(|error| panic!("n{} does not start: {error}", at + 1));
         }
         cluster

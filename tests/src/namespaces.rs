@@ -155,7 +155,7 @@ impl Machines {
     /// # Errors
     ///
     /// As [`Machines::cut`].
-    pub fn mend_all(&self) -> io::Result<()> {
+    pub fn restore_links(&self) -> io::Result<()> {
         for from in 0..self.count() {
             self.narrow(from, false)?;
             for to in (0..self.count()).filter(|to| *to != from) {

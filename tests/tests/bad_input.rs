@@ -148,7 +148,7 @@ async fn a_port_in_use_is_named_before_anything_on_disk_is_touched() {
     assert!(matches!(refused, StartError::Listen(TransportError::AddressInUse { .. })), "{refused}");
     assert!(refused.to_string().contains(&address), "{refused}");
     assert!(!cluster[at].place().dir().unwrap().join("log").exists());
-    cluster.found(at).await.unwrap();
+    cluster.start_alone(at).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

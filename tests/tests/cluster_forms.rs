@@ -30,8 +30,8 @@ async fn three_nodes_start_in_a_moment() {
 async fn nodes_that_join_at_once_all_become_members() {
     let mut cluster = TestCluster::start(1).await;
     let (second, third) = (cluster.add("second@test"), cluster.add("third@test"));
-    cluster.found(second).await.unwrap();
-    cluster.found(third).await.unwrap();
+    cluster.start_alone(second).await.unwrap();
+    cluster.start_alone(third).await.unwrap();
     let (a, b) = tokio::join!(cluster.join(second, 0), cluster.join(third, 0));
     assert!(a.is_ok() && b.is_ok(), "{a:?} {b:?}");
     eventually("all know all", PATIENCE, || cluster.handles().iter().all(|node| node.members().len() == 3))
@@ -62,7 +62,7 @@ async fn a_join_through_nobody_touches_nothing() {
 async fn records_are_not_discarded_unasked_and_exported_ones_can_be_read_back() {
     let mut cluster = TestCluster::start(2).await;
     let own = cluster.add("own@test");
-    cluster.found(own).await.unwrap();
+    cluster.start_alone(own).await.unwrap();
     let node = cluster[own].node().clone();
     node.create_table::<DiscWord>().await.unwrap();
     node.create_table::<RamWord>().await.unwrap();
@@ -117,7 +117,7 @@ async fn a_hook_that_objects_stops_the_join_and_hooks_run_in_their_order() {
     });
     let mut cluster = cluster.start().await;
     let other = cluster.add("other@test");
-    cluster.found(other).await.unwrap();
+    cluster.start_alone(other).await.unwrap();
     let before = cluster[other].node().incarnation();
     match cluster.join(other, 0).await.unwrap_err() {
         JoinError::Hook { hook, why } => assert_eq!((hook.as_str(), why.as_str()), ("second", "not now")),
@@ -135,7 +135,7 @@ async fn a_seed_that_dies_while_it_is_copied_from_leaves_the_joiner_with_what_it
         cluster.handles()[0].table::<DiscWord>().unwrap().insert(&word(&format!("k{i}"))).await.unwrap();
     }
     let joiner = cluster.add("joiner@test");
-    cluster.found(joiner).await.unwrap();
+    cluster.start_alone(joiner).await.unwrap();
     let mut lifecycle = cluster[joiner].node().lifecycle();
     let peer = cluster[0].address();
     let joining = cluster[joiner].begin(|node| async move { node.join(&peer).await });

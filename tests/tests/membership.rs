@@ -118,7 +118,7 @@ async fn a_joiner_that_dies_in_the_middle_has_what_it_had_when_it_starts_again()
         cluster.create::<DiscWord>().await;
         cluster[0].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("theirs", "x")).await.unwrap();
         let joiner = cluster.add("joiner@localhost");
-        cluster.found(joiner).await.unwrap();
+        cluster.start_alone(joiner).await.unwrap();
         let own = cluster[joiner].node();
         own.create_table::<RamWord>().await.unwrap();
         own.create_table::<DiscWord>().await.unwrap();

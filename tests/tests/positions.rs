@@ -43,7 +43,7 @@ async fn after_a_recovery_no_lost_version_matches_and_no_lost_position_is_gone_o
     let lost_version = write(&words, &word, 20).await;
     let lost = words.subscribe().unwrap().1.position();
     let known = cluster.add("other@localhost");
-    cluster.found(known).await.unwrap();
+    cluster.start_alone(known).await.unwrap();
     cluster[known].node().create_table::<DiscWord>().await.unwrap();
     let elsewhere = cluster[known].node().table::<DiscWord>().unwrap();
     assert_eq!(why_refused(&elsewhere, lost).await, SubscribeError::OtherCluster(lost));

@@ -110,7 +110,7 @@ async fn run(
     match fault {
         Fault::Killed => gone.start_again().await?,
         Fault::Paused => gone.resume()?,
-        Fault::CutOff => machines(cluster)?.mend_all()?,
+        Fault::CutOff => machines(cluster)?.restore_links()?,
     }
     catch_up(&mut gone, table).await?;
     pause(AROUND_SECONDS).await;

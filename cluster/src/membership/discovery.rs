@@ -43,8 +43,8 @@ impl Reconcile for Discovery {
     }
 }
 
-/// When a node checks again whether it is [connected](is_connected). A new leader triggers a check. A leader that becomes
-/// unreachable does not, so there is also a timer.
+/// When a node checks again whether it is [connected](is_connected). A new leader triggers a check. A leader
+/// that becomes unreachable does not, so there is also a timer.
 pub(super) fn next_look(replica: &Replica) -> Next {
     match replica.raft().filter(|_| is_connected(replica)) {
         Some(raft) if raft.is_alone() => Next::OnChange,

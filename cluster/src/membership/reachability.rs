@@ -67,8 +67,8 @@ pub(super) async fn is_alive(replica: &Replica, node: NodeId, address: &str) -> 
     asked_for_presence(replica, node, address).await.is_some()
 }
 
-/// As [`is_alive`], but dials for a while: after a failed attempt the pool refuses further ones for a moment, and a node
-/// that has just restarted must not count as dead.
+/// As [`is_alive`], but dials for a while: after a failed attempt the pool refuses further ones for a moment,
+/// and a node that has just restarted must not count as dead.
 pub(super) async fn is_alive_after_retries(replica: &Replica, node: NodeId, address: &str) -> bool {
     let deadline = runtime::now() + runtime::ms(RETRIES_MS);
     let connected = replica.peers.connect_until(address, Lane::Calls, Some(node), deadline).await;

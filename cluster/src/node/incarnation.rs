@@ -4,7 +4,7 @@
 //!                    start, start again    join
 //! open_replica       what there was        a new id, and a copy of all tables
 //! Raft starts        once that is safe     as a learner, which may still go back to what it was
-//! watch_over         then                  once the join is decided
+//! start_member_tasks then                  once the join is decided
 //! ```
 
 use std::sync::Arc;

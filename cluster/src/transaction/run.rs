@@ -16,7 +16,7 @@ use crate::error::WriteError;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;
-use crate::write::hot::{Claim, Lease};
+use crate::write::hot::{Bypass, Lease};
 use crate::write::{Op, RecordKey, Rejection, Request};
 
 /// How often a closure may ask for leases on more records than at its last run; after that it runs without them.
@@ -72,8 +72,8 @@ pub(super) async fn run<T>(
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         let lease = run.lease(&replica).await?;
         let mut attempt = run.attempt(&replica, lease.as_ref(), &mut body);
-        let claim = run.needs_no_lease(&replica, &attempt.state);
-        if claim.is_none() && run.wants_more(&mut attempt.state) {
+        let bypass = run.needs_no_lease(&replica, &attempt.state);
+        if bypass.is_none() && run.wants_more(&mut attempt.state) {
             continue;
         }
         let value = match attempt.outcome {
@@ -88,14 +88,14 @@ pub(super) async fn run<T>(
         let Attempt { state, last_version, index, .. } = attempt;
         match run.submit(&replica, lease, state, last_version, index).await? {
             Verdict::Accepted(index) => {
-                if let Some(claim) = claim {
-                    claim.was_alone();
+                if let Some(bypass) = bypass {
+                    bypass.was_alone();
                 }
                 let value = value.map_err(TransactionError::Aborted)?;
                 return Ok(Transacted { value, index, attempts: run.attempts });
             }
             Verdict::Conflict(conflict) => {
-                run.keys.extend(claim.map(Claim::has_met).unwrap_or_default());
+                run.keys.extend(bypass.map(Bypass::has_met).unwrap_or_default());
                 run.after(&replica, conflict).await?;
             }
             Verdict::TooEarly if runtime::now() < run.deadline => runtime::sleep(runtime::ms(20)).await,
@@ -134,10 +134,10 @@ impl Run<'_> {
 
     /// Permission to continue without leases on the records that were read for update, at the first attempt of
     /// several.
-    fn needs_no_lease(&self, replica: &Replica, state: &TxState) -> Option<Claim> {
+    fn needs_no_lease(&self, replica: &Replica, state: &TxState) -> Option<Bypass> {
         let is_first_of_several = self.attempts == 1 && self.attempts_max > 1 && self.keys.is_empty();
         match is_first_of_several && !state.wanted.is_empty() {
-            true => replica.hot_records.spare(&state.wanted),
+            true => replica.hot_records.bypass(&state.wanted),
             false => None,
         }
     }

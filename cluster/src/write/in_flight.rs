@@ -149,7 +149,10 @@ mod tests {
             for entry in all {
                 resolve(&mut queue, entry, outcome(entry));
                 loop {
-                    let taken = if is_over { queue.pop_resolved().map(|(e, o)| Next::Resolved(e, o)) } else { queue.next() };
+                    let taken = match is_over {
+                        true => queue.pop_resolved().map(|(e, o)| Next::Resolved(e, o)),
+                        false => queue.next(),
+                    };
                     match taken {
                         Some(Next::Resolved(entry, known)) => left.push((entry, known)),
                         Some(Next::Lost) => is_over = true,

@@ -4,7 +4,7 @@
 //! connection that the client has given up. Once a later one was decided, the first must not be:
 //!
 //! ```text
-//! unsafe: sent, no answer -> sent again, rejected -> the caller is notified -> the first sending arrives, and is committed
+//! unsafe: sent, no answer -> sent again, rejected -> the caller is notified -> the first attempt arrives and commits
 //! safe:   the first sending arrives, is older than one that has been seen, and is not decided
 //! ```
 //!

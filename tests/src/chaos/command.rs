@@ -76,7 +76,7 @@ fn parse(arguments: &[String]) -> Option<(Plan, bool)> {
             "--history" => plan.history = Some(PathBuf::from(words.next()?)),
             "--weaken" => plan.weakness = Weakness::of(words.next()?)?,
             "--only" => {
-                let names_a_fault = |word: &&str| Kind::ALL.iter().any(|kind| kind.name().contains(word));
+                let names_a_fault = |word: &&str| Kind::ALL.iter().any(|kind| kind.has_word(word));
                 plan.only.push(words.next().filter(names_a_fault)?.to_owned());
             }
             "--calm" => plan.faults = false,

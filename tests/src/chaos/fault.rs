@@ -87,6 +87,11 @@ impl Kind {
         self.names().0
     }
 
+    /// Whether this is one of the words of its name.
+    pub(super) fn has_word(self, word: &str) -> bool {
+        self.name().split([' ', '-']).any(|own| own == word)
+    }
+
     /// The name of the period after the fault.
     pub(super) fn name_after(self) -> &'static str {
         self.names().1
@@ -243,7 +248,7 @@ impl Fault {
     pub(super) async fn end(self, fleet: &mut Fleet) -> Result<(), String> {
         match self.kind {
             Kind::Pause | Kind::PauseOfTheLeader => fleet.resume(self.one)?,
-            kind if kind.is_cut() => on_machines(fleet, Machines::mend_all)?,
+            kind if kind.is_cut() => on_machines(fleet, Machines::restore_links)?,
             Kind::SilentConnections => {
                 fleet.ready().await?;
                 fleet.be_silent(0).await?;

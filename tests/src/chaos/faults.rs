@@ -18,7 +18,7 @@ pub(super) struct Faults {
 impl Faults {
     /// Faults of the kinds whose names contain one of the words of `only`; of all kinds if it is empty.
     pub(super) fn new(seed: u64, only: &[String]) -> Self {
-        let is_chosen = |kind: &Kind| only.is_empty() || only.iter().any(|word| kind.name().contains(word));
+        let is_chosen = |kind: &Kind| only.is_empty() || only.iter().any(|word| kind.has_word(word));
         let kinds = Kind::ALL.into_iter().filter(is_chosen).collect();
         Self { random: Random::new(seed, "faults"), kinds, deck: Vec::new() }
     }

@@ -118,17 +118,15 @@ impl Fleet {
         Arc::clone(&self.client_links)
     }
 
-    fn open_door(&self, number: usize) {
+    fn admit_clients(&self, number: usize) {
         let link = self.seat(number).filter(|seat| seat.is_member);
         let link = link.and_then(|seat| seat.process.as_ref()).map(Process::link);
-        if let Some(slot) = self.client_links.lock().unwrap_or_else(PoisonError::into_inner).get_mut(number) {
-            *slot = link;
-        }
+        self.set_client_link(number, link);
     }
 
-    fn close_door(&self, number: usize) {
+    fn set_client_link(&self, number: usize, link: Option<Link>) {
         if let Some(slot) = self.client_links.lock().unwrap_or_else(PoisonError::into_inner).get_mut(number) {
-            *slot = None;
+            *slot = link;
         }
     }
 
@@ -197,7 +195,7 @@ impl Fleet {
         let log = self.dir.join(format!("n{}.log", number + 1));
         let process = Process::start(&runner, &args, &log).await?;
         self.seat_mut(number)?.process = Some(process);
-        self.open_door(number);
+        self.admit_clients(number);
         Ok(())
     }
 
@@ -230,12 +228,12 @@ impl Fleet {
         if let Ok(seat) = self.seat_mut(number) {
             seat.is_member = true;
         }
-        self.open_door(number);
+        self.admit_clients(number);
     }
 
     /// SIGKILL.
     pub(super) async fn kill(&mut self, number: usize) -> Result<(), String> {
-        self.close_door(number);
+        self.set_client_link(number, None);
         let seat = self.seat_mut(number)?;
         seat.is_paused = false;
         let process = seat.process.take().ok_or("it does not run")?;
@@ -244,7 +242,7 @@ impl Fleet {
 
     /// Shuts a node down cleanly and starts it again.
     pub(super) async fn restart(&mut self, number: usize) -> Result<(), String> {
-        self.close_door(number);
+        self.set_client_link(number, None);
         self.link(number)?.order(Ask::Shutdown, PATIENCE).await?;
         let process = self.seat_mut(number)?.process.take();
         if let Some(mut process) = process {
@@ -325,7 +323,7 @@ impl Fleet {
 
     /// Leaves the cluster, after its clients have their answers.
     pub(super) async fn leave(&mut self, number: usize) -> Result<(), String> {
-        self.close_door(number);
+        self.set_client_link(number, None);
         let link = self.link(number)?;
         let left = async {
             wait(PATIENCE, || link.unanswered() == 0).await?;
@@ -340,7 +338,7 @@ impl Fleet {
                 // It may have left anyway; then it is the only member that it knows.
                 let alone = self.standing(number).await.is_some_and(|standing| standing.members.len() == 1);
                 self.seat_mut(number)?.is_member = !alone;
-                self.open_door(number);
+                self.admit_clients(number);
                 if alone { Ok(()) } else { Err(why) }
             }
         }
@@ -351,7 +349,7 @@ impl Fleet {
         let name = self.seat(number).map(|seat| seat.name.clone()).ok_or("no such node")?;
         let by = self.working().into_iter().find(|other| *other != number).ok_or("no member runs")?;
         self.link(by)?.order(Ask::Remove { name }, PATIENCE).await?;
-        self.close_door(number);
+        self.set_client_link(number, None);
         self.seat_mut(number)?.is_member = false;
         Ok(())
     }
@@ -359,7 +357,7 @@ impl Fleet {
     /// Ends all faults: links are restored, paused nodes resume, dead ones are started, and the core nodes join.
     pub(super) async fn heal(&mut self) -> Result<(), String> {
         if let Some(machines) = &self.machines {
-            machines.mend_all().map_err(|error| error.to_string())?;
+            machines.restore_links().map_err(|error| error.to_string())?;
         }
         for number in 0..self.nodes.len() {
             let seat = self.seat_mut(number)?;
@@ -374,7 +372,7 @@ impl Fleet {
         }
         self.notice_departures().await;
         for number in self.members() {
-            self.open_door(number);
+            self.admit_clients(number);
         }
         for number in 0..self.core {
             let began = Instant::now();
@@ -407,7 +405,7 @@ impl Fleet {
                 && !newest.members.contains(&seat.name)
             {
                 seat.is_member = false;
-                self.close_door(number);
+                self.set_client_link(number, None);
             }
         }
     }

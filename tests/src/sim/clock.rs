@@ -38,9 +38,9 @@ pub(super) fn note_turn(now_ms: u64, host: Host) {
     TURN.set((now_ms, host));
 }
 
-struct Turn;
+struct SimulatedTime;
 
-impl FormatTime for Turn {
+impl FormatTime for SimulatedTime {
     fn format_time(&self, out: &mut Writer<'_>) -> fmt::Result {
         let (now_ms, host) = TURN.get();
         write!(out, "{now_ms:>7} ms  machine {host}")
@@ -51,7 +51,7 @@ impl FormatTime for Turn {
 pub(super) fn print_log(filter: &str) {
     tracing_subscriber::fmt()
         .with_env_filter(marks::filter(filter))
-        .with_timer(Turn)
+        .with_timer(SimulatedTime)
         .with_ansi(false)
         .with_writer(std::io::stdout)
         .finish()

@@ -209,88 +209,91 @@ fn a_start_whose_caller_goes_away_is_given_up_and_the_next_one_succeeds() {
     panic!("it does not end within {POLLS_MAX} polls");
 }
 
+type Call = fn(Node) -> futures::future::BoxFuture<'static, Result<(), String>>;
+
+fn said(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}
+
+const CALLS: [(&str, Call); 8] = [
+    ("insert", |node| {
+        async move {
+            let words = node.table::<DiscWord>().map_err(said)?;
+            words.insert(&DiscWord::new("dropped", "x")).await.map(drop).map_err(said)
+        }
+        .boxed()
+    }),
+    ("read", |node| {
+        async move { node.table::<DiscWord>().map_err(said)?.linearize().await.map(drop).map_err(said) }
+            .boxed()
+    }),
+    ("transaction", |node| {
+        async move {
+            let done = node.transaction(|tx| {
+                let words = tx.table::<DiscWord>()?;
+                let word = words.get("dropped")?;
+                words.insert(&word.unwrap_or_else(|| DiscWord::new("dropped", "y")))
+            });
+            done.await.map(drop).map_err(said)
+        }
+        .boxed()
+    }),
+    ("copy_table", |node| {
+        async move {
+            let (table, to) = ("disc_word".parse().unwrap(), "n3@localhost".parse().unwrap());
+            node.copy_table(&table, &to, tabularaft::CopyMode::DiscOnly).await.map_err(said)
+        }
+        .boxed()
+    }),
+    ("create and drop", |node| {
+        async move {
+            node.create_table::<crate::tables::RamCount>().await.map_err(said)?;
+            let table = "ram_count".parse().unwrap();
+            match node.drop_table(&table).await {
+                Err(error) if !error.to_string().contains("ram_count") => Err(said(error)),
+                _ => Ok(()),
+            }
+        }
+        .boxed()
+    }),
+    ("add_index", |node| {
+        async move {
+            use tabularaft::schema::{IndexDef, IndexOn};
+            let table = "disc_word".parse().unwrap();
+            let by_word = IndexDef::new("by_word", IndexOn::Field("word".into()));
+            match node.add_index(&table, by_word).await {
+                Ok(()) => Ok(()),
+                Err(error) => {
+                    let there =
+                        node.wait_for_index(&table, "by_word", std::time::Duration::from_secs(10)).await;
+                    there.map_err(|_| said(error))
+                }
+            }
+        }
+        .boxed()
+    }),
+    ("backup", |node| {
+        async move {
+            let options = tabularaft::BackupOptions::default();
+            node.backup_to(Vec::new(), &options).await.map(drop).map_err(said)
+        }
+        .boxed()
+    }),
+    ("rename", |node| {
+        async move {
+            let (from, to) = ("ram_word".parse().unwrap(), "ram_ward".parse().unwrap());
+            let _ = node.rename_table(&from, &to).await;
+            let _ = node.rename_table(&to, &from).await;
+            node.table::<RamWord>().map(drop).map_err(said)
+        }
+        .boxed()
+    }),
+];
+
 /// Calls of all kinds are dropped after each of their polls, and then made again.
 #[test]
 fn a_call_whose_caller_goes_away_can_be_made_again() {
-    type Call = fn(Node) -> futures::future::BoxFuture<'static, Result<(), String>>;
-    fn said(error: impl std::fmt::Display) -> String {
-        error.to_string()
-    }
-    let calls: [(&str, Call); 8] = [
-        ("insert", |node| {
-            async move {
-                let words = node.table::<DiscWord>().map_err(said)?;
-                words.insert(&DiscWord::new("dropped", "x")).await.map(drop).map_err(said)
-            }
-            .boxed()
-        }),
-        ("read", |node| {
-            async move { node.table::<DiscWord>().map_err(said)?.linearize().await.map(drop).map_err(said) }
-                .boxed()
-        }),
-        ("transaction", |node| {
-            async move {
-                let done = node.transaction(|tx| {
-                    let words = tx.table::<DiscWord>()?;
-                    let word = words.get("dropped")?;
-                    words.insert(&word.unwrap_or_else(|| DiscWord::new("dropped", "y")))
-                });
-                done.await.map(drop).map_err(said)
-            }
-            .boxed()
-        }),
-        ("copy_table", |node| {
-            async move {
-                let (table, to) = ("disc_word".parse().unwrap(), "n3@localhost".parse().unwrap());
-                node.copy_table(&table, &to, tabularaft::CopyMode::DiscOnly).await.map_err(said)
-            }
-            .boxed()
-        }),
-        ("create and drop", |node| {
-            async move {
-                node.create_table::<crate::tables::RamCount>().await.map_err(said)?;
-                let table = "ram_count".parse().unwrap();
-                match node.drop_table(&table).await {
-                    Err(error) if !error.to_string().contains("ram_count") => Err(said(error)),
-                    _ => Ok(()),
-                }
-            }
-            .boxed()
-        }),
-        ("add_index", |node| {
-            async move {
-                use tabularaft::schema::{IndexDef, IndexOn};
-                let table = "disc_word".parse().unwrap();
-                let by_word = IndexDef::new("by_word", IndexOn::Field("word".into()));
-                match node.add_index(&table, by_word).await {
-                    Ok(()) => Ok(()),
-                    Err(error) => {
-                        let there =
-                            node.wait_for_index(&table, "by_word", std::time::Duration::from_secs(10)).await;
-                        there.map_err(|_| said(error))
-                    }
-                }
-            }
-            .boxed()
-        }),
-        ("backup", |node| {
-            async move {
-                let options = tabularaft::BackupOptions::default();
-                node.backup_to(Vec::new(), &options).await.map(drop).map_err(said)
-            }
-            .boxed()
-        }),
-        ("rename", |node| {
-            async move {
-                let (from, to) = ("ram_word".parse().unwrap(), "ram_ward".parse().unwrap());
-                let _ = node.rename_table(&from, &to).await;
-                let _ = node.rename_table(&to, &from).await;
-                node.table::<RamWord>().map(drop).map_err(said)
-            }
-            .boxed()
-        }),
-    ];
-    for (what, call) in calls {
+    for (what, call) in CALLS {
         let mut world = formed(7, 4);
         let mut polls = 1;
         loop {

@@ -52,7 +52,7 @@ fn written_after_ms(world: &mut World, by: Host, within_ms: u64) -> Option<u64> 
 }
 
 #[test]
-fn the_only_node_that_reaches_all_others_leads_soon_whoever_led_before() {
+fn the_only_node_that_reaches_all_others_leads_soon_whichever_led_before() {
     for center in 0..5 {
         let mut world = formed(center as u64, 5);
         world.cut_to_star(center);

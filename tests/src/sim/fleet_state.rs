@@ -1,5 +1,7 @@
 //! The cluster as the faults see it: its members, the healthy ones, and how a fault is applied to them.
 
+mod apply;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::simulation::{self, NodeFault};
@@ -9,23 +11,14 @@ use super::client_log::ClientLog;
 use super::copy_modes::CopyModes;
 use super::data_dirs::DataDirs;
 use super::event_counts::EventCounts;
-use super::faults::{Fault, Situation};
+use super::fault::Fault;
+use super::faults::Situation;
 use super::network::Host;
 use super::pace::Pace;
 use super::polled::polled;
 use super::ram_copies::RamCopies;
 use super::random::Random;
 use super::world::World;
-
-/// Changes of how a node holds a table.
-const COPIES: [(&str, CopyMode); 6] = [
-    ("disc_word", CopyMode::DiscOnly),
-    ("disc_word", CopyMode::Disc),
-    ("disc_only_word", CopyMode::Disc),
-    ("disc_only_word", CopyMode::DiscOnly),
-    ("disc_count", CopyMode::DiscOnly),
-    ("disc_event", CopyMode::DiscOnly),
-];
 
 /// How long to wait before a machine is asked to join again.
 const JOIN_EVERY_MS: u64 = 3_000;
@@ -190,224 +183,6 @@ impl FleetState {
         }
     }
 
-    /// Applies a fault, if that is possible.
-    pub(super) fn apply(&mut self, fault: &Fault) {
-        self.note(&format!("{fault:?}"));
-        if let Some(kind) = fault.kind() {
-            self.tally.count(kind);
-        }
-        match fault {
-            Fault::Kill(host) | Fault::KillJoiner(host) => self.world.machine(*host).kill(),
-            Fault::LosePower(host) => self.world.machine(*host).lose_power(),
-            Fault::LosePowerAtSync(host) => self.world.machine(*host).disc.lose_power_at_sync(),
-            Fault::Restart(host) => self.restart(*host),
-            Fault::Move(host) => {
-                self.world.machine(*host).kill();
-                self.world.machine(*host).move_away();
-            }
-            Fault::Misadvertise(host) => {
-                self.world.machine(*host).kill();
-                self.world.machine(*host).misadvertise();
-            }
-            Fault::Readvertise(host) => {
-                if self.world.machine(*host).misadvertised.take().is_some() {
-                    self.world.machine(*host).kill();
-                    self.restart(*host);
-                }
-            }
-            Fault::Stop(host) => self.world.machine(*host).stop(),
-            Fault::Resume(host) => self.world.machine(*host).resume(),
-            Fault::Split(cut) => self.split(cut),
-            Fault::BlockOneWay(from, to) => self.world.network.wires().block(*from, *to),
-            Fault::Part(a, b) => {
-                let mut wires = self.world.network.wires();
-                wires.block(*a, *b);
-                wires.block(*b, *a);
-            }
-            Fault::Star(center) => self.world.cut_to_star(*center),
-            Fault::CutAll => {
-                for host in 0..self.world.machines().len() {
-                    self.split(&[host]);
-                }
-            }
-            Fault::Depose => {
-                if let Some(leader) = self.leader() {
-                    self.split(&[leader]);
-                }
-            }
-            Fault::Starve(host) => self.inject_node_fault(NodeFault::Starved, *host),
-            Fault::Feed => simulation::clear(NodeFault::Starved),
-            Fault::Forget(host) => self.inject_node_fault(NodeFault::LosesRecords, *host),
-            Fault::Remember => simulation::clear(NodeFault::LosesRecords),
-            Fault::Heal => self.world.network.wires().heal(),
-            Fault::Break(a, b) => self.world.network.wires().break_between(*a, *b),
-            Fault::Disturb { slow_ms, loses_one_in } => {
-                self.world.network.wires().disturb(*slow_ms, *loses_one_in);
-            }
-            Fault::Narrow { between: (a, b), bytes_per_ms, delay_ms } => {
-                let pace = Pace { bytes_per_ms: *bytes_per_ms, delay_ms: *delay_ms };
-                self.world.network.wires().paces.set(*a, *b, Some(pace));
-            }
-            Fault::Widen => self.world.network.wires().widen(),
-            Fault::SlowDisc(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
-            Fault::FullDisc(host) => self.world.machine(*host).disc.set_full(true),
-            Fault::Space(host) => self.world.machine(*host).disc.set_full(false),
-            Fault::FillAll => self.world.machines().iter().for_each(|machine| machine.disc.set_full(true)),
-            Fault::SpaceForAll => {
-                self.world.machines().iter().for_each(|machine| machine.disc.set_full(false))
-            }
-            Fault::FailSync(host) => self.world.machine(*host).disc.fail_next_sync(true),
-            Fault::FailDataDir { host, after, times } => {
-                self.world.machine(*host).disc.fail_in_data_dir(*after, *times);
-            }
-            Fault::Jump(by_ms) => self.world.jump(*by_ms),
-            Fault::Join(host) => self.join(*host),
-            Fault::Leave(host) => {
-                self.copy_modes.forget(*host);
-                let polls = self.patience();
-                let leaving = self
-                    .world
-                    .machine(*host)
-                    .spawn(move |node| async move { polled(node.leave(), polls).await });
-                drop(leaving);
-            }
-            Fault::Remove(host) => self.remove(*host),
-            Fault::Table(number) => self.change_table(*number),
-            Fault::Copy(host, number) => self.change_copy(*host, *number),
-            Fault::Blackout => {
-                for host in 0..self.world.machines().len() {
-                    self.world.machine(host).lose_power();
-                }
-                self.ledger.note_death_of_all();
-            }
-            Fault::BlackoutOfVoters => {
-                for host in 0..self.world.machines().len() {
-                    if !self.world.learners.contains(&host) {
-                        self.world.machine(host).lose_power();
-                    }
-                }
-                // The learners keep their copies of ram tables, with entries that the voters have lost.
-                self.ledger.lose_ram();
-            }
-            Fault::CopyData(host) => self.copy_data(*host),
-            Fault::PutDataBack(host) => self.put_data_back(*host),
-            Fault::CloneData { of, on } => self.clone_data(*of, *on),
-            Fault::EndClone(on) => self.end_clone(*on),
-            Fault::LoseIdentity(host) => self.lose_identity(*host),
-            Fault::KillAll => {
-                for host in 0..self.world.machines().len() {
-                    self.world.machine(host).kill();
-                }
-                self.ledger.note_death_of_all();
-            }
-        }
-        self.count_ram_copies();
-    }
-
-    fn restart(&mut self, host: Host) {
-        let others = || self.situation().members.into_iter().filter(|peer| *peer != host);
-        // After a blackout the members may not be known yet, but the machines are.
-        let any = usize::from(host == 0);
-        let peer = others().find(|peer| self.is_there(*peer)).or_else(|| others().next()).unwrap_or(any);
-        // The first machine founds the cluster once; if it loses its data after that, it joins as any other.
-        let founds = host == 0 && self.cluster == 0;
-        let machine = self.world.machine(host);
-        machine.disc.keep_power();
-        machine.power_up();
-        if !machine.has_process() {
-            self.world.start(host, (!founds).then_some(peer));
-        }
-    }
-
-    fn inject_node_fault(&self, fault: NodeFault, host: Host) {
-        if let Some(standing) = self.node(host).and_then(Node::standing) {
-            simulation::inject(fault, standing.node);
-        }
-    }
-
-    fn split(&mut self, cut: &[Host]) {
-        let mut wires = self.world.network.wires();
-        for host in 0..self.world.machines().len() {
-            for other in cut.iter().filter(|_| !cut.contains(&host)) {
-                wires.block(host, *other);
-                wires.block(*other, host);
-            }
-        }
-    }
-
-    fn join(&mut self, host: Host) {
-        // Other nodes may be waiting for a table copy on this very machine, so that none is healthy: then any
-        // member will do.
-        let peer =
-            self.sound().or_else(|| self.situation().members.into_iter().find(|peer| self.is_there(*peer)));
-        let Some(peer) = peer.filter(|peer| *peer != host) else { return };
-        if !self.world.machine(host).has_process() {
-            return self.world.start(host, Some(peer));
-        }
-        let (address, polls) = (self.world.machine(peer).address.to_string(), self.patience());
-        let joining = self.world.machine(host).spawn(move |node| async move {
-            polled(node.join_with(&address, LocalData::Discard), polls).await
-        });
-        drop(joining);
-    }
-
-    /// After how many polls the caller drops its request for a membership change.
-    fn patience(&mut self) -> u64 {
-        if !self.random.once_in(3) {
-            return u64::MAX;
-        }
-        self.tally.count("change of the members whose caller went away");
-        self.random.between(1, 12)
-    }
-
-    fn remove(&mut self, host: Host) {
-        let Some(by) = self.sound().filter(|by| *by != host) else { return };
-        self.copy_modes.forget(host);
-        let (name, force, polls) = (self.name(host), self.random.once_in(2), self.patience());
-        let options = RemoveOptions { live: true, force };
-        let removing = self
-            .world
-            .machine(by)
-            .spawn(move |node| async move { polled(node.remove(&name, options), polls).await });
-        drop(removing);
-    }
-
-    fn change_table(&mut self, number: u64) {
-        let Some(by) = self.sound() else { return };
-        let name = format!("extra_{number}");
-        let exists = self
-            .node(by)
-            .and_then(Node::store_view)
-            .is_some_and(|view| view.tables().any(|copy| copy.def().name.as_str() == name));
-        let changing = self.world.machine(by).spawn(move |node| async move {
-            if exists {
-                let name: TableName = name.parse().expect("it is a name");
-                drop(node.drop_table(&name).await);
-            } else {
-                drop(node.create(extra_table(&name)).await);
-            }
-        });
-        drop(changing);
-    }
-
-    fn change_copy(&mut self, host: Host, number: u64) {
-        let Some(by) = self.sound() else { return };
-        let Some((table, mode)) = COPIES.get(number as usize).copied() else { return };
-        let (to, modes) = (self.name(host), self.copy_modes.clone());
-        if self.world.machine(host).own_name() != to {
-            // It runs on a copy of another node's data, under that one's name.
-            return;
-        }
-        modes.begin(host, table);
-        let changing = self.world.machine(by).spawn(move |node| async move {
-            let name: TableName = table.parse().expect("it is a name");
-            if node.copy_table(&name, &to, mode).await.is_ok() {
-                modes.end(host, table, mode);
-            }
-        });
-        drop(changing);
-    }
-
     /// Ends all faults that do not end by themselves.
     pub(super) fn make_whole(&mut self) {
         self.note("everything is made whole");
@@ -502,10 +277,4 @@ impl FleetState {
         }
         lines.join("; ")
     }
-}
-
-fn extra_table(name: &str) -> TableDef {
-    use tabularaft::schema::FieldType;
-    let builder = TableDef::builder(name).expect("it is a name");
-    builder.field("id", FieldType::U64).key("id").build().expect("a table with one field")
 }

@@ -156,7 +156,7 @@ impl Machine {
             *stopped_ms += 1;
             return;
         }
-        process.threads.turn(now_ms);
+        process.threads.step(now_ms);
         if self.disc.has_lost_power() {
             return;
         }

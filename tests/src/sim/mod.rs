@@ -4,7 +4,7 @@
 //! | file | holds |
 //! |---|---|
 //! | `run.rs` | one run: forming, faults, healing, checks |
-//! | `fleet_state.rs`, `faults.rs` | how faults are applied to the cluster, and their schedule |
+//! | `fleet_state.rs`, `fault.rs`, `faults.rs` | how faults are applied to the cluster, their kinds, and their schedule |
 //! | `clients.rs`, `execute.rs`, `client_log.rs` | the clients' operations, their execution, their outcomes |
 //! | `large.rs` | small requests that change large records |
 //! | `watchdog.rs` | invariants that are checked while it runs |
@@ -28,6 +28,7 @@ mod data_dirs;
 mod disk;
 mod event_counts;
 pub(crate) mod execute;
+mod fault;
 mod faults;
 mod file;
 mod final_reads;

@@ -55,13 +55,13 @@ impl SimThreads {
     }
 
     /// Gives each worker that is ready its turn.
-    pub(super) fn turn(&self, now_ms: u64) {
+    pub(super) fn step(&self, now_ms: u64) {
         let slots = lock(&self.state).slots.clone();
         for slot in &slots {
             if lock(&slot.inner).next_ms > now_ms {
                 continue;
             }
-            if slot.turn() == Some(Step::Worked) {
+            if slot.step() == Some(Step::Worked) {
                 let state = &mut *lock(&self.state);
                 let takes = 1 + state.random.below(WORK_MS) + state.slow_ms;
                 lock(&slot.inner).next_ms = now_ms + takes;
@@ -80,7 +80,7 @@ impl SimThreads {
 
 impl Slot {
     /// `None`: it has ended, or is in the middle of its turn.
-    fn turn(&self) -> Option<Step> {
+    fn step(&self) -> Option<Step> {
         let mut inner = lock(&self.inner);
         let mut worker = match std::mem::replace(&mut inner.stage, Stage::Working) {
             Stage::Waiting(worker) => worker,
@@ -91,12 +91,12 @@ impl Slot {
         };
         // Nothing is locked while it works: it may ask whether it does.
         drop(inner);
-        let turn = worker.step(false);
+        let step = worker.step(false);
         let mut inner = lock(&self.inner);
         if matches!(inner.stage, Stage::Working) {
-            inner.stage = if turn == Step::Ended { Stage::Ended } else { Stage::Waiting(worker) };
+            inner.stage = if step == Step::Ended { Stage::Ended } else { Stage::Waiting(worker) };
         }
-        Some(turn)
+        Some(step)
     }
 }
 
@@ -120,7 +120,7 @@ struct Handle(Arc<Slot>);
 
 impl Running for Handle {
     fn help(&self) {
-        while self.0.turn() == Some(Step::Worked) {}
+        while self.0.step() == Some(Step::Worked) {}
     }
 
     fn join(&self) {

@@ -31,7 +31,7 @@ pub(super) struct Contention {
 #[derive(Debug, Default)]
 struct Records {
     /// Records that a transaction of this node is about to change without a lease.
-    claimed: HashSet<u64>,
+    bypassed: HashSet<u64>,
     /// Records with any heat.
     warm: HashMap<u64, Warm>,
 }
@@ -43,7 +43,7 @@ struct Warm {
 }
 
 /// Permission to change records without a lease. Dropping it does not change their heat.
-pub(crate) struct Claim {
+pub(crate) struct Bypass {
     contention: Arc<Contention>,
     keys: BTreeSet<RecordKey>,
     hashes: Vec<u64>,
@@ -51,10 +51,10 @@ pub(crate) struct Claim {
 
 impl Contention {
     /// Permission to go without a lease; `None`: another transaction has it for one of the records, or one is hot.
-    pub(super) fn claim(self: &Arc<Self>, keys: BTreeSet<RecordKey>) -> Option<Claim> {
+    pub(super) fn bypass(self: &Arc<Self>, keys: BTreeSet<RecordKey>) -> Option<Bypass> {
         let hashes: Vec<u64> = keys.iter().map(hash).collect();
-        let is_free = self.with(|records| records.claim(&hashes, runtime::now()));
-        is_free.then(|| Claim { contention: Arc::clone(self), keys, hashes })
+        let is_free = self.with(|records| records.bypass(&hashes, runtime::now()));
+        is_free.then(|| Bypass { contention: Arc::clone(self), keys, hashes })
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut Records) -> T) -> T {
@@ -63,16 +63,16 @@ impl Contention {
 }
 
 impl Records {
-    fn claim(&mut self, hashes: &[u64], now: Instant) -> bool {
+    fn bypass(&mut self, hashes: &[u64], now: Instant) -> bool {
         if hashes.iter().any(|hash| self.is_hot(*hash, now)) {
             return false;
         }
-        let met: Vec<u64> = hashes.iter().copied().filter(|hash| self.claimed.contains(hash)).collect();
+        let met: Vec<u64> = hashes.iter().copied().filter(|hash| self.bypassed.contains(hash)).collect();
         if !met.is_empty() {
             met.into_iter().for_each(|hash| self.met(hash, now));
             return false;
         }
-        self.claimed.extend(hashes);
+        self.bypassed.extend(hashes);
         true
     }
 
@@ -104,7 +104,7 @@ impl Records {
     }
 }
 
-impl Claim {
+impl Bypass {
     /// No other transaction has changed the records in between.
     pub(crate) fn was_alone(self) {
         self.contention.with(|records| self.hashes.iter().for_each(|hash| records.alone(*hash)));
@@ -118,11 +118,11 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for Bypass {
     fn drop(&mut self) {
         self.contention.with(|records| {
             for hash in &self.hashes {
-                records.claimed.remove(hash);
+                records.bypassed.remove(hash);
             }
         });
     }
@@ -149,11 +149,11 @@ mod tests {
     #[test]
     fn one_of_a_node_goes_without_a_lease_at_a_time() {
         let contention = Arc::new(Contention::default());
-        let first = contention.claim(record_keys("a b")).unwrap();
-        assert!(contention.claim(record_keys("b c")).is_none());
-        let elsewhere = contention.claim(record_keys("c")).unwrap();
+        let first = contention.bypass(record_keys("a b")).unwrap();
+        assert!(contention.bypass(record_keys("b c")).is_none());
+        let elsewhere = contention.bypass(record_keys("c")).unwrap();
         first.was_alone();
-        assert!(contention.claim(record_keys("b")).is_some());
+        assert!(contention.bypass(record_keys("b")).is_some());
         assert_eq!(elsewhere.has_met(), record_keys("c"));
     }
 
@@ -161,8 +161,8 @@ mod tests {
     fn a_record_is_hot_after_some_meetings_and_is_tried_again_later() {
         let (mut records, mut now) = (Records::default(), crate::runtime::now());
         let is_free = |records: &mut Records, now| {
-            let is_free = records.claim(&[7], now);
-            records.claimed.clear();
+            let is_free = records.bypass(&[7], now);
+            records.bypassed.clear();
             is_free
         };
         for _ in 0..HOT / MET {
@@ -183,8 +183,8 @@ mod tests {
         for _ in 0..100 {
             records.met(7, now);
             (0..MET).for_each(|_| records.alone(7));
-            assert!(records.claim(&[7], now));
-            records.claimed.clear();
+            assert!(records.bypass(&[7], now));
+            records.bypassed.clear();
         }
         assert!(records.warm.is_empty());
     }

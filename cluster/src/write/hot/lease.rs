@@ -8,7 +8,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{mpsc, oneshot};
 
-use super::contention::{Claim, Contention};
+use super::contention::{Bypass, Contention};
 use super::queue::{Contents, Groups, Step};
 use crate::mutex::Mutex;
 use crate::runtime;
@@ -53,9 +53,9 @@ impl HotRecords {
     }
 
     /// Permission to change these records without a lease, if one is hardly worth its cost.
-    pub(crate) fn spare(&self, keys: &BTreeSet<RecordKey>) -> Option<Claim> {
-        let claim = self.contention.claim(keys.clone())?;
-        if self.groups.lock().concern(keys) { None } else { Some(claim) }
+    pub(crate) fn bypass(&self, keys: &BTreeSet<RecordKey>) -> Option<Bypass> {
+        let bypass = self.contention.bypass(keys.clone())?;
+        if self.groups.lock().concern(keys) { None } else { Some(bypass) }
     }
 
     /// Waits for a lease on all of these records. `None`: the leader grants none, or not before the deadline.

@@ -12,7 +12,7 @@
 //! content, what each transaction is based on: if one of a group fails, later ones that are based on it fail too,
 //! and run again.
 
-pub(crate) use contention::Claim;
+pub(crate) use contention::Bypass;
 pub(crate) use lease::{HotRecords, Lease};
 pub(crate) mod contention;
 pub(crate) mod lease;

@@ -1,6 +1,8 @@
 //! Backups of running clusters, and their restore in other clusters.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
+mod failed_restores;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -43,7 +45,7 @@ async fn elsewhere(nodes: usize) -> TestCluster {
     for at in 0..nodes {
         let at = cluster.add(&format!("restored-{at}@elsewhere"));
         match at {
-            0 => cluster.found(at).await.unwrap(),
+            0 => cluster.start_alone(at).await.unwrap(),
             _ => cluster.start_joining(at, 0).await.unwrap(),
         }
     }
@@ -334,82 +336,6 @@ async fn a_table_is_replaced_while_others_read_and_write_it() {
     cluster.wait_equal_copies().await;
     let held = contents(&cluster[2].node().store_view().unwrap());
     assert_eq!(held["disc_word"], contents_of(&report)["disc_word"]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_foreign_newer_or_short_file_is_refused_and_nothing_changes() {
-    let cluster = TestCluster::start(1).await;
-    cluster.create::<DiscWord>().await;
-    let node = cluster[0].node();
-    fill_words(node, 200).await;
-    let dir = tempfile::tempdir().unwrap();
-    let good = dir.path().join("good.backup");
-    node.backup(&good, &all()).await.unwrap();
-    let bytes = std::fs::read(&good).unwrap();
-    let mut flipped = bytes.clone();
-    let middle = flipped.len() / 2;
-    flipped[middle] ^= 4;
-    let mut newer = bytes.clone();
-    newer[8] = 2;
-    let crc = crc32c::crc32c(&newer[..12]).to_le_bytes();
-    newer[12..16].copy_from_slice(&crc);
-    let cases = [
-        ("damaged", flipped, "is damaged at byte"),
-        ("short", bytes[..bytes.len() - 5].to_vec(), "was cut short"),
-        ("newer", newer, "format version 2"),
-        ("foreign", b"{\"key\":\"a\",\"word\":\"b\"}\n".to_vec(), "no tabularaft backup"),
-        ("empty", Vec::new(), "no tabularaft backup"),
-    ];
-    let before = node.store_view().unwrap();
-    for (what, bytes, told) in cases {
-        let file = dir.path().join(what);
-        std::fs::write(&file, bytes).unwrap();
-        let refused = node.restore(&file, &replacing()).await.unwrap_err();
-        let said = refused.to_string();
-        assert!(said.contains(told) && said.contains(what), "{what}: {said}");
-        assert!(matches!(refused, BackupFailure::File(_)), "{refused:?}");
-    }
-    let missing = node.restore(dir.path().join("missing"), &defaults()).await.unwrap_err();
-    assert!(missing.to_string().contains("missing"), "{missing}");
-    let after = node.store_view().unwrap();
-    assert_eq!(after.schema(), before.schema());
-    assert_eq!(contents(&after), contents(&before));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_restore_shows_nothing_of_its_table_and_the_next_one_clears_up() {
-    let backed_up = BackedUp::words(20_000).await;
-    let cluster = elsewhere(3).await;
-    let restoring = backed_up.begin_restore(client(&cluster, 1).await).await;
-    restoring.abort();
-    assert!(restoring.await.unwrap_err().is_cancelled());
-    let node = cluster[0].node();
-    wait_for("the hidden table is there", PATIENCE, || {
-        let view = node.store_view().unwrap();
-        let hidden = view.table_named(&name("tabularaft_restoring.disc_word")).map(|copy| copy.len());
-        hidden.ok_or_else(|| "it is not".to_owned())
-    })
-    .await;
-    assert!(node.table::<DiscWord>().is_err(), "nothing of the table is visible");
-    let backup = node.backup(backed_up.dir.path().join("meanwhile.backup"), &all()).await.unwrap();
-    assert!(backup.tables.is_empty(), "what is being restored is in no backup");
-
-    node.restore(&backed_up.file, &defaults()).await.unwrap();
-    backed_up.is_held_by(&cluster).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restore_goes_on_under_another_leader() {
-    let backed_up = BackedUp::words(20_000).await;
-    let mut cluster = elsewhere(3).await;
-    let leader = cluster.wait_leader().await;
-    let asked = (leader + 1) % 3;
-    let restoring = backed_up.begin_restore(client(&cluster, asked).await).await;
-    cluster.kill(leader).await;
-    restoring.await.unwrap().unwrap();
-    cluster.restart(leader).await;
-    cluster.wait_ready().await;
-    backed_up.is_held_by(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
