@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tabularaft_schema::NodeName;
 use tokio::sync::Mutex;
 
@@ -293,13 +294,18 @@ impl AdminClient {
         }
     }
 
-    pub(crate) async fn ask(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
-        let deadline = runtime::now() + self.timeout;
-        let call = encode_call(request);
-        let (may_repeat, attempt) =
-            (|lost: &Lost| lost.may_repeat(request), || self.attempt(&call, deadline));
-        let answer = runtime::retry_until(deadline, RECONNECT_INTERVAL, may_repeat, attempt).await;
-        self.open_answer(&answer.map_err(|lost| lost.into_error(request))?)
+    pub(crate) fn ask<'a>(
+        &'a self,
+        request: &'a AdminRequest,
+    ) -> BoxFuture<'a, Result<AdminReply, AdminError>> {
+        Box::pin(async move {
+            let deadline = runtime::now() + self.timeout;
+            let call = encode_call(request);
+            let (may_repeat, attempt) =
+                (|lost: &Lost| lost.may_repeat(request), || self.attempt(&call, deadline));
+            let answer = runtime::retry_until(deadline, RECONNECT_INTERVAL, may_repeat, attempt).await;
+            self.open_answer(&answer.map_err(|lost| lost.into_error(request))?)
+        })
     }
 
     /// One attempt, over a new connection if the old one has ended.
@@ -388,18 +394,20 @@ fn encode_call(request: &AdminRequest) -> Bytes {
     call.expect("only I/O and unsized sequences fail, and there are none")
 }
 
-async fn open(address: &str, config: &TransportConfig) -> Result<Connection, AdminError> {
-    let hello = Hello {
-        feature_level: FEATURE_LEVEL,
-        // An operator's tool belongs to no cluster and talks to any.
-        cluster_name: String::new(),
-        cluster_id: None,
-        from: PeerIdentity::client(),
-        role: Role::Client,
-        lane: Lane::Calls,
-        wants: None,
-    };
-    Connection::open(address, hello, config).await.map_err(|error| unreachable(&error))
+fn open<'a>(address: &'a str, config: &'a TransportConfig) -> BoxFuture<'a, Result<Connection, AdminError>> {
+    Box::pin(async move {
+        let hello = Hello {
+            feature_level: FEATURE_LEVEL,
+            // An operator's tool belongs to no cluster and talks to any.
+            cluster_name: String::new(),
+            cluster_id: None,
+            from: PeerIdentity::client(),
+            role: Role::Client,
+            lane: Lane::Calls,
+            wants: None,
+        };
+        Connection::open(address, hello, config).await.map_err(|error| unreachable(&error))
+    })
 }
 
 fn unreachable(error: &ConnectError) -> AdminError {

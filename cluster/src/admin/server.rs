@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tabularaft_schema::SchemaChange;
 
 use super::backups::{self, HeldBackup};
@@ -64,50 +65,54 @@ pub(crate) async fn serve(node: &Arc<NodeShared>, request: &[u8]) -> Bytes {
 }
 
 /// Answers one request.
-pub(crate) async fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> AdminResult {
-    use AdminRequest as Ask;
-    if !matches!(request, Ask::Progress { .. }) {
-        let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);
-        while node.replica().is_none() && runtime::now() < deadline {
-            runtime::sleep(runtime::ms(10)).await;
+pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture<'_, AdminResult> {
+    Box::pin(async move {
+        use AdminRequest as Ask;
+        if !matches!(request, Ask::Progress { .. }) {
+            let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);
+            while node.replica().is_none() && runtime::now() < deadline {
+                runtime::sleep(runtime::ms(10)).await;
+            }
         }
-    }
-    match request {
-        Ask::Status => status::cluster(node).await.map(AdminReply::Status),
-        Ask::Recoveries => status::recoveries(node).map(AdminReply::Recoveries),
-        Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
-        Ask::Leave => members::leave(node),
-        Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),
-        Ask::MayVote { name, may_vote } => members::let_vote(node, name, may_vote),
-        Ask::TableList => status::tables(node).map(AdminReply::Tables),
-        Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
-        Ask::TableCreate { def } => table_changes::create(node, def).await,
-        Ask::TableCreateReserved { def } => table_changes::create_reserved(node, def).await,
-        Ask::TableDrop { table } => changed(node, SchemaChange::DropTable(table)).await,
-        Ask::TableClear { table } => table_changes::clear(node, &table).await,
-        Ask::TableRename { table, to } => changed(node, SchemaChange::RenameTable { from: table, to }).await,
-        Ask::TableSet { table, options } => table_changes::set_options(node, table, options).await,
-        Ask::TableCopyMode { table, mode } => table_changes::set_copy_mode(node, table, mode),
-        Ask::TableTransform { table, shape, now } => table_changes::transform(node, table, shape, now),
-        Ask::FormerShapes { table } => table_changes::former_shapes(node, &table),
-        Ask::CopyTable { table, to, from, mode } => table_changes::copy(node, table, to, from, mode),
-        Ask::MoveCopy { table, from, to } => table_changes::move_copy(node, table, from, to),
-        Ask::DeleteCopy { table, on } => table_changes::delete_copy(node, table, on),
-        Ask::IndexAdd { table, index } => indexes::add(node, table, index),
-        Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
-        Ask::IndexList { table } => indexes::list(node, &table),
-        Ask::PutMany { table, records } => records::put_many(node, &table, records).await,
-        Ask::Get { table, key, read } => records::get(node, &table, &key, read).await,
-        Ask::Delete { table, key } => records::delete(node, &table, key).await,
-        Ask::Scan(scan) => records::scan(node, scan).await,
-        Ask::Explain(scan) => records::explain(node, &scan),
-        Ask::Watch(request) => watch::watch(node, request).await,
-        Ask::Verify { content } => verify::start(node, content),
-        Ask::Progress { operation } => node.admin.operations.answer(operation),
-        Ask::BackupBegin { tables, read } => backups::begin(node, tables, read).await,
-        Ask::BackupRead { backup, part } => backups::read(node, backup, part).await,
-        Ask::BackupEnd { backup } => backups::end(node, backup),
-        Ask::ContentDigest { table } => backups::content_digest(node, &table).await,
-        Ask::SwapTables { swaps, empty } => backups::swap(node, &swaps, empty).await,
-    }
+        match request {
+            Ask::Status => status::cluster(node).await.map(AdminReply::Status),
+            Ask::Recoveries => status::recoveries(node).map(AdminReply::Recoveries),
+            Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
+            Ask::Leave => members::leave(node),
+            Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),
+            Ask::MayVote { name, may_vote } => members::let_vote(node, name, may_vote),
+            Ask::TableList => status::tables(node).map(AdminReply::Tables),
+            Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
+            Ask::TableCreate { def } => table_changes::create(node, def).await,
+            Ask::TableCreateReserved { def } => table_changes::create_reserved(node, def).await,
+            Ask::TableDrop { table } => changed(node, SchemaChange::DropTable(table)).await,
+            Ask::TableClear { table } => table_changes::clear(node, &table).await,
+            Ask::TableRename { table, to } => {
+                changed(node, SchemaChange::RenameTable { from: table, to }).await
+            }
+            Ask::TableSet { table, options } => table_changes::set_options(node, table, options).await,
+            Ask::TableCopyMode { table, mode } => table_changes::set_copy_mode(node, table, mode),
+            Ask::TableTransform { table, shape, now } => table_changes::transform(node, table, shape, now),
+            Ask::FormerShapes { table } => table_changes::former_shapes(node, &table),
+            Ask::CopyTable { table, to, from, mode } => table_changes::copy(node, table, to, from, mode),
+            Ask::MoveCopy { table, from, to } => table_changes::move_copy(node, table, from, to),
+            Ask::DeleteCopy { table, on } => table_changes::delete_copy(node, table, on),
+            Ask::IndexAdd { table, index } => indexes::add(node, table, index),
+            Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
+            Ask::IndexList { table } => indexes::list(node, &table),
+            Ask::PutMany { table, records } => records::put_many(node, &table, records).await,
+            Ask::Get { table, key, read } => records::get(node, &table, &key, read).await,
+            Ask::Delete { table, key } => records::delete(node, &table, key).await,
+            Ask::Scan(scan) => records::scan(node, scan).await,
+            Ask::Explain(scan) => records::explain(node, &scan),
+            Ask::Watch(request) => watch::watch(node, request).await,
+            Ask::Verify { content } => verify::start(node, content),
+            Ask::Progress { operation } => node.admin.operations.answer(operation),
+            Ask::BackupBegin { tables, read } => backups::begin(node, tables, read).await,
+            Ask::BackupRead { backup, part } => backups::read(node, backup, part).await,
+            Ask::BackupEnd { backup } => backups::end(node, backup),
+            Ask::ContentDigest { table } => backups::content_digest(node, &table).await,
+            Ask::SwapTables { swaps, empty } => backups::swap(node, &swaps, empty).await,
+        }
+    })
 }

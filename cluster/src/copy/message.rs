@@ -31,7 +31,7 @@ pub(crate) enum BulkAnswer {
     Opened {
         token: u64,
         at: LogIndex,
-        image: Bytes,
+        meta: Bytes,
         tables: Vec<OfferedTable>,
     },
     /// `chunk` contains its own checksum; `next` is the cursor of the next chunk, or `None` after the last one.

@@ -45,7 +45,7 @@ pub(crate) struct OpenedCopy {
     /// The index of the view.
     pub(crate) at: LogIndex,
     /// Schema, members and windows as of the view.
-    pub(crate) image: Bytes,
+    pub(crate) meta: Bytes,
     pub(crate) tables: Vec<OfferedTable>,
 }
 
@@ -60,8 +60,8 @@ impl OpenedCopy {
     ) -> Result<Self, CopyError> {
         let address = address.to_owned();
         match call(&peers, &address, &BulkCall::Open { group: GROUP, at_least, term }, SLOW_CALL).await? {
-            BulkAnswer::Opened { token, at, image, tables } => {
-                Ok(Self { peers, address, token, at, image, tables })
+            BulkAnswer::Opened { token, at, meta, tables } => {
+                Ok(Self { peers, address, token, at, meta, tables })
             }
             other => Err(unexpected(&address, other)),
         }
@@ -114,8 +114,8 @@ impl OpenedCopy {
         store: &Arc<Store>,
         on_progress: &(dyn Fn(&TableName, Progress) + Send + Sync),
     ) -> Result<Staging, CopyError> {
-        let (opened, image) = (Arc::clone(store), self.image.clone());
-        let mut staging = blocking(move || opened.begin_install(&image)).await?;
+        let (opened, meta) = (Arc::clone(store), self.meta.clone());
+        let mut staging = blocking(move || opened.begin_install(&meta)).await?;
         for held in staging.tables() {
             let Some(offered) = self.offers(held.id) else { continue };
             let on_progress = |progress| on_progress(&held.def.name, progress);

@@ -89,7 +89,7 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
     BulkAnswer::Opened {
         token,
         at: view.applied_index(),
-        image: view.snapshot_meta(),
+        meta: view.snapshot_meta(),
         tables: OfferedTable::of(&view),
     }
 }

@@ -60,33 +60,35 @@ impl Joining {
 }
 
 /// Joins the cluster of `peer`.
-pub(crate) async fn join(
-    node: &Arc<NodeShared>,
-    peer: &str,
+pub(crate) fn join<'a>(
+    node: &'a Arc<NodeShared>,
+    peer: &'a str,
     local_data: LocalData,
     reason: Reason,
-) -> Result<Joined, JoinError> {
-    let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(JoinError::Busy) };
-    if node.is_stopping() {
-        return Err(JoinError::Stopped);
-    }
-    node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
-    let copies = declared_copies(node)?;
-    let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
-    // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
-    let holdings = if reason == Reason::Rejoin { Vec::new() } else { local_holdings(node) };
-    if local_data == LocalData::Refuse && !holdings.is_empty() {
-        return Err(JoinError::WouldDiscardData { tables: holdings });
-    }
-    let exports = local_data == LocalData::Export && !holdings.is_empty();
-    let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports };
-    let node = Arc::clone(node);
-    let change: BoxFuture<'static, _> = Box::pin(async move {
-        let joined = run_join(&node, joining).await;
-        drop(cycle);
-        joined
-    });
-    tokio::spawn(change).await.unwrap_or(Err(JoinError::Stopped))
+) -> BoxFuture<'a, Result<Joined, JoinError>> {
+    Box::pin(async move {
+        let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(JoinError::Busy) };
+        if node.is_stopping() {
+            return Err(JoinError::Stopped);
+        }
+        node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
+        let copies = declared_copies(node)?;
+        let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
+        // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
+        let holdings = if reason == Reason::Rejoin { Vec::new() } else { local_holdings(node) };
+        if local_data == LocalData::Refuse && !holdings.is_empty() {
+            return Err(JoinError::WouldDiscardData { tables: holdings });
+        }
+        let exports = local_data == LocalData::Export && !holdings.is_empty();
+        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports };
+        let node = Arc::clone(node);
+        let change: BoxFuture<'static, _> = Box::pin(async move {
+            let joined = run_join(&node, joining).await;
+            drop(cycle);
+            joined
+        });
+        tokio::spawn(change).await.unwrap_or(Err(JoinError::Stopped))
+    })
 }
 
 /// Runs a join from the prepare hooks on, and completes it even if the caller no longer waits for it.

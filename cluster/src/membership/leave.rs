@@ -22,19 +22,21 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const GIVE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Leaves the cluster: the leader removes this node, which then founds a new, empty cluster of its own.
-pub(crate) async fn leave(node: &Arc<NodeShared>) -> Result<(), LeaveError> {
-    let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(LeaveError::Busy) };
-    let replica = node.replica().filter(|_| !node.is_stopping()).ok_or(LeaveError::NotInCluster)?;
-    if replica.store.view().system().members.len() <= 1 {
-        return Err(LeaveError::NotInCluster);
-    }
-    let node = Arc::clone(node);
-    let change: BoxFuture<'static, _> = Box::pin(async move {
-        let left = go(&node, replica).await;
-        drop(cycle);
-        left
-    });
-    tokio::spawn(change).await.unwrap_or_else(|error| Err(LeaveError::NotDone(error.to_string())))
+pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), LeaveError>> {
+    Box::pin(async move {
+        let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(LeaveError::Busy) };
+        let replica = node.replica().filter(|_| !node.is_stopping()).ok_or(LeaveError::NotInCluster)?;
+        if replica.store.view().system().members.len() <= 1 {
+            return Err(LeaveError::NotInCluster);
+        }
+        let node = Arc::clone(node);
+        let change: BoxFuture<'static, _> = Box::pin(async move {
+            let left = go(&node, replica).await;
+            drop(cycle);
+            left
+        });
+        tokio::spawn(change).await.unwrap_or_else(|error| Err(LeaveError::NotDone(error.to_string())))
+    })
 }
 
 /// Completes what it has begun, even if the caller no longer waits for it.
@@ -104,28 +106,32 @@ async fn bootstrap_with_retries(node: &Arc<NodeShared>) -> bool {
 }
 
 /// Removes another member.
-pub(crate) async fn remove_member(
-    node: &Arc<NodeShared>,
-    name: &NodeName,
+pub(crate) fn remove_member<'a>(
+    node: &'a Arc<NodeShared>,
+    name: &'a NodeName,
     options: RemoveOptions,
-) -> Result<Removed, LeaveError> {
-    if *name == node.name {
-        return Ok(Removed::Ignored);
-    }
-    let (replica, id) = member(node, name)?;
-    ask_own_leader(&replica, &Call::Remove { node: id, options }, CHANGE_TIMEOUT).await?;
-    Ok(Removed::Removed)
+) -> BoxFuture<'a, Result<Removed, LeaveError>> {
+    Box::pin(async move {
+        if *name == node.name {
+            return Ok(Removed::Ignored);
+        }
+        let (replica, id) = member(node, name)?;
+        ask_own_leader(&replica, &Call::Remove { node: id, options }, CHANGE_TIMEOUT).await?;
+        Ok(Removed::Removed)
+    })
 }
 
 /// Sets whether a member may be a voter.
-pub(crate) async fn let_vote(
-    node: &Arc<NodeShared>,
-    name: &NodeName,
+pub(crate) fn let_vote<'a>(
+    node: &'a Arc<NodeShared>,
+    name: &'a NodeName,
     may_vote: bool,
-) -> Result<(), LeaveError> {
-    let (replica, id) = member(node, name)?;
-    ask_own_leader(&replica, &Call::MayVote { node: id, may_vote }, CHANGE_TIMEOUT).await?;
-    Ok(())
+) -> BoxFuture<'a, Result<(), LeaveError>> {
+    Box::pin(async move {
+        let (replica, id) = member(node, name)?;
+        ask_own_leader(&replica, &Call::MayVote { node: id, may_vote }, CHANGE_TIMEOUT).await?;
+        Ok(())
+    })
 }
 
 /// A diskless node never restarts under its id. So it gives its vote back before it stops, or the other voters

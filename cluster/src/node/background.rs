@@ -67,15 +67,17 @@ const TASKS: [(&str, When, Run); 18] = [
 
 impl NodeShared {
     /// Starts Raft and its tasks. A node that does not campaign still votes, and waits for another to be elected.
-    pub(crate) async fn start_raft(
-        self: &Arc<Self>,
-        replica: &Arc<Replica>,
+    pub(crate) fn start_raft<'a>(
+        self: &'a Arc<Self>,
+        replica: &'a Arc<Replica>,
         campaigns: bool,
-    ) -> Result<(), StartError> {
-        if replica.start_raft(campaigns).await? {
-            self.spawn_tasks(replica, &[When::Raft, When::Leading]);
-        }
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), StartError>> {
+        Box::pin(async move {
+            if replica.start_raft(campaigns).await? {
+                self.spawn_tasks(replica, &[When::Raft, When::Leading]);
+            }
+            Ok(())
+        })
     }
 
     /// Starts the tasks that run from now on.

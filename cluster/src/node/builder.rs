@@ -152,6 +152,16 @@ impl NodeBuilder {
     /// Dropping the future stops the node in the background. The data directory and the address are free once it
     /// has stopped. A membership change that was begun is undone, at the latest by the next start.
     pub async fn start(self) -> Result<Node, StartError> {
+        self.start_boxed().await
+    }
+
+    /// The body of an `async fn` is compiled again in each crate that awaits it, and this one reaches the whole
+    /// node. Behind a box it is compiled once; see decision 0030.
+    fn start_boxed(self) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(self.open())
+    }
+
+    async fn open(self) -> Result<Node, StartError> {
         self.config.validate()?;
         let name: NodeName = self.name.parse()?;
         if let Some(address) = &self.advertise {

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use tabularaft_schema::{CopyMode, NodeName, Record, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
@@ -275,8 +276,10 @@ impl NodeShared {
         Ok(self.write_op(Op::Schema(change)).await?.index)
     }
 
-    pub(crate) async fn write_op(&self, op: Op) -> Result<Committed, WriteError> {
-        self.write(Request::one(op), runtime::now() + self.config.write_timeout()).await
+    pub(crate) fn write_op(&self, op: Op) -> BoxFuture<'_, Result<Committed, WriteError>> {
+        Box::pin(
+            async move { self.write(Request::one(op), runtime::now() + self.config.write_timeout()).await },
+        )
     }
 
     /// Writes, and retries while the leader is still loading the table, or building an index that the write needs.

@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
 use tabularaft_store::MemberChange;
 
@@ -52,55 +53,57 @@ impl NodeShared {
 
     /// Begins an incarnation on the data of the last one, and participates in Raft as soon as that is safe. A
     /// diskless node continues with the data of its `former` replica.
-    pub(crate) async fn start_replica(
-        self: &Arc<Self>,
-        former: Option<&Replica>,
-    ) -> Result<Arc<Replica>, StartError> {
-        let opened = match former {
-            Some(former) => self.storage.continue_in_memory(former)?,
-            None => {
-                let node = Arc::clone(self);
-                let opened = runtime::blocking(move || node.storage.begin_incarnation()).await;
-                opened.map_err(|error| StartError::Raft(error.to_string()))??
+    pub(crate) fn start_replica<'a>(
+        self: &'a Arc<Self>,
+        former: Option<&'a Replica>,
+    ) -> BoxFuture<'a, Result<Arc<Replica>, StartError>> {
+        Box::pin(async move {
+            let opened = match former {
+                Some(former) => self.storage.continue_in_memory(former)?,
+                None => {
+                    let node = Arc::clone(self);
+                    let opened = runtime::blocking(move || node.storage.begin_incarnation()).await;
+                    opened.map_err(|error| StartError::Raft(error.to_string()))??
+                }
+            };
+            let machine_crashed = opened.machine_crashed;
+            let replica = self.open_replica(opened);
+            let identity = self.storage.identity();
+            if let Some(term) = identity.as_ref().and_then(|identity| identity.outdated) {
+                let voted = crate::raft::vote_only_after(&replica.log, replica.node(), term).await;
+                voted.map_err(|error| StartError::Raft(error.to_string()))?;
             }
-        };
-        let machine_crashed = opened.machine_crashed;
-        let replica = self.open_replica(opened);
-        let identity = self.storage.identity();
-        if let Some(term) = identity.as_ref().and_then(|identity| identity.outdated) {
-            let voted = crate::raft::vote_only_after(&replica.log, replica.node(), term).await;
-            voted.map_err(|error| StartError::Raft(error.to_string()))?;
-        }
-        // The replay comes first, so that the members in the log are known before any of them is asked.
-        replica.replay().await?;
-        if let Some(removal) = identity.and_then(|identity| identity.removed) {
-            tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
-            replica.note_removal(removal.reason);
-        }
-        self.set_replica(Some(Arc::clone(&replica)));
-        if replica.removal().is_some() {
-            return Ok(replica);
-        }
-        if machine_crashed {
-            replica.crash_state.note_crash();
-        }
-        if !incarnation_check::passes_at_start(self, &replica).await {
-            // The node does not announce itself until a member has confirmed its incarnation.
-            self.spawn_tasks(&replica, &[When::HeldBack]);
-            return Ok(replica);
-        }
-        if machine_crashed {
-            tracing::warn!(
-                "this machine crashed or its disk failed: acknowledged entries may be lost, so this node does not vote yet"
-            );
-            replica.spawn(crash_rejoin::resolve(Arc::downgrade(self), Arc::downgrade(&replica)));
-        } else {
-            self.start_raft(&replica, true).await?;
-            replica.announce();
-        }
-        self.start_member_tasks(&replica);
-        self.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
-        Ok(replica)
+            // The replay comes first, so that the members in the log are known before any of them is asked.
+            replica.replay().await?;
+            if let Some(removal) = identity.and_then(|identity| identity.removed) {
+                tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
+                replica.note_removal(removal.reason);
+            }
+            self.set_replica(Some(Arc::clone(&replica)));
+            if replica.removal().is_some() {
+                return Ok(replica);
+            }
+            if machine_crashed {
+                replica.crash_state.note_crash();
+            }
+            if !incarnation_check::passes_at_start(self, &replica).await {
+                // The node does not announce itself until a member has confirmed its incarnation.
+                self.spawn_tasks(&replica, &[When::HeldBack]);
+                return Ok(replica);
+            }
+            if machine_crashed {
+                tracing::warn!(
+                    "this machine crashed or its disk failed: acknowledged entries may be lost, so this node does not vote yet"
+                );
+                replica.spawn(crash_rejoin::resolve(Arc::downgrade(self), Arc::downgrade(&replica)));
+            } else {
+                self.start_raft(&replica, true).await?;
+                replica.announce();
+            }
+            self.start_member_tasks(&replica);
+            self.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
+            Ok(replica)
+        })
     }
 
     /// Starts the background tasks of a replica that serves as a member.

@@ -19,13 +19,15 @@ const RETRY_MAX: Duration = Duration::from_secs(10);
 
 impl NodeShared {
     /// Stops the node for good, in a task of its own: dropping the caller's future does not leave it half stopped.
-    pub(crate) async fn shutdown(self: &Arc<Self>) {
-        self.stopping.send_replace(true);
-        let node = Arc::clone(self);
-        let stop: BoxFuture<'static, ()> = Box::pin(async move { node.stop().await });
-        if let Err(error) = tokio::spawn(stop).await {
-            tracing::error!(%error, "the node did not stop in order");
-        }
+    pub(crate) fn shutdown(self: &Arc<Self>) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.stopping.send_replace(true);
+            let node = Arc::clone(self);
+            let stop: BoxFuture<'static, ()> = Box::pin(async move { node.stop().await });
+            if let Err(error) = tokio::spawn(stop).await {
+                tracing::error!(%error, "the node did not stop in order");
+            }
+        })
     }
 
     async fn stop(&self) {

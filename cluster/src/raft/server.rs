@@ -91,7 +91,7 @@ async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
     }
     if restored_log.outdated_in().is_some() {
         // The node neither votes nor acknowledges until it has rejoined.
-        return send(reply, &RaftAnswer::Stopped);
+        return reply.send_encoded(&RaftAnswer::Stopped);
     }
     let answer = match message {
         RaftMessage::Append { request, report } => {

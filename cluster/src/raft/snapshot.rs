@@ -31,7 +31,7 @@ pub(crate) struct SnapshotOffer {
     /// The leader's address, to copy from, and the token of the view it holds.
     address: String,
     token: u64,
-    image: Bytes,
+    meta: Bytes,
     tables: Vec<OfferedTable>,
 }
 
@@ -71,7 +71,7 @@ pub(super) async fn offer(
         last_membership: snapshot.meta.last_membership,
         address: offering.address,
         token,
-        image: view.snapshot_meta(),
+        meta: view.snapshot_meta(),
         tables: OfferedTable::of(&view),
     };
     drop(view);
@@ -152,8 +152,8 @@ impl RaftHandle {
         self.restored_log.note_leader(offer.vote.leader_id.term, None);
         let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
         let peers = Arc::clone(&replica.peers);
-        let SnapshotOffer { address, token, image, tables, .. } = offer;
-        let copy = OpenedCopy { peers, address, token, at, image, tables };
+        let SnapshotOffer { address, token, meta, tables, .. } = offer;
+        let copy = OpenedCopy { peers, address, token, at, meta, tables };
         let staging =
             copy.fetch_store(&replica.store, &|_, _| {}).await.map_err(|error| error.to_string())?;
         let snapshot = Snapshot {

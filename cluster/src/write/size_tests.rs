@@ -10,8 +10,8 @@ use super::decide::Decider;
 use super::pending_effects::Rules;
 use super::rejection::Rejection;
 use super::request::{Op, Request};
-use super::update::{Change, Combine, Delta};
-use crate::tables::functions::{Function, Update};
+use super::update::{Update, Combine, Delta};
+use crate::tables::functions::{self, Function};
 
 const RECORD_BYTES_MAX: usize = 600;
 const EFFECTS_BYTES_MAX: usize = 4_000;
@@ -35,7 +35,7 @@ struct Item {
 }
 
 static RESIZE: Function<Item, (u64, usize), ()> =
-    Function::new("resize", |_, (id, bytes)| Ok(Update::put(item(id, bytes), ())));
+    Function::new("resize", |_, (id, bytes)| Ok(functions::Update::put(item(id, bytes), ())));
 crate::register_function!(RESIZE);
 
 fn item(id: u64, bytes: usize) -> Item {
@@ -69,15 +69,15 @@ fn record_op() -> impl Strategy<Value = Op> {
             }
             2 => Op::DeleteIfUnchanged { table, records: vec![(key, 3)] },
             3..=5 => Op::Delete { table, key },
-            6..=8 => update(Change::Append { field: 2, item: encoded(&"x"), otherwise }),
-            9..=11 => update(Change::Combine {
+            6..=8 => update(Update::Append { field: 2, item: encoded(&"x"), otherwise }),
+            9..=11 => update(Update::Combine {
                 field: 1,
                 how: Combine::Add,
                 number: Delta::Integer(100),
                 otherwise,
             }),
             12..=14 => {
-                update(Change::Call { function: "resize".to_owned(), argument: encoded(&(id, bytes)) })
+                update(Update::Call { function: "resize".to_owned(), argument: encoded(&(id, bytes)) })
             }
             _ => Op::Put { table, key, value },
         }
