@@ -48,12 +48,19 @@ pub(crate) struct StorageSeams {
     /// `None`: the kernel's.
     pub(crate) boot_id: Option<String>,
     /// Lets a node vote after a crash of its machine, only for the test that shows the loss that follows.
+    #[cfg(any(test, feature = "test-hooks"))]
     pub(crate) forget_crashes: bool,
 }
 
 impl Default for StorageSeams {
     fn default() -> Self {
-        Self { disk: Arc::new(OsFiles), threads: Arc::new(OsThreads), boot_id: None, forget_crashes: false }
+        Self {
+            disk: Arc::new(OsFiles),
+            threads: Arc::new(OsThreads),
+            boot_id: None,
+            #[cfg(any(test, feature = "test-hooks"))]
+            forget_crashes: false,
+        }
     }
 }
 
@@ -189,7 +196,7 @@ impl NodeStorage {
             None => count_start(identity),
         }
         let (changed, storage) = watch::channel(());
-        let StorageSeams { disk, threads, forget_crashes, .. } = self.seams.clone();
+        let StorageSeams { disk, threads, .. } = self.seams.clone();
         let options = LogOptions {
             machine_crashed,
             files: Arc::clone(&disk),
@@ -219,7 +226,9 @@ impl NodeStorage {
             on_change: Some(Arc::new(move || changed.send_replace(()))),
             ..StoreOptions::new(self.name.clone())
         })?;
-        let may_have_forgotten = machine_crashed && !forget_crashes && !identity.founding;
+        let may_have_forgotten = machine_crashed && !identity.founding;
+        #[cfg(any(test, feature = "test-hooks"))]
+        let may_have_forgotten = may_have_forgotten && !self.seams.forget_crashes;
         let incarnation = identity.incarnation();
         Ok(Opened { store, log, storage, incarnation, machine_crashed: may_have_forgotten })
     }

@@ -10,7 +10,7 @@ use super::decide::Decider;
 use super::pending_effects::Rules;
 use super::rejection::Rejection;
 use super::request::{Op, Request};
-use super::update::{Update, Combine, Delta};
+use super::update::{Combine, Delta, Update};
 use crate::tables::functions::{self, Function};
 
 const RECORD_BYTES_MAX: usize = 600;

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use tabularaft::simulation::Mutation;
 
-use super::clock;
 use super::event_counts::EventCounts;
+use super::log_output;
 use super::mutations::{MUTATIONS, SEEDS_MAX, hunt, mutation_named};
 use super::run::{Failure, Plan, Report};
 
@@ -43,7 +43,7 @@ pub fn command(arguments: Vec<String>) -> ExitCode {
         return ExitCode::from(2);
     };
     if let Some(filter) = &wish.log {
-        clock::print_log(filter);
+        log_output::print_log(filter);
     }
     let ran = match wish.mutations.is_empty() {
         true => run(&wish),

@@ -80,14 +80,14 @@ fn put_back(seed: u64, restarts: bool, bug: Option<Mutation>) -> Vec<String> {
     if let Some(bug) = bug {
         simulation::mutate(bug);
     }
-    let copy = world.machine(COPIED).disc.copy();
+    let copy = world.machine(COPIED).disk.copy();
     if restarts {
         world.machine(COPIED).kill();
         restart(&mut world, COPIED);
     }
     write(&mut world, COPIED, "forgotten", 50);
     world.machine(COPIED).kill();
-    world.machine(COPIED).disc.put_back(&copy);
+    world.machine(COPIED).disk.put_back(&copy);
     restart(&mut world, COPIED);
     let acknowledged = write(&mut world, COPIED, "after", 50);
     if bug.is_none() {
@@ -123,10 +123,10 @@ fn a_node_whose_data_was_put_back_comes_back_as_a_new_member_and_acknowledges_no
 fn a_restored_directory_is_detected_although_the_leader_does_not_answer_at_the_start() {
     for seed in 0..3 {
         let mut world = formed(seed);
-        let copy = world.machine(COPIED).disc.copy();
+        let copy = world.machine(COPIED).disk.copy();
         let written = write(&mut world, COPIED, "after the backup", 20);
         world.machine(COPIED).kill();
-        world.machine(COPIED).disc.put_back(&copy);
+        world.machine(COPIED).disk.put_back(&copy);
         assert!(node(&world, 0).is_some_and(Node::is_leader));
         world.network.wires().block(0, COPIED);
         restart(&mut world, COPIED);
@@ -153,8 +153,8 @@ fn the_second_node_on_copied_data_is_refused_by_name_and_the_first_one_goes_on()
         if both_start_at_once {
             world.machine(COPIED).kill();
         }
-        let (copy, name) = (world.machine(COPIED).disc.copy(), world.machine(COPIED).name.clone());
-        world.machine(OTHER).disc.put_back(&copy);
+        let (copy, name) = (world.machine(COPIED).disk.copy(), world.machine(COPIED).name.clone());
+        world.machine(OTHER).disk.put_back(&copy);
         world.machine(OTHER).name = name;
         if both_start_at_once {
             restart(&mut world, COPIED);
@@ -180,7 +180,7 @@ fn when_the_data_of_all_nodes_is_put_back_they_start_with_what_they_had_then() {
     for seed in 0..3 {
         let mut world = formed(seed);
         assert!(world.wait(5_000, |world| (0..3).all(|host| serves(world, host))));
-        let copies: Vec<_> = (0..3).map(|host| world.machine(host).disc.copy()).collect();
+        let copies: Vec<_> = (0..3).map(|host| world.machine(host).disk.copy()).collect();
         for host in 0..3 {
             world.machine(host).kill();
             restart(&mut world, host);
@@ -188,7 +188,7 @@ fn when_the_data_of_all_nodes_is_put_back_they_start_with_what_they_had_then() {
         write(&mut world, COPIED, "forgotten", 20);
         for (host, copy) in copies.iter().enumerate() {
             world.machine(host).kill();
-            world.machine(host).disc.put_back(copy);
+            world.machine(host).disk.put_back(copy);
         }
         for host in 0..3 {
             restart(&mut world, host);
@@ -215,7 +215,7 @@ fn a_node_without_its_identity_file_does_not_start_and_keeps_its_data() {
     let mut world = formed(0);
     let identity = std::path::Path::new("/data/identity");
     world.machine(COPIED).kill();
-    world.machine(COPIED).disc.lose(identity);
+    world.machine(COPIED).disk.lose(identity);
     for join in [None, Some(0)] {
         world.start(COPIED, join);
         assert!(world.wait(5_000, |world| world.machines()[COPIED].start_error().is_some()));

@@ -24,7 +24,7 @@ pub(super) struct DataDirs {
 impl FleetState {
     /// Takes a backup of the machine's files.
     pub(super) fn copy_data(&mut self, host: Host) {
-        let copy = self.world.machine(host).disc.copy();
+        let copy = self.world.machine(host).disk.copy();
         self.data_dirs.copies.insert(host, copy);
     }
 
@@ -42,7 +42,7 @@ impl FleetState {
         self.tally.count("data directory put back");
         let machine = self.world.machine(host);
         machine.kill();
-        machine.disc.put_back(&copy);
+        machine.disk.put_back(&copy);
     }
 
     fn others_have_all_of(&self, host: Host) -> bool {
@@ -57,13 +57,13 @@ impl FleetState {
     /// Another machine, which is no member, starts on a copy of a running node's data. It must be refused by name.
     pub(super) fn clone_data(&mut self, of: Host, on: Host) {
         let name = self.name(of);
-        let copy = self.world.machine(of).disc.copy();
+        let copy = self.world.machine(of).disk.copy();
         // Two nodes with the same vote are unsafe until a member detects them, so all links are restored.
         self.world.network.wires().heal();
         self.world.network.wires().disturb(0, 0);
         let machine = self.world.machine(on);
         machine.kill();
-        machine.disc.put_back(&copy);
+        machine.disk.put_back(&copy);
         machine.name = name;
         let refused = counted(REFUSED);
         self.world.start(on, None);
@@ -74,7 +74,7 @@ impl FleetState {
     pub(super) fn end_clone(&mut self, on: Host) {
         let machine = self.world.machine(on);
         machine.kill();
-        machine.disc.wipe();
+        machine.disk.wipe();
         machine.name = machine.own_name();
     }
 
@@ -86,14 +86,14 @@ impl FleetState {
         }
         let machine = self.world.machine(host);
         machine.kill();
-        machine.disc.lose(Path::new(IDENTITY));
+        machine.disk.lose(Path::new(IDENTITY));
     }
 
     /// Acts as an operator who reads why a node does not start, and has it rebuilt from its peers.
     pub(super) fn rebuild_without_identity(&mut self, host: Host, why: &str) {
         if why.contains("`identity` is missing") {
             self.tally.count("start refused without an identity");
-            self.world.machine(host).disc.wipe();
+            self.world.machine(host).disk.wipe();
         }
     }
 }

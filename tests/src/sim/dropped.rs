@@ -319,7 +319,7 @@ fn a_node_whose_data_directory_fails_while_it_joins_runs_with_what_it_had_and_jo
             let context = format!("{times} failures after {after} steps");
             let mut world = formed(after, 3);
             writes(&mut world, OTHER, &context);
-            world.machine(OTHER).disc.fail_in_data_dir(after, times);
+            world.machine(OTHER).disk.fail_in_data_dir(after, times);
             let peer = world.machines()[0].address.to_string();
             let again = peer.clone();
             let joined =
@@ -337,7 +337,7 @@ fn a_node_whose_data_directory_fails_while_it_joins_runs_with_what_it_had_and_jo
                 assert!(kept, "{context}: its own data is gone");
             }
             writes(&mut world, OTHER, &context);
-            world.machine(OTHER).disc.fail_in_data_dir(0, 0);
+            world.machine(OTHER).disk.fail_in_data_dir(0, 0);
             if joined.is_err() {
                 let joined = in_time(&mut world, OTHER, |node| async move {
                     node.join_with(&again, LocalData::Discard).await
@@ -354,10 +354,10 @@ fn a_node_whose_data_directory_fails_while_it_leaves_leaves_in_the_end() {
     for after in 0..24 {
         let context = format!("failures after {after} steps");
         let mut world = formed(after, 4);
-        world.machine(OTHER).disc.fail_in_data_dir(after, 2);
+        world.machine(OTHER).disk.fail_in_data_dir(after, 2);
         let left = in_time(&mut world, OTHER, |node| async move { node.leave().await });
         assert!(world.wait(20_000, |world| runs(world, OTHER)), "{context}: {left:?}");
-        world.machine(OTHER).disc.fail_in_data_dir(0, 0);
+        world.machine(OTHER).disk.fail_in_data_dir(0, 0);
         if left.is_err() {
             let left = in_time(&mut world, OTHER, |node| async move { node.leave().await });
             assert!(left.is_ok(), "{context}: {left:?}");
@@ -376,14 +376,14 @@ fn a_node_whose_data_directory_fails_while_it_rejoins_rejoins_in_the_end() {
         let mut world = formed(after, 4);
         world.machine(OTHER).lose_power();
         world.machine(OTHER).power_up();
-        world.machine(OTHER).disc.fail_in_data_dir(after, 4);
+        world.machine(OTHER).disk.fail_in_data_dir(after, 4);
         world.start(OTHER, Some(0));
         let is_back = |world: &World| {
             let standing = node(world, OTHER).and_then(Node::standing);
             standing.is_some_and(|standing| standing.node > 4 && standing.failure.is_none())
         };
         assert!(world.wait(60_000, is_back), "{context}: {:?}", world.machines()[OTHER].start_error());
-        world.machine(OTHER).disc.fail_in_data_dir(0, 0);
+        world.machine(OTHER).disk.fail_in_data_dir(0, 0);
         writes(&mut world, OTHER, &context);
     }
 }

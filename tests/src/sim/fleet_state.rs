@@ -5,17 +5,14 @@ mod apply;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::simulation::{self, NodeFault};
-use tabularaft::{CopyMode, LocalData, Node, NodeName, RemoveOptions, TableDef, TableName};
+use tabularaft::{Node, NodeName};
 
 use super::client_log::ClientLog;
 use super::copy_modes::CopyModes;
 use super::data_dirs::DataDirs;
 use super::event_counts::EventCounts;
-use super::fault::Fault;
 use super::faults::Situation;
 use super::network::Host;
-use super::pace::Pace;
-use super::polled::polled;
 use super::ram_copies::RamCopies;
 use super::random::Random;
 use super::world::World;
@@ -139,7 +136,7 @@ impl FleetState {
     }
 
     fn is_losing_power(&self, host: Host) -> bool {
-        self.world.machines().get(host).is_some_and(|machine| machine.disc.is_losing_power())
+        self.world.machines().get(host).is_some_and(|machine| machine.disk.is_losing_power())
     }
 
     fn sound(&mut self) -> Option<Host> {
@@ -196,9 +193,9 @@ impl FleetState {
         simulation::clear(NodeFault::LosesRecords);
         for host in 0..self.world.machines().len() {
             let machine = self.world.machine(host);
-            machine.disc.set_full(false);
-            machine.disc.fail_next_sync(false);
-            machine.disc.fail_in_data_dir(0, 0);
+            machine.disk.set_full(false);
+            machine.disk.fail_next_sync(false);
+            machine.disk.fail_in_data_dir(0, 0);
             machine.slow_down(0);
             machine.resume();
             self.restart(host);

@@ -10,7 +10,7 @@ const STEPS_MAX: u64 = 400;
 
 /// A machine that has never run.
 fn new_machine(seed: u64) -> World {
-    World::new(seed, 1, fast())
+    super::marks::counting_world(seed, 1, fast())
 }
 
 /// Checks that the next start completes the founding: the node accepts writes.
@@ -47,7 +47,7 @@ fn a_founding_whose_process_is_killed_is_completed_by_the_next_start() {
 fn a_founding_whose_machine_loses_power_at_any_sync_is_completed_by_the_next_start() {
     for syncs in 0..STEPS_MAX {
         let mut world = new_machine(syncs);
-        world.machine(0).disc.lose_power_after(syncs);
+        world.machine(0).disk.lose_power_after(syncs);
         world.start(0, None);
         let is_over =
             world.wait(10_000, |world| node(world, 0).is_some() || !world.machines()[0].has_process());

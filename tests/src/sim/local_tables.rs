@@ -87,7 +87,7 @@ fn private_records_are_back_when_a_join_is_undone() {
     let mut undone = 0;
     for after in 0..40 {
         let mut world = formed(after);
-        world.machine(OTHER).disc.fail_in_data_dir(after, 2);
+        world.machine(OTHER).disk.fail_in_data_dir(after, 2);
         let joined = join(&mut world);
         assert!(world.wait(20_000, |world| node(world, OTHER).and_then(Node::incarnation).is_some()));
         let expected = if joined { (None, Some(0)) } else { (Some(1), None) };

@@ -7,10 +7,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Once;
 
+use tabularaft::NodeConfig;
 use tracing::{Event, Subscriber};
 use tracing_subscriber::layer::{Context, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer};
+
+use super::world::World;
 
 const TARGET: &str = "tabularaft::mark";
 
@@ -34,15 +37,16 @@ pub(super) fn filter(directives: &str) -> EnvFilter {
     EnvFilter::new(format!("{directives},{TARGET}=trace"))
 }
 
-/// Counts the marks of this thread from zero.
-pub(super) fn begin() {
+/// As [`World::new`], and counts the marks of its nodes from zero.
+pub(super) fn counting_world(seed: u64, machines: usize, config: NodeConfig) -> World {
     static SUBSCRIBE: Once = Once::new();
     // This fails if the log is printed: that subscriber counts, too.
     SUBSCRIBE.call_once(|| drop(tracing_subscriber::registry().with(filter("off")).with(Marks).try_init()));
     COUNTS.take();
+    World::new(seed, machines, config)
 }
 
-/// The marks since [`begin`], with their counts.
+/// The marks since [`counting_world`], with their counts.
 pub(super) fn counted() -> BTreeMap<&'static str, u64> {
     COUNTS.with_borrow(BTreeMap::clone)
 }

@@ -108,7 +108,7 @@ fn an_append_may_take_as_long_as_its_bytes_need() {
 
 #[test]
 fn a_cluster_forms_over_slow_links_and_replaces_its_leader() {
-    let mut world = World::new(4, 3, config());
+    let mut world = super::marks::counting_world(4, 3, config());
     narrow(&world);
     for host in HOSTS {
         world.start(host, (host > 0).then_some(0));

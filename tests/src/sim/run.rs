@@ -22,7 +22,6 @@ use super::network::Host;
 use super::oracle::{self, Holdings};
 use super::random::Random;
 use super::watchdog::{Watchdog, leases_are_gone};
-use super::world::World;
 
 /// How often the invariants are checked.
 const LOOK_EVERY_MS: u64 = 25;
@@ -155,7 +154,7 @@ impl Run {
         let keeps_log = Random::new(plan.seed, "log").once_in(6);
         let config = config(&mut random, keeps_log);
         let election_ms = config.election_ms;
-        let mut world = World::new(plan.seed, machines, config);
+        let mut world = super::marks::counting_world(plan.seed, machines, config);
         if Random::new(plan.seed, "learner").once_in(2) {
             world.learners.insert(LEARNER);
         }
@@ -400,7 +399,7 @@ impl Run {
         tally.add(self.stage.world.network.wires().tally());
         tally.add_all(&super::marks::counted());
         for machine in self.stage.world.machines() {
-            tally.add(&machine.disc.tally());
+            tally.add(&machine.disk.tally());
         }
         tally
     }

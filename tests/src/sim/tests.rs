@@ -37,7 +37,7 @@ pub(super) fn form_with_learner(seed: u64, learner: usize) -> World {
 
 /// As [`form_of`], with these settings.
 pub(super) fn form_with(seed: u64, nodes: usize, machines: usize, config: NodeConfig) -> World {
-    let mut world = World::new(seed, machines, config);
+    let mut world = super::marks::counting_world(seed, machines, config);
     world.start(0, None);
     assert!(world.wait(5_000, |world| world.nodes().count() == 1), "{:?}", world.machines()[0].start_error());
     for host in 1..nodes {

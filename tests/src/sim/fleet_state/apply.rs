@@ -1,23 +1,13 @@
 //! How each fault is applied to the simulated cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tabularaft::simulation::{self, NodeFault};
-use tabularaft::{CopyMode, LocalData, Node, NodeName, RemoveOptions, TableDef, TableName};
+use tabularaft::{CopyMode, LocalData, Node, RemoveOptions, TableDef, TableName};
 
 use super::FleetState;
-use crate::sim::client_log::ClientLog;
-use crate::sim::copy_modes::CopyModes;
-use crate::sim::data_dirs::DataDirs;
-use crate::sim::event_counts::EventCounts;
 use crate::sim::fault::Fault;
-use crate::sim::faults::Situation;
 use crate::sim::network::Host;
 use crate::sim::pace::Pace;
 use crate::sim::polled::polled;
-use crate::sim::ram_copies::RamCopies;
-use crate::sim::random::Random;
-use crate::sim::world::World;
 
 /// Changes of how a node holds a table.
 const COPIES: [(&str, CopyMode); 6] = [
@@ -39,14 +29,14 @@ impl FleetState {
         match fault {
             Fault::Kill(host) | Fault::KillJoiner(host) => self.world.machine(*host).kill(),
             Fault::LosePower(host) => self.world.machine(*host).lose_power(),
-            Fault::LosePowerAtSync(host) => self.world.machine(*host).disc.lose_power_at_sync(),
+            Fault::LosePowerAtSync(host) => self.world.machine(*host).disk.lose_power_at_sync(),
             Fault::Restart(host) => self.restart(*host),
             Fault::Move(host) => self.move_away(*host),
             Fault::Misadvertise(host) => self.misadvertise(*host),
             Fault::Readvertise(host) => self.readvertise(*host),
             Fault::Stop(host) => self.world.machine(*host).stop(),
             Fault::Resume(host) => self.world.machine(*host).resume(),
-            Fault::Split(cut) => self.split(cut),
+            Fault::Split(cut) => self.world.partition(cut),
             Fault::BlockOneWay(from, to) => self.world.network.wires().block(*from, *to),
             Fault::Part(a, b) => self.part(*a, *b),
             Fault::Star(center) => self.world.cut_to_star(*center),
@@ -67,15 +57,15 @@ impl FleetState {
             }
             Fault::Widen => self.world.network.wires().widen(),
             Fault::SlowDisc(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
-            Fault::FullDisc(host) => self.world.machine(*host).disc.set_full(true),
-            Fault::Space(host) => self.world.machine(*host).disc.set_full(false),
-            Fault::FillAll => self.world.machines().iter().for_each(|machine| machine.disc.set_full(true)),
+            Fault::FullDisc(host) => self.world.machine(*host).disk.set_full(true),
+            Fault::Space(host) => self.world.machine(*host).disk.set_full(false),
+            Fault::FillAll => self.world.machines().iter().for_each(|machine| machine.disk.set_full(true)),
             Fault::SpaceForAll => {
-                self.world.machines().iter().for_each(|machine| machine.disc.set_full(false))
+                self.world.machines().iter().for_each(|machine| machine.disk.set_full(false))
             }
-            Fault::FailSync(host) => self.world.machine(*host).disc.fail_next_sync(true),
+            Fault::FailSync(host) => self.world.machine(*host).disk.fail_next_sync(true),
             Fault::FailDataDir { host, after, times } => {
-                self.world.machine(*host).disc.fail_in_data_dir(*after, *times);
+                self.world.machine(*host).disk.fail_in_data_dir(*after, *times);
             }
             Fault::Jump(by_ms) => self.world.jump(*by_ms),
             Fault::Join(host) => self.join(*host),
@@ -103,7 +93,7 @@ impl FleetState {
         // The first machine founds the cluster once; if it loses its data after that, it joins as any other.
         let founds = host == 0 && self.cluster == 0;
         let machine = self.world.machine(host);
-        machine.disc.keep_power();
+        machine.disk.keep_power();
         machine.power_up();
         if !machine.has_process() {
             self.world.start(host, (!founds).then_some(peer));
@@ -113,16 +103,6 @@ impl FleetState {
     fn inject_node_fault(&self, fault: NodeFault, host: Host) {
         if let Some(standing) = self.node(host).and_then(Node::standing) {
             simulation::inject(fault, standing.node);
-        }
-    }
-
-    fn split(&mut self, cut: &[Host]) {
-        let mut wires = self.world.network.wires();
-        for host in 0..self.world.machines().len() {
-            for other in cut.iter().filter(|_| !cut.contains(&host)) {
-                wires.block(host, *other);
-                wires.block(*other, host);
-            }
         }
     }
 
@@ -232,13 +212,13 @@ impl FleetState {
 
     fn cut_all(&mut self) {
         for host in 0..self.world.machines().len() {
-            self.split(&[host]);
+            self.world.partition(&[host]);
         }
     }
 
     fn depose(&mut self) {
         if let Some(leader) = self.leader() {
-            self.split(&[leader]);
+            self.world.partition(&[leader]);
         }
     }
 

@@ -1,24 +1,21 @@
 //! The file system that a process sees of a simulated disk.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::TryLockError;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tabularaft::store::os::files::{DiskFile, FileSystem, Opening};
 
 use super::{Change, Item, Mounted, Power, State, lock};
-use crate::sim::event_counts::EventCounts;
 use crate::sim::file::Content;
-use crate::sim::random::Random;
 
 impl Mounted {
     fn state(&self) -> io::Result<MutexGuard<'_, State>> {
         if self.alive.load(Ordering::Relaxed) {
-            Ok(self.disc.state())
+            Ok(self.disk.state())
         } else {
             Err(io::Error::other("the process is dead"))
         }

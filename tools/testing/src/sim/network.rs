@@ -7,10 +7,9 @@
 mod sockets;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker};
+use std::task::Waker;
 
 use super::event_counts::EventCounts;
 use super::pace::Paces;
@@ -31,26 +30,26 @@ const HELD_UP_MS: u64 = 30;
 const BACKLOG_MAX: usize = 128;
 
 /// Machines by number.
-pub(super) type Host = usize;
+pub type Host = usize;
 
 /// The network that all machines share.
 #[derive(Clone)]
-pub(super) struct SimNetwork {
+pub struct SimNetwork {
     wires: Arc<Mutex<Wires>>,
 }
 
 impl SimNetwork {
-    pub(super) fn new(random: Random) -> Self {
+    pub fn new(random: Random) -> Self {
         Self { wires: Arc::new(Mutex::new(Wires::new(random))) }
     }
 
-    pub(super) fn wires(&self) -> MutexGuard<'_, Wires> {
+    pub fn wires(&self) -> MutexGuard<'_, Wires> {
         self.wires.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Everything that is connected, and on its way.
-pub(super) struct Wires {
+pub struct Wires {
     random: Random,
     now_ms: u64,
     digest: u32,
@@ -70,7 +69,7 @@ pub(super) struct Wires {
     blocked: BTreeSet<(Host, Host)>,
     slow_ms: u64,
     loses_one_in: u64,
-    pub(super) paces: Paces,
+    pub paces: Paces,
     /// When the last packet from one machine to another is due.
     last_due: BTreeMap<(Host, Host), u64>,
     tally: EventCounts,
@@ -157,22 +156,22 @@ impl Wires {
         }
     }
 
-    pub(super) fn add_machine(&mut self, host: Host, address: SocketAddr) {
+    pub fn add_machine(&mut self, host: Host, address: SocketAddr) {
         self.addresses.insert(address, host);
     }
 
     /// A digest of everything delivered so far and of when, and how much it was.
-    pub(super) fn digest(&self) -> (u32, u64) {
+    pub fn digest(&self) -> (u32, u64) {
         (self.digest, self.delivered)
     }
 
     /// Counts of what happened to packets.
-    pub(super) fn tally(&self) -> &EventCounts {
+    pub fn tally(&self) -> &EventCounts {
         &self.tally
     }
 
     /// Delivers what is due by now.
-    pub(super) fn advance(&mut self, now_ms: u64) {
+    pub fn advance(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
         while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 <= now_ms) {
             let ((_, number), event) = entry.remove_entry();
@@ -188,12 +187,12 @@ impl Wires {
     }
 
     /// Holds back what `from` sends to `to`.
-    pub(super) fn block(&mut self, from: Host, to: Host) {
+    pub fn block(&mut self, from: Host, to: Host) {
         self.blocked.insert((from, to));
     }
 
     /// Ends all partitions.
-    pub(super) fn heal(&mut self) {
+    pub fn heal(&mut self) {
         self.blocked.clear();
         // They arrive before everything that was sent later: what was due by now has been held back too.
         for (number, event) in std::mem::take(&mut self.held) {
@@ -202,7 +201,7 @@ impl Wires {
     }
 
     /// Ends the limits of all links. Packets that are still on their way over one of them arrive at once.
-    pub(super) fn widen(&mut self) {
+    pub fn widen(&mut self) {
         let narrow = self.paces.clear();
         for end in self.connections.values_mut().flatten() {
             end.not_before_ms = 0;
@@ -222,12 +221,12 @@ impl Wires {
     }
 
     /// Delays every packet by `slow_ms`, and loses one in `loses_one_in` (0: none).
-    pub(super) fn disturb(&mut self, slow_ms: u64, loses_one_in: u64) {
+    pub fn disturb(&mut self, slow_ms: u64, loses_one_in: u64) {
         (self.slow_ms, self.loses_one_in) = (slow_ms, loses_one_in);
     }
 
     /// Breaks every connection between two machines.
-    pub(super) fn break_between(&mut self, a: Host, b: Host) {
+    pub fn break_between(&mut self, a: Host, b: Host) {
         for ends in self.connections.values_mut() {
             let hosts = ends.each_ref().map(|end| end.host);
             if hosts == [a, b] || hosts == [b, a] {
@@ -239,7 +238,7 @@ impl Wires {
     }
 
     /// The process of a machine is dead: its kernel ends its connections.
-    pub(super) fn process_died(&mut self, host: Host) {
+    pub fn process_died(&mut self, host: Host) {
         self.stop_listening(host);
         for (id, number) in self.ends_of(host) {
             self.leave(id, number);
@@ -247,7 +246,7 @@ impl Wires {
     }
 
     /// The machine is without power: it sends nothing any more.
-    pub(super) fn power_failed(&mut self, host: Host) {
+    pub fn power_failed(&mut self, host: Host) {
         self.stop_listening(host);
         self.dark.insert(host);
         for (id, number) in self.ends_of(host) {
@@ -262,7 +261,7 @@ impl Wires {
     }
 
     /// The machine has power again.
-    pub(super) fn power_returned(&mut self, host: Host) {
+    pub fn power_returned(&mut self, host: Host) {
         self.dark.remove(&host);
     }
 

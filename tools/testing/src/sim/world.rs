@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, simulation};
 
-use super::clock::{Clock, note_turn};
+use super::clock::{Clock, note_running};
 use super::machine::Machine;
 use super::network::{Host, SimNetwork};
 use super::random::Random;
@@ -13,22 +13,21 @@ use super::random::Random;
 const BEGINNING_UNIX_MS: u64 = 1_790_000_000_000;
 
 /// A simulated world. It owns the time and the randomness of its thread as long as it exists.
-pub(super) struct World {
+pub struct World {
     clock: Clock,
-    pub(super) network: SimNetwork,
+    pub network: SimNetwork,
     machines: Vec<Machine>,
     config: NodeConfig,
     /// Machines whose nodes never vote.
-    pub(super) learners: BTreeSet<Host>,
+    pub learners: BTreeSet<Host>,
     /// By how much the time of day is off.
     day_offset_ms: i64,
 }
 
 impl World {
     /// A world of `machines` machines, none of them running yet.
-    pub(super) fn new(seed: u64, machines: usize, config: NodeConfig) -> Self {
+    pub fn new(seed: u64, machines: usize, config: NodeConfig) -> Self {
         simulation::begin(seed);
-        super::marks::begin();
         let network = SimNetwork::new(Random::new(seed, "network"));
         let machines = (0..machines).map(|number| Machine::new(number, seed, &network)).collect();
         let mut world = Self {
@@ -43,46 +42,44 @@ impl World {
         world
     }
 
-    pub(super) fn clock(&self) -> Clock {
+    pub fn clock(&self) -> Clock {
         self.clock.clone()
     }
 
-    pub(super) fn now_ms(&self) -> u64 {
+    pub fn now_ms(&self) -> u64 {
         self.clock.now_ms()
     }
 
-    pub(super) fn machines(&self) -> &[Machine] {
+    pub fn machines(&self) -> &[Machine] {
         &self.machines
     }
 
     /// # Panics
     ///
     /// When there is no such machine.
-    pub(super) fn machine(&mut self, host: Host) -> &mut Machine {
-        self.machines.get_mut(host).expect("machines are never taken away")
+    pub fn machine(&mut self, host: Host) -> &mut Machine {
+        self.machines.get_mut(host).unwrap_or_else(|| panic!("there is no machine {host}"))
     }
 
     /// The nodes that run, with their machines' numbers.
-    pub(super) fn nodes(&self) -> impl Iterator<Item = (Host, &Node)> {
+    pub fn nodes(&self) -> impl Iterator<Item = (Host, &Node)> {
         self.machines.iter().filter_map(|machine| Some((machine.number, machine.node()?)))
     }
 
     /// Starts a machine's process with what is on its disk; a new one founds a cluster, or joins that of `join`.
-    pub(super) fn start(&mut self, host: Host, join: Option<Host>) {
+    pub fn start(&mut self, host: Host, join: Option<Host>) {
         let adapt = self.options(host, join);
         self.machine(host).start(u64::MAX, adapt);
     }
 
     /// The same, but the start is dropped after `polls` polls.
-    #[cfg(test)]
-    pub(super) fn start_and_leave(&mut self, host: Host, join: Option<Host>, polls: u64) {
+    pub fn start_and_leave(&mut self, host: Host, join: Option<Host>, polls: u64) {
         let adapt = self.options(host, join);
         self.machine(host).start(polls, adapt);
     }
 
     /// Starts another node in the process of one that did not start.
-    #[cfg(test)]
-    pub(super) fn start_again(&mut self, host: Host, join: Option<Host>) {
+    pub fn start_again(&mut self, host: Host, join: Option<Host>) {
         let adapt = self.options(host, join);
         self.machine(host).start_again(adapt);
     }
@@ -101,18 +98,18 @@ impl World {
     }
 
     /// Simulates one millisecond on all machines.
-    pub(super) fn tick(&mut self) {
+    pub fn tick(&mut self) {
         let now_ms = self.clock.tick();
         self.set_day();
         self.network.wires().advance(now_ms);
         for machine in &mut self.machines {
-            note_turn(now_ms, machine.number);
+            note_running(now_ms, machine.number);
             machine.tick(now_ms);
         }
     }
 
     /// Lets time pass until `is_so` holds, or until `within_ms` are over. Returns whether it holds.
-    pub(super) fn wait(&mut self, within_ms: u64, mut is_so: impl FnMut(&Self) -> bool) -> bool {
+    pub fn wait(&mut self, within_ms: u64, mut is_so: impl FnMut(&Self) -> bool) -> bool {
         let deadline = self.now_ms() + within_ms;
         loop {
             if is_so(self) {
@@ -125,8 +122,19 @@ impl World {
         }
     }
 
+    /// Cuts all links between these machines and the others.
+    pub fn partition(&mut self, cut: &[Host]) {
+        let mut wires = self.network.wires();
+        for host in 0..self.machines().len() {
+            for other in cut.iter().filter(|_| !cut.contains(&host)) {
+                wires.block(host, *other);
+                wires.block(*other, host);
+            }
+        }
+    }
+
     /// Leaves links only from one machine to each other one.
-    pub(super) fn cut_to_star(&mut self, center: Host) {
+    pub fn cut_to_star(&mut self, center: Host) {
         let mut wires = self.network.wires();
         let others = || (0..self.machines.len()).filter(|host| *host != center);
         for (from, to) in others().flat_map(|from| others().map(move |to| (from, to))) {
@@ -137,7 +145,7 @@ impl World {
     }
 
     /// Lets the time of day jump.
-    pub(super) fn jump(&mut self, by_ms: i64) {
+    pub fn jump(&mut self, by_ms: i64) {
         self.day_offset_ms += by_ms;
         self.set_day();
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// All kinds of faults.
-pub(super) const FAULTS: [&str; 36] = [
+pub const FAULTS: [&str; 36] = [
     // Processes and machines.
     "kill",
     "restart",
@@ -92,7 +92,7 @@ fn kinds() -> impl Iterator<Item = &'static str> {
 pub struct EventCounts(BTreeMap<&'static str, u64>);
 
 impl EventCounts {
-    pub(super) fn count(&mut self, what: &'static str) {
+    pub fn count(&mut self, what: &'static str) {
         *self.0.entry(what).or_default() += 1;
     }
 
@@ -101,7 +101,7 @@ impl EventCounts {
         self.add_all(&other.0);
     }
 
-    pub(super) fn add_all(&mut self, counted: &BTreeMap<&'static str, u64>) {
+    pub fn add_all(&mut self, counted: &BTreeMap<&'static str, u64>) {
         for (what, count) in counted {
             *self.0.entry(what).or_default() += count;
         }
@@ -119,8 +119,7 @@ impl EventCounts {
     }
 
     /// Counted events that are missing in the lists above.
-    #[cfg(test)]
-    pub(super) fn unknown(&self) -> Vec<&'static str> {
+    pub fn unknown(&self) -> Vec<&'static str> {
         self.0.keys().copied().filter(|what| kinds().all(|kind| kind != *what)).collect()
     }
 }

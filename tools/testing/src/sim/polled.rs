@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::task::Poll;
 
 /// Polls a future at most `polls_max` times; `None` if it was dropped then.
-pub(super) async fn polled<F: Future>(future: F, polls_max: u64) -> Option<F::Output> {
+pub async fn polled<F: Future>(future: F, polls_max: u64) -> Option<F::Output> {
     let (mut future, mut left) = (pin!(future), polls_max);
     poll_fn(move |context| {
         left = left.saturating_sub(1);

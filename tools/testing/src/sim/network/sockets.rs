@@ -1,19 +1,14 @@
 //! The socket calls of simulated processes.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll};
 
 use super::{End, Host, Listener, Stage, WINDOW_BYTES, Wires};
-use crate::sim::event_counts::EventCounts;
-use crate::sim::pace::Paces;
-use crate::sim::packet::{Event, What};
-use crate::sim::random::Random;
+use crate::sim::packet::What;
 
 impl Wires {
-    pub(in crate::sim) fn dial(&mut self, host: Host, target: SocketAddr) -> u64 {
+    pub fn dial(&mut self, host: Host, target: SocketAddr) -> u64 {
         self.last_connection += 1;
         let id = self.last_connection;
         let own = self.addresses.iter().find(|(_, of)| **of == host).map_or(target, |(address, _)| *address);
@@ -23,7 +18,7 @@ impl Wires {
         id
     }
 
-    pub(in crate::sim) fn poll_dialed(&mut self, id: u64, context: &Context<'_>) -> Poll<io::Result<()>> {
+    pub fn poll_dialed(&mut self, id: u64, context: &Context<'_>) -> Poll<io::Result<()>> {
         let Some(end) = self.end(id, 0) else { return Poll::Ready(Err(broken())) };
         match end.stage {
             Stage::Dialing => {
@@ -36,7 +31,7 @@ impl Wires {
         }
     }
 
-    pub(in crate::sim) fn listen(&mut self, address: SocketAddr) -> io::Result<()> {
+    pub fn listen(&mut self, address: SocketAddr) -> io::Result<()> {
         if self.listeners.contains_key(&address) {
             return Err(io::ErrorKind::AddrInUse.into());
         }
@@ -44,7 +39,7 @@ impl Wires {
         Ok(())
     }
 
-    pub(in crate::sim) fn stop_listening_at(&mut self, address: SocketAddr) {
+    pub fn stop_listening_at(&mut self, address: SocketAddr) {
         let backlog = self.listeners.remove(&address).map(|listener| listener.backlog).unwrap_or_default();
         for id in backlog {
             self.leave(id, 1);
@@ -52,7 +47,7 @@ impl Wires {
     }
 
     /// The next connection at an address, and where it comes from.
-    pub(in crate::sim) fn poll_accept(
+    pub fn poll_accept(
         &mut self,
         address: SocketAddr,
         context: &Context<'_>,
@@ -69,7 +64,7 @@ impl Wires {
     }
 
     /// Reads up to `most` bytes; none at the end.
-    pub(in crate::sim) fn poll_read(
+    pub fn poll_read(
         &mut self,
         id: u64,
         number: usize,
@@ -96,7 +91,7 @@ impl Wires {
         Poll::Ready(Ok(bytes))
     }
 
-    pub(in crate::sim) fn poll_write(
+    pub fn poll_write(
         &mut self,
         id: u64,
         number: usize,
@@ -120,7 +115,7 @@ impl Wires {
     }
 
     /// Sends no more.
-    pub(in crate::sim) fn shut_down(&mut self, id: u64, number: usize) {
+    pub fn shut_down(&mut self, id: u64, number: usize) {
         let Some(end) = self.end(id, number) else { return };
         if !std::mem::replace(&mut end.has_shut_down, true) {
             self.send(id, 1 - number, What::End);
@@ -128,7 +123,7 @@ impl Wires {
     }
 
     /// Closes one end. The other one sees the end of the stream, or a break if something was not read.
-    pub(in crate::sim) fn leave(&mut self, id: u64, number: usize) {
+    pub fn leave(&mut self, id: u64, number: usize) {
         let Some(end) = self.end(id, number).filter(|end| end.stage != Stage::Gone) else { return };
         let was = std::mem::replace(&mut end.stage, Stage::Gone);
         let unread = !end.inbox.is_empty();

@@ -6,14 +6,10 @@
 mod mounted;
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::fs::TryLockError;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-use tabularaft::store::os::files::{DiskFile, FileSystem, Opening};
 
 use super::event_counts::EventCounts;
 use super::file::Content;
@@ -24,14 +20,14 @@ const SYNCS_MAX: u64 = 8;
 
 /// A disk that outlives the processes of its machine.
 #[derive(Debug, Clone)]
-pub(super) struct SimDisk {
+pub struct SimDisk {
     state: Arc<Mutex<State>>,
 }
 
 /// The disk as one process sees it: every call fails once the process is dead.
 #[derive(Debug, Clone)]
-pub(super) struct Mounted {
-    disc: SimDisk,
+pub struct Mounted {
+    disk: SimDisk,
     alive: Arc<AtomicBool>,
 }
 
@@ -65,7 +61,7 @@ type Names = BTreeMap<PathBuf, Item>;
 
 /// A backup of all files.
 #[derive(Debug, Clone)]
-pub(super) struct DiskCopy(Names);
+pub struct DiskCopy(Names);
 
 #[derive(Debug, Clone)]
 enum Item {
@@ -119,7 +115,7 @@ impl Change {
 }
 
 impl SimDisk {
-    pub(super) fn new(random: Random) -> Self {
+    pub fn new(random: Random) -> Self {
         let state = State {
             random,
             names: BTreeMap::new(),
@@ -136,61 +132,60 @@ impl SimDisk {
     }
 
     /// The disk for a new process, which works while `alive` is true.
-    pub(super) fn mount(&self, alive: Arc<AtomicBool>) -> Mounted {
-        Mounted { disc: self.clone(), alive }
+    pub fn mount(&self, alive: Arc<AtomicBool>) -> Mounted {
+        Mounted { disk: self.clone(), alive }
     }
 
     /// Switches "no space left" on or off.
-    pub(super) fn set_full(&self, full: bool) {
+    pub fn set_full(&self, full: bool) {
         self.state().full = full;
     }
 
     /// Makes the next sync of any file fail, or no longer.
-    pub(super) fn fail_next_sync(&self, fails: bool) {
+    pub fn fail_next_sync(&self, fails: bool) {
         self.state().fail_next_sync = fails;
     }
 
     /// Of the syncs, writes and renames by which data is set aside and brought back, the next `after` succeed and then
     /// `times` fail.
-    pub(super) fn fail_in_data_dir(&self, after: u64, times: u64) {
+    pub fn fail_in_data_dir(&self, after: u64, times: u64) {
         self.state().fail_in_data_dir = (after, times);
     }
 
     /// Makes the power fail between some write and its sync.
-    pub(super) fn lose_power_at_sync(&self) {
+    pub fn lose_power_at_sync(&self) {
         let mut state = self.state();
         let syncs = state.random.below(SYNCS_MAX);
         state.power = Power::LastsForSyncs(syncs);
     }
 
     /// Makes the power fail after `syncs` more syncs, before the next one.
-    #[cfg(test)]
-    pub(super) fn lose_power_after(&self, syncs: u64) {
+    pub fn lose_power_after(&self, syncs: u64) {
         self.state().power = Power::LastsForSyncs(syncs);
     }
 
     /// Cancels a planned power loss.
-    pub(super) fn keep_power(&self) {
+    pub fn keep_power(&self) {
         self.state().power = Power::Lasts;
     }
 
     /// Whether the power is about to fail.
-    pub(super) fn is_losing_power(&self) -> bool {
+    pub fn is_losing_power(&self) -> bool {
         self.state().power != Power::Lasts
     }
 
     /// Whether the power has failed before a sync.
-    pub(super) fn has_lost_power(&self) -> bool {
+    pub fn has_lost_power(&self) -> bool {
         self.state().power == Power::Failed
     }
 
     /// Counts of what happened to files.
-    pub(super) fn tally(&self) -> EventCounts {
+    pub fn tally(&self) -> EventCounts {
         self.state().tally.clone()
     }
 
     /// Discards what no sync has covered, all of it or some.
-    pub(super) fn lose_power(&self) {
+    pub fn lose_power(&self) {
         let state = &mut *self.state();
         state.power = Power::Lasts;
         let kept = state.random.below(state.journal.len() as u64 + 1) as usize;
@@ -222,12 +217,12 @@ impl SimDisk {
     }
 
     /// A copy of all files as a process sees them, taken at one moment.
-    pub(super) fn copy(&self) -> DiskCopy {
+    pub fn copy(&self) -> DiskCopy {
         DiskCopy(copied(&self.state().names))
     }
 
     /// Puts a copy in place of all files. No process may use the disk.
-    pub(super) fn put_back(&self, copy: &DiskCopy) {
+    pub fn put_back(&self, copy: &DiskCopy) {
         let mut state = self.state();
         state.names = copied(&copy.0);
         state.durable = state.names.clone();
@@ -235,12 +230,12 @@ impl SimDisk {
     }
 
     /// Deletes everything. No process may use the disk.
-    pub(super) fn wipe(&self) {
+    pub fn wipe(&self) {
         self.put_back(&DiskCopy(Names::new()));
     }
 
     /// Deletes a file durably.
-    pub(super) fn lose(&self, file: &Path) {
+    pub fn lose(&self, file: &Path) {
         let mut state = self.state();
         state.names.remove(file);
         state.durable = state.names.clone();
@@ -316,21 +311,24 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use std::fs::TryLockError;
+    use std::sync::atomic::Ordering;
+
     use tabularaft::store::os::files::{FileSystem, Opening};
 
     use super::*;
 
     fn mounted() -> (SimDisk, Mounted) {
-        let disc = SimDisk::new(Random::new(1, "disc"));
-        let mounted = disc.mount(Arc::new(AtomicBool::new(true)));
+        let disk = SimDisk::new(Random::new(1, "disc"));
+        let mounted = disk.mount(Arc::new(AtomicBool::new(true)));
         mounted.create_dir_all(Path::new("/d")).unwrap();
         mounted.sync_dir(Path::new("/")).unwrap();
-        (disc, mounted)
+        (disk, mounted)
     }
 
     #[test]
     fn a_synced_file_under_a_synced_name_survives_a_loss_of_power() {
-        let (disc, mounted) = mounted();
+        let (disk, mounted) = mounted();
         let file = mounted.open(Path::new("/d/new"), Opening::Emptied).unwrap();
         file.write_all_at(b"kept", 0).unwrap();
         file.sync_all().unwrap();
@@ -338,7 +336,7 @@ mod tests {
         mounted.sync_dir(Path::new("/d")).unwrap();
         mounted.remove_file(Path::new("/d/file")).unwrap();
         for _ in 0..20 {
-            disc.lose_power();
+            disk.lose_power();
         }
         assert!(!mounted.exists(Path::new("/d/new")));
         let survived = mounted.exists(Path::new("/d/file"));
@@ -347,10 +345,10 @@ mod tests {
 
     #[test]
     fn the_power_fails_between_a_write_and_its_sync() {
-        let (disc, mounted) = mounted();
+        let (disk, mounted) = mounted();
         let file = mounted.open(Path::new("/d/file"), Opening::Emptied).unwrap();
         mounted.sync_dir(Path::new("/d")).unwrap();
-        disc.lose_power_at_sync();
+        disk.lose_power_at_sync();
         let mut synced = 0_u64;
         while synced < SYNCS_MAX {
             file.write_all_at(&(synced + 1).to_le_bytes(), synced * 8).unwrap();
@@ -359,22 +357,22 @@ mod tests {
             }
             synced += 1;
         }
-        assert!(disc.has_lost_power() && file.sync_data().is_err(), "{synced} syncs");
-        disc.lose_power();
-        assert!(!disc.is_losing_power());
-        let mounted = disc.mount(Arc::new(AtomicBool::new(true)));
+        assert!(disk.has_lost_power() && file.sync_data().is_err(), "{synced} syncs");
+        disk.lose_power();
+        assert!(!disk.is_losing_power());
+        let mounted = disk.mount(Arc::new(AtomicBool::new(true)));
         let len = mounted.open(Path::new("/d/file"), Opening::Existing).unwrap().len().unwrap();
         assert!([synced * 8, synced * 8 + 8].contains(&len), "{len} bytes after {synced} syncs");
     }
 
     #[test]
-    fn the_disc_does_nothing_for_a_dead_process_and_its_lock_is_free() {
-        let disc = SimDisk::new(Random::new(1, "disc"));
+    fn the_disk_does_nothing_for_a_dead_process_and_its_lock_is_free() {
+        let disk = SimDisk::new(Random::new(1, "disc"));
         let alive = Arc::new(AtomicBool::new(true));
-        let first = disc.mount(Arc::clone(&alive));
+        let first = disk.mount(Arc::clone(&alive));
         first.create_dir_all(Path::new("/d")).unwrap();
         let lock = first.lock(Path::new("/d/LOCK")).unwrap();
-        let second = disc.mount(Arc::new(AtomicBool::new(true)));
+        let second = disk.mount(Arc::new(AtomicBool::new(true)));
         assert!(matches!(second.lock(Path::new("/d/LOCK")), Err(TryLockError::WouldBlock)));
         alive.store(false, Ordering::Relaxed);
         assert!(lock.write_all_at(b"x", 0).is_err());

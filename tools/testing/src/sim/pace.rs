@@ -9,16 +9,16 @@ const HEADER_BYTES: u64 = 60;
 
 /// One direction of a slow link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Pace {
+pub struct Pace {
     /// All connections share it.
-    pub(super) bytes_per_ms: u64,
+    pub bytes_per_ms: u64,
     /// The additional latency of a packet.
-    pub(super) delay_ms: u64,
+    pub delay_ms: u64,
 }
 
 /// All links.
 #[derive(Debug, Default)]
-pub(super) struct Paces {
+pub struct Paces {
     slow: BTreeMap<(Host, Host), Pace>,
     /// When everything that was sent so far has left, in microseconds.
     free_at_us: BTreeMap<(Host, Host), u64>,
@@ -27,7 +27,7 @@ pub(super) struct Paces {
 
 impl Paces {
     /// Sets both directions of the link between two machines; `None`: no limit.
-    pub(super) fn set(&mut self, a: Host, b: Host, pace: Option<Pace>) {
+    pub fn set(&mut self, a: Host, b: Host, pace: Option<Pace>) {
         for way in [(a, b), (b, a)] {
             match pace {
                 Some(pace) => self.slow.insert(way, pace),
@@ -37,13 +37,13 @@ impl Paces {
     }
 
     /// Removes the limits of all links. Returns those that had one.
-    pub(super) fn clear(&mut self) -> BTreeSet<(Host, Host)> {
+    pub fn clear(&mut self) -> BTreeSet<(Host, Host)> {
         self.free_at_us.clear();
         std::mem::take(&mut self.slow).into_keys().collect()
     }
 
     /// Sends `bytes` bytes over a link. Returns by how many milliseconds later than usual they arrive.
-    pub(super) fn carry(&mut self, now_ms: u64, way: (Host, Host), bytes: usize) -> u64 {
+    pub fn carry(&mut self, now_ms: u64, way: (Host, Host), bytes: usize) -> u64 {
         let bytes = bytes as u64 + HEADER_BYTES;
         *self.carried.entry(way).or_default() += bytes;
         let Some(pace) = self.slow.get(&way) else { return 0 };
@@ -53,8 +53,7 @@ impl Paces {
     }
 
     /// How many bytes one machine has sent to another.
-    #[cfg(test)]
-    pub(super) fn carried(&self, from: Host, to: Host) -> u64 {
+    pub fn carried(&self, from: Host, to: Host) -> u64 {
         self.carried.get(&(from, to)).copied().unwrap_or_default()
     }
 }

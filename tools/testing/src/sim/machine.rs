@@ -18,23 +18,23 @@ use super::stream::Socket;
 use super::threads::SimThreads;
 
 /// A machine of a simulated cluster.
-pub(super) struct Machine {
-    pub(super) number: Host,
+pub struct Machine {
+    pub number: Host,
     /// The name of its node, or of the one whose data was copied to it.
-    pub(super) name: NodeName,
+    pub name: NodeName,
     /// Where it listens from its next start on.
-    pub(super) address: SocketAddr,
+    pub address: SocketAddr,
     /// The wrong address that it advertises, if any.
-    pub(super) misadvertised: Option<SocketAddr>,
+    pub misadvertised: Option<SocketAddr>,
     /// How often it has moved.
     moves: u16,
-    pub(super) disc: SimDisk,
+    pub disk: SimDisk,
     network: SimNetwork,
     seed: u64,
     /// Counts the starts of the machine: the boot id changes with it.
     boots: u32,
     /// Counts the starts of processes.
-    pub(super) starts: u64,
+    pub starts: u64,
     process: Option<Process>,
 }
 
@@ -66,12 +66,12 @@ fn seeded_runtime(seed: &str) -> Runtime {
 #[cfg(not(tokio_unstable))]
 fn seeded_runtime(_seed: &str) -> Runtime {
     panic!(
-        "the simulation needs `--cfg tokio_unstable`: add it to RUSTFLAGS, which replaces .cargo/config.toml"
+        "the simulation needs `--cfg tokio_unstable`: add it to `build.rustflags` in .cargo/config.toml, and to RUSTFLAGS if that is set"
     )
 }
 
 impl Machine {
-    pub(super) fn new(number: Host, seed: u64, network: &SimNetwork) -> Self {
+    pub fn new(number: Host, seed: u64, network: &SimNetwork) -> Self {
         let address = address(number, 0);
         network.wires().add_machine(number, address);
         Self {
@@ -80,7 +80,7 @@ impl Machine {
             address,
             misadvertised: None,
             moves: 0,
-            disc: SimDisk::new(Random::new(seed, &format!("disc {number}"))),
+            disk: SimDisk::new(Random::new(seed, &format!("disc {number}"))),
             network: network.clone(),
             seed,
             boots: 1,
@@ -90,7 +90,7 @@ impl Machine {
     }
 
     /// Starts the process; `adapt` completes its options. The start is dropped after `polls_max` polls.
-    pub(super) fn start(&mut self, polls_max: u64, adapt: impl FnOnce(NodeBuilder) -> NodeBuilder) {
+    pub fn start(&mut self, polls_max: u64, adapt: impl FnOnce(NodeBuilder) -> NodeBuilder) {
         assert!(self.process.is_none(), "{} runs already", self.name);
         self.starts += 1;
         let runtime = seeded_runtime(&format!("{} {} {}", self.seed, self.number, self.starts));
@@ -103,8 +103,7 @@ impl Machine {
     }
 
     /// Starts another node in the current process, whose first one did not start.
-    #[cfg(test)]
-    pub(super) fn start_again(&mut self, adapt: impl FnOnce(NodeBuilder) -> NodeBuilder) {
+    pub fn start_again(&mut self, adapt: impl FnOnce(NodeBuilder) -> NodeBuilder) {
         let process = self.process.as_ref().expect("there is a process");
         let starting = adapt(self.builder(&process.alive, &process.threads)).start();
         let start = Start::UnderWay(process.runtime.spawn(polled(starting, u64::MAX)));
@@ -115,7 +114,7 @@ impl Machine {
         let builder = Node::builder(self.name.to_string())
             .listen(self.address.to_string())
             .data_dir(Path::new("/data"))
-            .disk(Arc::new(self.disc.mount(Arc::clone(alive))))
+            .disk(Arc::new(self.disk.mount(Arc::clone(alive))))
             .threads(Arc::new(threads.clone()))
             .network(Arc::new(Socket { network: self.network.clone(), host: self.number }))
             .boot_id(format!("boot {} of {}", self.boots, self.name));
@@ -126,26 +125,26 @@ impl Machine {
     }
 
     /// The name under which its own node runs.
-    pub(super) fn own_name(&self) -> NodeName {
+    pub fn own_name(&self) -> NodeName {
         own_name(self.number)
     }
 
     /// From its next start on it listens at another address.
-    pub(super) fn move_away(&mut self) {
+    pub fn move_away(&mut self) {
         self.moves += 1;
         self.address = address(self.number, self.moves);
         self.network.wires().add_machine(self.number, self.address);
     }
 
     /// From its next start on it advertises an address at which no node listens.
-    pub(super) fn misadvertise(&mut self) {
+    pub fn misadvertise(&mut self) {
         self.misadvertised = Some(SocketAddr::from(([127, 0, 0, self.number as u8 + 1], 9)));
     }
 
     /// Lets the process run for a millisecond.
-    pub(super) fn tick(&mut self, now_ms: u64) {
+    pub fn tick(&mut self, now_ms: u64) {
         self.run(now_ms);
-        if self.disc.has_lost_power() {
+        if self.disk.has_lost_power() {
             self.lose_power();
         }
     }
@@ -157,7 +156,7 @@ impl Machine {
             return;
         }
         process.threads.step(now_ms);
-        if self.disc.has_lost_power() {
+        if self.disk.has_lost_power() {
             return;
         }
         process.runtime.block_on(async { tokio::time::sleep(Duration::from_millis(1)).await });
@@ -174,12 +173,12 @@ impl Machine {
     }
 
     /// Whether there is a process, stopped or not.
-    pub(super) fn has_process(&self) -> bool {
+    pub fn has_process(&self) -> bool {
         self.process.is_some()
     }
 
     /// The node, if its process has started and is not stopped.
-    pub(super) fn node(&self) -> Option<&Node> {
+    pub fn node(&self) -> Option<&Node> {
         match self.process.as_ref().filter(|process| process.stopped_ms.is_none())?.start {
             Start::Done(ref node) => Some(node),
             Start::UnderWay(_) | Start::Failed(_) => None,
@@ -187,7 +186,7 @@ impl Machine {
     }
 
     /// The node, if its process has started, stopped or not.
-    pub(super) fn any_node(&self) -> Option<&Node> {
+    pub fn any_node(&self) -> Option<&Node> {
         match &self.process.as_ref()?.start {
             Start::Done(node) => Some(node),
             Start::UnderWay(_) | Start::Failed(_) => None,
@@ -195,7 +194,7 @@ impl Machine {
     }
 
     /// Why the process did not start.
-    pub(super) fn start_error(&self) -> Option<&str> {
+    pub fn start_error(&self) -> Option<&str> {
         match &self.process.as_ref()?.start {
             Start::Failed(error) => Some(error),
             Start::UnderWay(_) | Start::Done(_) => None,
@@ -203,7 +202,7 @@ impl Machine {
     }
 
     /// Runs a task in the process, if the node has started; the task dies with the process.
-    pub(super) fn spawn<T, F>(&self, act: impl FnOnce(Node) -> F) -> Option<JoinHandle<T>>
+    pub fn spawn<T, F>(&self, act: impl FnOnce(Node) -> F) -> Option<JoinHandle<T>>
     where
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
@@ -216,26 +215,26 @@ impl Machine {
     }
 
     /// Makes every disk operation slower.
-    pub(super) fn slow_down(&self, slow_ms: u64) {
+    pub fn slow_down(&self, slow_ms: u64) {
         if let Some(process) = &self.process {
             process.threads.slow_down(slow_ms);
         }
     }
 
     /// Stops the process where it is.
-    pub(super) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         if let Some(process) = &mut self.process {
             process.stopped_ms.get_or_insert(0);
         }
     }
 
     /// Whether the process is stopped.
-    pub(super) fn is_stopped(&self) -> bool {
+    pub fn is_stopped(&self) -> bool {
         self.process.as_ref().is_some_and(|process| process.stopped_ms.is_some())
     }
 
     /// Resumes a stopped process; its clock has advanced meanwhile.
-    pub(super) fn resume(&mut self) {
+    pub fn resume(&mut self) {
         if let Some(process) = &mut self.process
             && let Some(stopped_ms) = process.stopped_ms.take()
         {
@@ -245,21 +244,21 @@ impl Machine {
     }
 
     /// Kills the process.
-    pub(super) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         self.network.wires().process_died(self.number);
         self.end_process();
     }
 
     /// Cuts the machine's power.
-    pub(super) fn lose_power(&mut self) {
+    pub fn lose_power(&mut self) {
         self.network.wires().power_failed(self.number);
         self.end_process();
-        self.disc.lose_power();
+        self.disk.lose_power();
         self.boots += 1;
     }
 
     /// Gives the machine power again; its process is started as after a kill.
-    pub(super) fn power_up(&mut self) {
+    pub fn power_up(&mut self) {
         self.network.wires().power_returned(self.number);
     }
 
