@@ -1,5 +1,18 @@
-//! The guide from `docs/guide/`, to which the package's folder `guide` is a link. Its programs are compiled and
-//! run with the documentation's other examples.
+// The guide from `docs/guide/`, to which the package's folder `guide` is a link. Its programs are compiled and
+// run with the documentation's other examples. The first definition of a link counts, so those here replace the
+// pages' links to files.
+
+//! [tables.md]: crate::guide::tables
+//! [reading-and-writing.md]: crate::guide::reading_and_writing
+//! [indexes-and-queries.md]: crate::guide::indexes_and_queries
+//! [transactions.md]: crate::guide::transactions
+//! [events.md]: crate::guide::events
+//! [backup.md]: crate::guide::backup
+//! [membership.md]: crate::guide::membership
+//! [operations.md]: crate::guide::operations
+//! [failures.md]: crate::guide::failures
+//! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
+//!
 #![doc = include_str!("../guide/README.md")]
 
 #[doc = include_str!("../guide/tables.md")]
@@ -20,12 +33,17 @@ pub mod events {}
 #[doc = include_str!("../guide/backup.md")]
 pub mod backup {}
 
+/// [failures.md]: crate::guide::failures
+///
 #[doc = include_str!("../guide/membership.md")]
 pub mod membership {}
 
 #[doc = include_str!("../guide/operations.md")]
 pub mod operations {}
 
+/// [operations.md]: crate::guide::operations
+/// [backup.md]: crate::guide::backup
+///
 #[doc = include_str!("../guide/failures.md")]
 pub mod failures {}
 

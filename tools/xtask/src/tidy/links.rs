@@ -21,10 +21,11 @@ pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The relative targets of the links on a line: the text in `](…)`, without a fragment.
+/// The relative targets of the links on a line: the text in `](…)` or after `[name]: `, without a fragment.
 fn targets(text: &str) -> impl Iterator<Item = &str> {
     let inside = text.split("](").skip(1).filter_map(|rest| rest.split_once(')').map(|(target, _)| target));
-    let paths = inside.map(|target| target.split_once('#').map_or(target, |(path, _)| path));
+    let defined = text.strip_prefix('[').and_then(|rest| rest.split_once("]: ")).map(|(_, target)| target);
+    let paths = inside.chain(defined).map(|target| target.split_once('#').map_or(target, |(path, _)| path));
     paths.filter(|path| !path.is_empty() && !path.contains(':'))
 }
 
@@ -59,9 +60,9 @@ mod tests {
     #[test]
     fn a_link_to_nothing_is_found_and_all_others_are_left() {
         let text = "[a](guide.md) [b](../README.md#top) [c](https://example.org/x) [d](#here) [e](../docs/)\n\
-                    [f](absent.md)\n[g](../../outside.md)\n";
+                    [f](absent.md)\n[g](../../outside.md)\n[h]: guide.md\n[i]: absent.md\n";
         let tree = Tree::of(&[("docs/a.md", text), ("docs/guide.md", ""), ("README.md", "")]);
         let lines: Vec<Option<usize>> = findings(&tree).into_iter().map(|finding| finding.line).collect();
-        assert_eq!(lines, [Some(2), Some(3)]);
+        assert_eq!(lines, [Some(2), Some(3), Some(5)]);
     }
 }
