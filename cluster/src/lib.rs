@@ -84,7 +84,7 @@ pub use backup::{
 };
 pub use error::{
     Error, FailedWrite, FlushError, JoinError, LeaveError, Mismatch, NotReady, ReadError, StartError,
-    TableError, WriteError,
+    TableError, TooLarge, WriteError,
 };
 pub use events::{
     AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, MemberEvent, SubscribeError,
@@ -108,8 +108,7 @@ pub use table::{Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, Versione
 pub use tables::functions::{AnyFunction, Registered};
 pub use tables::functions::{Function, Update};
 pub use transaction::{
-    ReadTable, ReadView, Scan, TooLarge, Transacted, TransactionError, TransactionOptions, Tx, TxError,
-    TxTable,
+    ReadTable, ReadView, Scan, Transacted, TransactionError, TransactionOptions, Tx, TxError, TxTable,
 };
 pub use transport::{Secret, SecretError};
 pub use write::{Delta, DuplicateValue, Rejection, TableLimit};

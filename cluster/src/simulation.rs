@@ -154,7 +154,7 @@ pub(crate) fn has(mutation: Mutation) -> bool {
 /// Waits while the node is starved, which only happens in a simulation.
 pub(crate) async fn wait_for_processor(node: u64) {
     while has_fault(NodeFault::Starved, node) {
-        crate::runtime::sleep(crate::runtime::ms(1)).await;
+        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::{InvalidName, SchemaError};
+use crate::error::InvalidName;
 
 /// The name of a node, written `name@host`.
 ///
@@ -84,17 +84,6 @@ impl TableName {
 
     /// Names with this prefix are reserved for the store's own tables.
     pub const RESERVED_PREFIX: &'static str = "tabularaft_";
-
-    /// Rejects a name that is reserved for the store's own tables.
-    ///
-    /// # Errors
-    /// [`SchemaError::ReservedName`] if it begins with [`TableName::RESERVED_PREFIX`].
-    pub fn check_not_reserved(&self) -> Result<(), SchemaError> {
-        match self.starts_with(Self::RESERVED_PREFIX) {
-            true => Err(SchemaError::ReservedName { table: self.clone() }),
-            false => Ok(()),
-        }
-    }
 
     /// Makes a table name of `text`.
     ///

@@ -4,9 +4,11 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use arc_swap::Guard;
+use tabularaft_schema::{CopyMode, TableDef, TableId};
 
 use crate::apply::applier::Applier;
-use crate::checkpoint::{CheckpointThread, NoCheckpoint, StoreFailure, TablesFile};
+use crate::checkpoint::{CheckpointThread, NoCheckpoint, StoreFailure};
+use crate::copy::TableBuilder;
 use crate::entry::position::Position;
 use crate::entry::request::{RequestId, Seen};
 use crate::error::StoreError;
@@ -223,8 +225,13 @@ impl Store {
         last
     }
 
-    pub(crate) fn tables_file(&self) -> Option<&Arc<TablesFile>> {
-        self.shared.file.as_ref()
+    /// A builder for a copy of the table in this mode.
+    ///
+    /// In mode `disc` the records are gathered in memory and written to disk by [`TableBuilder::finish`], in key
+    /// order, since that costs a tenth of the order in which a set arrives. In mode `disc-only` they are written as
+    /// they arrive, in transactions of some megabytes.
+    pub fn table_builder(&self, id: TableId, def: Arc<TableDef>, mode: CopyMode) -> TableBuilder {
+        TableBuilder::new(id, def, mode, self.shared.file.as_ref())
     }
 
     fn stop(&self) {

@@ -9,6 +9,7 @@ use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, Stor
 
 use super::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
 use super::response::{replica, same_table};
+use super::state::HeldBackup;
 use super::{AdminError, records};
 use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
@@ -20,16 +21,6 @@ use crate::write::{Guard, Op, Request};
 const PART_BYTES: usize = 1 << 20;
 /// How often the node checks whether a client still reads the backup.
 const SWEEP_MS: u64 = 10_000;
-
-/// A backup between two of its parts.
-pub(crate) struct HeldBackup {
-    /// Dropped with the last part, which releases the view.
-    source: Option<BackupSource>,
-    /// The number of the part that comes next.
-    next: u64,
-    /// The previous part, in case it did not arrive and is requested again.
-    last: Option<BackupPart>,
-}
 
 pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
     let replica = replica(node)?;

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::IndexState;
 
+use super::AdminError;
 use super::client::{AdminClient, Written};
 use super::document::IndexSummary;
 use super::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, ScanPlan, ScanRequest,
 };
-use super::response::{no_table, replica};
-use super::{AdminError, operations};
+use super::response::{no_table, replica, start_operation};
 use crate::indexes::{self, IndexInfo};
 use crate::node::shared::NodeShared;
 
 pub(super) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {
-    operations::start(node, "building the index", |node, reporter| async move {
+    start_operation(node, "building the index", |node, reporter| async move {
         let on_progress = |progress| reporter.working("copying", &table, progress);
         indexes::add(&node, &table, index, &on_progress).await?;
         Ok(Outcome::Done)

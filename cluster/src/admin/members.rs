@@ -5,33 +5,34 @@ use std::sync::Arc;
 use tabularaft_schema::NodeName;
 
 use super::AdminError;
-use super::operations::{self, Reporter};
+use super::operations::Reporter;
 use super::protocol::{AdminResult, Outcome};
+use super::response::start_operation;
 use crate::membership::outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::{self, LocalData};
 use crate::node::lifecycle::{Lifecycle, Reason};
 use crate::node::shared::NodeShared;
 
 pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) -> AdminResult {
-    operations::start(node, "joining", |node, reporter| join_and_report(node, peer, local_data, reporter))
+    start_operation(node, "joining", |node, reporter| join_and_report(node, peer, local_data, reporter))
 }
 
 pub(super) fn leave(node: &Arc<NodeShared>) -> AdminResult {
-    operations::start(node, "leaving", |node, _| async move {
+    start_operation(node, "leaving", |node, _| async move {
         membership::leave(&node).await?;
         Ok(Outcome::Done)
     })
 }
 
 pub(super) fn remove(node: &Arc<NodeShared>, name: NodeName, options: RemoveOptions) -> AdminResult {
-    operations::start(node, "removing", |node, _| async move {
+    start_operation(node, "removing", |node, _| async move {
         let removed = membership::remove_member(&node, &name, options).await?;
         Ok(Outcome::Removed { changed: removed == Removed::Removed })
     })
 }
 
 pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -> AdminResult {
-    operations::start(node, "changing the voters", |node, _| async move {
+    start_operation(node, "changing the voters", |node, _| async move {
         membership::let_vote(&node, &name, may_vote).await?;
         Ok(Outcome::Done)
     })

@@ -17,6 +17,7 @@ mod records;
 mod response;
 mod scans;
 mod server;
+mod state;
 mod status;
 mod table_changes;
 mod table_ref;
@@ -35,4 +36,5 @@ pub use error::{AdminError, AdminErrorKind};
 pub(crate) use filter::RecordFilter;
 pub use scans::ScanPlan;
 
-pub(crate) use server::{AdminState, answer, serve};
+pub(crate) use server::{answer, serve};
+pub(crate) use state::AdminState;

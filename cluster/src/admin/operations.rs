@@ -8,7 +8,6 @@ use tabularaft_schema::TableName;
 use super::error::AdminError;
 use super::protocol::{AdminReply, OperationId, OperationStatus, Outcome};
 use crate::mutex::Mutex;
-use crate::node::shared::NodeShared;
 use crate::progress::Progress;
 use crate::runtime;
 
@@ -40,7 +39,7 @@ pub(crate) struct Reporter {
 }
 
 impl Operations {
-    fn begin(&self, phase: &str) -> Reporter {
+    pub(super) fn begin(&self, phase: &str) -> Reporter {
         let mut state = self.state.lock();
         let id = state.next;
         state.next += 1;
@@ -59,6 +58,14 @@ impl Operations {
 }
 
 impl Reporter {
+    pub(super) fn id(&self) -> OperationId {
+        OperationId(self.id)
+    }
+
+    pub(super) fn finish(&self, outcome: Result<Outcome, AdminError>) {
+        self.change(|status| status.finished = Some(outcome));
+    }
+
     pub(crate) fn phase(&self, phase: &str) {
         self.change(|status| *status = OperationStatus::running(phase, Progress::default()));
     }
@@ -75,25 +82,6 @@ impl Reporter {
             change(progress);
         }
     }
-}
-
-/// Starts an operation of the node in a task of its own, and answers with its id.
-pub(super) fn start<F>(
-    node: &Arc<NodeShared>,
-    phase: &str,
-    work: impl FnOnce(Arc<NodeShared>, Reporter) -> F,
-) -> Result<AdminReply, AdminError>
-where
-    F: Future<Output = Result<Outcome, AdminError>> + Send + 'static,
-{
-    let reporter = node.admin.operations.begin(phase);
-    let id = OperationId(reporter.id);
-    let work = work(Arc::clone(node), reporter.clone());
-    tokio::spawn(async move {
-        let outcome = work.await;
-        reporter.change(|status| status.finished = Some(outcome));
-    });
-    Ok(AdminReply::Started(id))
 }
 
 fn forget_old(known: &mut BTreeMap<u64, OperationStatus>) {

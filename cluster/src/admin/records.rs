@@ -16,6 +16,7 @@ use super::protocol::{
     ScanRequest, TableRef,
 };
 use super::response::{no_table, replica, same_table, written};
+use super::state::HeldScan;
 use super::{AdminError, RecordFilter};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
@@ -112,14 +113,6 @@ pub(super) fn copy<'a>(view: &'a View, table: &TableRef) -> Result<&'a Arc<Table
 struct ScanCursor {
     view: u64,
     key: Vec<u8>,
-}
-
-/// What is kept of a scan between two pages.
-pub(crate) struct HeldScan {
-    view: Arc<View>,
-    /// Storage keys of a set in memory, which has no order of its own. They are sorted once, for the first page
-    /// that needs all of them, and kept for the pages after it.
-    sorted: OnceLock<Vec<Vec<u8>>>,
 }
 
 pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResult {

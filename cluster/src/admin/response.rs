@@ -6,7 +6,8 @@ use tabularaft_schema::TableName;
 use tabularaft_store::OpResult;
 
 use super::AdminError;
-use super::protocol::{AdminReply, TableRef};
+use super::operations::Reporter;
+use super::protocol::{AdminReply, Outcome, TableRef};
 use crate::error::{JoinError, LeaveError, ReadError, TableError, WriteError};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
@@ -110,4 +111,20 @@ fn with_sources(error: &dyn std::error::Error) -> String {
         source = cause.source();
     }
     line
+}
+
+/// Starts an operation of the node in a task of its own, and answers with its id.
+pub(super) fn start_operation<F>(
+    node: &Arc<NodeShared>,
+    phase: &str,
+    work: impl FnOnce(Arc<NodeShared>, Reporter) -> F,
+) -> Result<AdminReply, AdminError>
+where
+    F: Future<Output = Result<Outcome, AdminError>> + Send + 'static,
+{
+    let reporter = node.admin.operations.begin(phase);
+    let id = reporter.id();
+    let work = work(Arc::clone(node), reporter.clone());
+    tokio::spawn(async move { reporter.finish(work.await) });
+    Ok(AdminReply::Started(id))
 }

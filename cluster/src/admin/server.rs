@@ -6,54 +6,15 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tabularaft_schema::SchemaChange;
 
-use super::backups::{self, HeldBackup};
-use super::operations::Operations;
 use super::protocol::{AdminReply, AdminRequest, AdminResult};
-use super::records::{self, HeldScan};
 use super::table_changes::{self, changed};
-use super::{indexes, members, status, verify, watch};
-use crate::copy::view_leases::ViewLeases;
+use super::{backups, indexes, members, records, status, verify, watch};
 use crate::membership::outcome::RemoveOptions;
-use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
 use crate::runtime;
 
 /// How long a request waits for a node that is restarting.
 const RESTART_WAIT_MS: u64 = 3_000;
-/// Scans that may be open at once.
-const SCANS_MAX: usize = 64;
-/// Backups that may be under way at once.
-const BACKUPS_MAX: usize = 8;
-
-/// What a node keeps for administrative clients.
-pub(crate) struct AdminState {
-    pub(super) operations: Operations,
-    pub(super) scans: ViewLeases<Arc<HeldScan>>,
-    pub(super) backups: ViewLeases<Arc<Mutex<HeldBackup>>>,
-}
-
-impl Default for AdminState {
-    fn default() -> Self {
-        Self {
-            operations: Operations::default(),
-            scans: ViewLeases::new(SCANS_MAX),
-            backups: ViewLeases::new(BACKUPS_MAX),
-        }
-    }
-}
-
-impl AdminState {
-    /// Releases a backup that its client has stopped reading.
-    pub(crate) fn forget_backup(&self, backup: u64) {
-        self.backups.close(backup);
-    }
-
-    /// Releases all views when the store is stopped: a view would keep its files open.
-    pub(crate) fn release_views(&self) {
-        self.scans.close_all();
-        self.backups.close_all();
-    }
-}
 
 /// Serves one encoded request.
 pub(crate) async fn serve(node: &Arc<NodeShared>, request: &[u8]) -> Bytes {

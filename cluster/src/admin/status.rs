@@ -17,10 +17,10 @@ use crate::membership::{Candidate, why_no_vote};
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
+use crate::replica::description::describe;
 use crate::rpc::client::KnownMember;
 use crate::rpc::error::PeerError;
 use crate::rpc::message::{Answer, Call, Description};
-use crate::rpc::server;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
@@ -172,7 +172,7 @@ impl MemberReport {
 async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
     let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
         if id == replica.node() {
-            return (id, MemberReport::Description(Box::new(server::describe(replica))));
+            return (id, MemberReport::Description(Box::new(describe(replica))));
         }
         (id, MemberReport::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
     });

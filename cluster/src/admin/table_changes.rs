@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeName, RecordShape, SchemaChange, TableDef, TableName, TableOption};
 
+use super::AdminError;
 use super::protocol::{AdminReply, AdminResult, Outcome};
-use super::response::{no_table, replica, written};
+use super::response::{no_table, replica, start_operation, written};
 use super::verify::hex;
-use super::{AdminError, operations};
 use crate::node::shared::NodeShared;
 use crate::tables::copies::{self, Copied};
 use crate::tables::transform;
@@ -62,14 +62,14 @@ pub(super) fn copy(
     from: Option<NodeName>,
     mode: CopyMode,
 ) -> AdminResult {
-    operations::start(node, "copying", |node, reporter| async move {
+    start_operation(node, "copying", |node, reporter| async move {
         let on_progress = |progress| reporter.working("copying", &table, progress);
         Ok(copied(copies::copy_table(&node, &table, &to, from.as_ref(), mode, &on_progress).await?))
     })
 }
 
 pub(super) fn delete_copy(node: &Arc<NodeShared>, table: TableName, on: NodeName) -> AdminResult {
-    operations::start(node, "deleting the copy", |node, _| async move {
+    start_operation(node, "deleting the copy", |node, _| async move {
         copies::delete_copy(&node, &table, &on).await?;
         Ok(Outcome::Done)
     })
@@ -81,7 +81,7 @@ pub(super) fn move_copy(
     from: NodeName,
     to: NodeName,
 ) -> AdminResult {
-    operations::start(node, "moving the copy", |node, reporter| async move {
+    start_operation(node, "moving the copy", |node, reporter| async move {
         let on_progress = |progress| reporter.working("copying", &table, progress);
         Ok(copied(copies::move_copy(&node, &table, &from, &to, &on_progress).await?))
     })
@@ -93,7 +93,7 @@ fn copied(copy: Copied) -> Outcome {
 }
 
 pub(super) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: CopyMode) -> AdminResult {
-    operations::start(node, "changing the mode", |node, reporter| async move {
+    start_operation(node, "changing the mode", |node, reporter| async move {
         let on_progress = |progress| reporter.working("copying", &table, progress);
         copies::set_default_copy(&node, &table, mode, &on_progress).await?;
         Ok(Outcome::Done)
@@ -106,7 +106,7 @@ pub(super) fn transform(
     shape: RecordShape,
     now: bool,
 ) -> AdminResult {
-    operations::start(node, "checking the records", |node, reporter| async move {
+    start_operation(node, "checking the records", |node, reporter| async move {
         let (checking, checked) = (reporter.clone(), table.clone());
         let on_progress = Arc::new(move |progress| checking.working("checking", &checked, progress));
         transform::transform(&node, &table, shape, on_progress).await?;

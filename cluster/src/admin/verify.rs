@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tabularaft_schema::CopyMode;
 use tabularaft_store::TableDigest;
 
+use super::AdminError;
 use super::document::{CopyDigest, TableVerdict, VerifyReport};
 use super::protocol::{AdminReply, Outcome};
-use super::response::replica;
-use super::{AdminError, operations};
+use super::response::{replica, start_operation};
 use crate::node::shared::NodeShared;
 use crate::rpc::message::DigestOf;
 use crate::tables::compare;
@@ -19,7 +19,7 @@ pub(super) fn start(node: &Arc<NodeShared>, content: bool) -> Result<AdminReply,
         true => ("comparing contents", DigestOf::Content),
         false => ("comparing copies", DigestOf::Copies),
     };
-    operations::start(node, phase, |node, _| async move { all(&node, of).await.map(Outcome::Verified) })
+    start_operation(node, phase, |node, _| async move { all(&node, of).await.map(Outcome::Verified) })
 }
 
 async fn all(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminError> {

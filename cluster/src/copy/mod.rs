@@ -5,11 +5,13 @@
 
 mod digests;
 mod message;
+mod offered_table;
 mod receiver;
 mod source;
 pub(crate) mod view_leases;
 
 pub(crate) use digests::Digests;
-pub(crate) use message::{BulkAnswer, BulkCall, OfferedTable};
+pub(crate) use message::{BulkAnswer, BulkCall};
+pub(crate) use offered_table::OfferedTable;
 pub(crate) use receiver::{CopyError, OpenedCopy, blocking};
 pub(crate) use source::BulkSession;

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest};
 
-use super::message::{BulkAnswer, BulkCall, OfferedTable};
+use super::message::{BulkAnswer, BulkCall};
+use super::offered_table::OfferedTable;
 use crate::progress::{OnProgress, Progress};
 use crate::rpc::client::Peers;
 use crate::rpc::error::PeerError;

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{LogIndex, View};
 
-use super::message::{BulkAnswer, BulkCall, OfferedTable};
+use super::message::{BulkAnswer, BulkCall};
+use super::offered_table::OfferedTable;
 use crate::replica::Replica;
 use crate::rpc::message::{self, GROUP};
 use crate::runtime;
@@ -62,7 +63,9 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
             BulkAnswer::Closed
         }
         BulkCall::Snapshot { offer, .. } => match replica.raft() {
-            Some(raft) => BulkAnswer::Snapshot(Box::new(raft.take_snapshot(&replica, *offer).await)),
+            Some(raft) => BulkAnswer::Snapshot(Box::new(
+                raft.take_snapshot(&replica.store, &replica.peers, *offer).await,
+            )),
             None => BulkAnswer::Failed("raft is not running on this node".to_owned()),
         },
     }

@@ -4,7 +4,7 @@ mod node;
 mod table;
 
 pub use node::{JoinError, LeaveError, Mismatch, NotReady, StartError};
-pub use table::{FailedWrite, FlushError, ReadError, TableError, WriteError};
+pub use table::{FailedWrite, FlushError, ReadError, TableError, TooLarge, WriteError};
 
 use crate::transaction::TransactionError;
 

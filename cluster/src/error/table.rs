@@ -5,7 +5,6 @@ use tabularaft_schema::{Difference, KeyError, RecordError, SchemaError, TableNam
 use tabularaft_store::{IndexReadError, LogIndex, StoreError};
 
 use crate::text::joined;
-use crate::transaction::TooLarge;
 use crate::write::Rejection;
 
 /// The outcome of a write that this node does not know to be committed.
@@ -214,4 +213,20 @@ pub enum TableError {
     /// The copy could not be made or compared.
     #[error("{0}")]
     Copy(String),
+}
+
+/// A transaction over a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the transaction has {found} {what}, the limit {setting} is {limit}; split the transaction or raise the limit"
+)]
+pub struct TooLarge {
+    /// What there is too much of.
+    pub what: &'static str,
+    /// How much there is.
+    pub found: usize,
+    /// The setting of [`NodeConfig`](crate::NodeConfig) that limits it.
+    pub setting: &'static str,
+    /// Its value.
+    pub limit: usize,
 }

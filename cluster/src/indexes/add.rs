@@ -6,12 +6,13 @@ use std::time::Duration;
 use tabularaft_schema::{IndexDef, SchemaChange, TableId, TableName};
 use tabularaft_store::LogIndex;
 
-use super::report::{self, ReportedState};
+use super::report;
 use crate::error::{ReadError, TableError, WriteError};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 use crate::progress::{OnProgress, Progress};
 use crate::replica::Replica;
+use crate::rpc::message::ReportedState;
 use crate::runtime;
 use crate::write::Rejection;
 

@@ -6,10 +6,11 @@ use std::time::Instant;
 
 use tabularaft_schema::{SchemaChange, TableId, TableName};
 
-use super::report::{self, ReportedState};
+use super::report;
 use crate::error::WriteError;
 use crate::replica::Replica;
 use crate::replica::reconcile::{Next, Reconcile};
+use crate::rpc::message::ReportedState;
 use crate::runtime;
 use crate::write::{Op, Rejection, Request};
 

@@ -21,5 +21,5 @@ pub(crate) use add::add;
 pub use info::IndexInfo;
 pub(crate) use lead::IndexCompletion;
 pub(crate) use migrated::check_unique;
-pub(crate) use report::{IndexReport, reports};
+pub(crate) use report::reports;
 pub use scan::IndexScan;

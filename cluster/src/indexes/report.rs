@@ -2,31 +2,15 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::IndexState;
 
 use crate::progress::Progress;
 use crate::replica::Replica;
 use crate::rpc::client::KnownMember;
-use crate::rpc::message::{Answer, Call};
+use crate::rpc::message::{Answer, Call, IndexReport, ReportedState};
 
 const ANSWER_MS: u64 = 1_000;
-
-/// One index of a node. Wire format: add, never change or reuse a variant.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct IndexReport {
-    pub(crate) name: String,
-    pub(crate) state: ReportedState,
-}
-
-/// Whether the node can read through it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum ReportedState {
-    Ready,
-    Building(Progress),
-    Unavailable { why: String },
-}
 
 /// The indexes of this node's copy of a table; none while it is being loaded, or not held.
 pub(crate) fn reports(replica: &Replica, table: TableId) -> Vec<IndexReport> {

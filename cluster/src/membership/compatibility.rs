@@ -1,55 +1,14 @@
 //! The first step of a join: checks whether a node may become a member. Neither side changes its data.
 
-use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Fingerprint, NodeId, NodeName};
+use tabularaft_schema::Fingerprint;
 
 use crate::error::Mismatch;
-use crate::membership::reachability::{NotReached, is_alive, reach};
+use crate::membership::reachability::{is_alive, reach};
 use crate::replica::Replica;
+use crate::rpc::join_check::{CheckReply, CheckRequest};
 
 /// How long a joiner's address is tried.
 const REACH_MS: u64 = 5_000;
-
-/// What a joiner reports about itself. Wire format: add at the end only.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct CheckRequest {
-    pub(crate) name: NodeName,
-    pub(crate) address: String,
-    /// The cluster that the joiner's data belongs to, and the joiner's id in it.
-    pub(crate) member_of: Option<(u128, NodeId)>,
-    /// The joiner gives up that id for a new one.
-    pub(crate) rejoins: bool,
-    /// Settings that every node of a cluster shares.
-    pub(crate) settings: Vec<(String, String)>,
-    /// The tables that the joiner's modules declare.
-    pub(crate) tables: Vec<(String, String)>,
-}
-
-/// The peer's answer. Wire format: add, never change or reuse a variant.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum CheckReply {
-    /// It may join; this is the cluster it would join.
-    Welcome {
-        cluster_id: u128,
-        /// The address of its leader.
-        leader: String,
-    },
-    /// The peer is the joiner itself.
-    Yourself,
-    /// The joiner is already a member of this cluster.
-    AlreadyMember {
-        members: usize,
-    },
-    Incompatible(Vec<Mismatch>),
-    NameTaken {
-        by: String,
-    },
-    NotReady(String),
-    /// The peer cannot reach the joiner at its advertised address.
-    Unreachable {
-        why: NotReached,
-    },
-}
 
 /// Checks a joiner against this node's cluster.
 pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> CheckReply {

@@ -9,10 +9,8 @@ use futures::future::BoxFuture;
 use tabularaft_schema::{CopyMode, NodeId, TableName};
 use tabularaft_store::{Incarnation, LogIndex, Retired};
 
-use super::compatibility::{CheckReply, CheckRequest};
 use super::export_tables::{self, LocalData};
 use super::former_state::{Former, on_disk};
-use super::reachability::NotReached;
 use crate::copy::OpenedCopy;
 use crate::error::JoinError;
 use crate::membership::outcome::{Joined, RemoveOptions};
@@ -21,6 +19,7 @@ use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::rpc::client::Peers;
 use crate::rpc::error::PeerError;
+use crate::rpc::join_check::{CheckReply, CheckRequest, NotReached};
 use crate::rpc::leader::LeaderClient;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;

@@ -31,7 +31,7 @@ mod vote_changes;
 mod voters;
 
 pub(crate) use admit::{Applicant, admit, finish};
-pub(crate) use compatibility::{CheckReply, CheckRequest, check_joiner};
+pub(crate) use compatibility::check_joiner;
 pub use export_tables::LocalData;
 pub(crate) use join::{has_other_id, join};
 pub(crate) use leave::{give_vote_back, leave, let_vote, remove_member};

@@ -1,9 +1,9 @@
 //! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
 
-use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 
 use crate::replica::Replica;
+use crate::rpc::join_check::NotReached;
 use crate::rpc::message::{self, Answer, Call, Presence};
 use crate::runtime;
 use crate::transport::{ConnectError, Lane, Order};
@@ -14,16 +14,6 @@ const PAUSE_MS: u64 = 100;
 const PROBE_MS: u64 = 1_000;
 /// How long a node is dialed before it counts as dead. Longer than the pool's pause after a failed attempt.
 const RETRIES_MS: u64 = 1_200;
-
-/// Why a joiner was not reached. Wire format.
-#[derive(Debug, Clone, Serialize, Deserialize, thiserror::Error)]
-pub(crate) enum NotReached {
-    /// The host name does not resolve. The record of a new host often appears some seconds after its start.
-    #[error("{0}")]
-    Unresolved(String),
-    #[error("{0}")]
-    Other(String),
-}
 
 /// Dials the address that a joiner advertises until the node of this name answers there. A name that does not
 /// resolve yet is looked up again until the time is over.

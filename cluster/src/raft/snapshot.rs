@@ -3,45 +3,22 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{NetworkError, StreamingError, Unreachable};
 use openraft::raft::SnapshotResponse;
 use openraft::storage::{Snapshot, SnapshotMeta};
-use serde::{Deserialize, Serialize};
-use tabularaft_store::LogIndex;
+use tabularaft_store::{LogIndex, Store};
 
 use super::handle::RaftHandle;
+use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
 use super::state_machine::{SnapshotData, SnapshotOf};
-use super::types::{LogId, StoredMembership, TypeConfig, Vote};
+use super::types::{TypeConfig, Vote};
 use crate::copy::view_leases::ViewLeases;
 use crate::copy::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy};
-use crate::replica::Replica;
 use crate::rpc::client::Peers;
 use crate::rpc::fault_log::Report;
 use crate::rpc::message::{self, GROUP};
 use crate::transport::{Lane, Order};
-
-/// What a leader offers to a follower. Wire format: add at the end only.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct SnapshotOffer {
-    vote: Vote,
-    last_log_id: Option<LogId>,
-    last_membership: StoredMembership,
-    /// The leader's address, to copy from, and the token of the view it holds.
-    address: String,
-    token: u64,
-    meta: Bytes,
-    tables: Vec<OfferedTable>,
-}
-
-/// The follower's answer to an offer. Wire format: add, never change or reuse a variant.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum SnapshotAnswer {
-    /// Installed, or rejected because of a newer vote. Holds the follower's vote either way.
-    Answered(Vote),
-    Failed(String),
-}
 
 /// Where followers copy from.
 #[derive(Clone)]
@@ -109,19 +86,24 @@ fn failed(why: &str) -> StreamingError<TypeConfig> {
 impl RaftHandle {
     /// Copies the offered snapshot, and hands it to Raft. The snapshot of a deposed leader is useless, so the copy
     /// is aborted as soon as this node knows of a newer vote.
-    pub(crate) async fn take_snapshot(&self, replica: &Replica, offer: SnapshotOffer) -> SnapshotAnswer {
+    pub(crate) async fn take_snapshot(
+        &self,
+        store: &Arc<Store>,
+        peers: &Arc<Peers>,
+        offer: SnapshotOffer,
+    ) -> SnapshotAnswer {
         let (term, source) = (offer.vote.leader_id.term, offer.address.clone());
         let taken = tokio::select! {
             // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
             biased;
             newer = self.newer_vote(term) => return SnapshotAnswer::Answered(newer),
-            taken = self.try_take_snapshot(replica, offer) => taken,
+            taken = self.try_take_snapshot(store, peers, offer) => taken,
         };
         match taken {
             Ok(vote) => SnapshotAnswer::Answered(vote),
             Err(why) => {
-                if let Some(Report { times, .. }) = replica.peers.faults.note(&source, "snapshot not taken") {
-                    let peer = replica.peers.name_at(&source);
+                if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
+                    let peer = peers.name_at(&source);
                     tracing::warn!(peer, address = source, times, why, "a snapshot was not taken");
                 }
                 SnapshotAnswer::Failed(why)
@@ -143,7 +125,12 @@ impl RaftHandle {
         }
     }
 
-    async fn try_take_snapshot(&self, replica: &Replica, offer: SnapshotOffer) -> Result<Vote, String> {
+    async fn try_take_snapshot(
+        &self,
+        store: &Arc<Store>,
+        peers: &Arc<Peers>,
+        offer: SnapshotOffer,
+    ) -> Result<Vote, String> {
         tracing::info!(at = ?offer.last_log_id, "a snapshot is offered");
         if self.divergence.contradicts_snapshot(offer.vote.leader_id.voted_for, offer.last_log_id.as_ref()) {
             return Err("this node has applied entries that the voters have lost".to_owned());
@@ -151,11 +138,10 @@ impl RaftHandle {
         // A snapshot replaces the log, so the log that this node started with no longer matters.
         self.restored_log.note_leader(offer.vote.leader_id.term, None);
         let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
-        let peers = Arc::clone(&replica.peers);
+        let peers = Arc::clone(peers);
         let SnapshotOffer { address, token, meta, tables, .. } = offer;
         let copy = OpenedCopy { peers, address, token, at, meta, tables };
-        let staging =
-            copy.fetch_store(&replica.store, &|_, _| {}).await.map_err(|error| error.to_string())?;
+        let staging = copy.fetch_store(store, &|_, _| {}).await.map_err(|error| error.to_string())?;
         let snapshot = Snapshot {
             meta: SnapshotMeta { last_log_id: offer.last_log_id, last_membership: offer.last_membership },
             snapshot: SnapshotData::Received(Box::new(staging)),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tabularaft_schema::{CopyMode, TableDef, TableId};
-use tabularaft_store::{CopyState, LogIndex, TableBuilder};
+use tabularaft_store::{CopyState, LogIndex};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
@@ -152,7 +152,7 @@ async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(
     let source = OpenedCopy::open(Arc::clone(&replica.peers), address, table.floor, term).await?;
     let loaded = match source.offers(table.id) {
         Some(offered) => {
-            let builder = TableBuilder::new(table.id, Arc::clone(&table.def), table.mode, &replica.store);
+            let builder = replica.store.table_builder(table.id, Arc::clone(&table.def), table.mode);
             let on_progress = |progress| replica.loading.set_progress(table.id, progress);
             source.fetch(offered, builder, &on_progress).await.map(Some)
         }

@@ -4,6 +4,7 @@ mod cluster_time;
 pub(crate) mod commit_index;
 pub(crate) mod copy_loader;
 pub(crate) mod deleted_records;
+pub(crate) mod description;
 pub(crate) mod disk_failure;
 pub(crate) mod failover;
 mod liveness;

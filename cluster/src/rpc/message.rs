@@ -7,13 +7,12 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{CopyMode, NodeId, NodeName, TableId, TableName};
 use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, TableDigest};
 
-use crate::indexes::IndexReport;
 use crate::membership::outcome::RemoveOptions;
-use crate::membership::{CheckReply, CheckRequest};
 use crate::progress::Progress;
 use crate::rpc::address_book::NodeAddress;
 use crate::rpc::confirmed;
 use crate::rpc::error::PeerError;
+use crate::rpc::join_check::{CheckReply, CheckRequest};
 use crate::transport::Order;
 use crate::write::{Committed, LockAnswer, LockId, RecordKey, Rejection, Request};
 
@@ -285,6 +284,21 @@ pub(crate) fn encode<T: Plain>(message: &T) -> Result<Bytes, PeerError> {
 
 pub(crate) fn decode<T: Plain>(bytes: &[u8]) -> Result<T, PeerError> {
     postcard::from_bytes(bytes).map_err(|error| PeerError::Message(error.to_string()))
+}
+
+/// One index of a node. Wire format: add, never change or reuse a variant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct IndexReport {
+    pub(crate) name: String,
+    pub(crate) state: ReportedState,
+}
+
+/// Whether the node can read through it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum ReportedState {
+    Ready,
+    Building(Progress),
+    Unavailable { why: String },
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub(crate) mod client;
 pub(crate) mod confirmed;
 pub(crate) mod error;
 pub(crate) mod fault_log;
+pub(crate) mod join_check;
 pub(crate) mod leader;
 pub(crate) mod message;
 pub(crate) mod server;

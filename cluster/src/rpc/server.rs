@@ -8,13 +8,15 @@ use tabularaft_store::LogIndex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::membership::removal_watch::{accept_removal, other_members};
-use crate::membership::{self, CheckReply, incarnation_check};
+use crate::membership::{self, incarnation_check};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
+use crate::replica::description::describe;
 use crate::replica::read_index::read_index;
 use crate::rpc::address_book::{ADDRESSES_MAX, NodeAddress};
 use crate::rpc::fault_log::PeerFaults;
-use crate::rpc::message::{Answer, Call, DescribedTable, Description, GROUP, Presence, WriteBatch, that_fit};
+use crate::rpc::join_check::CheckReply;
+use crate::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
 use crate::transport::{Peer, Reply, Role, Session};
 use crate::write::{Work, lock_local};
 
@@ -201,24 +203,5 @@ async fn presence(replica: &Replica, stopping: bool) -> Presence {
         leads: replica.proves_leadership().await,
         last: replica.last_position(),
         electorate: replica.electorate(),
-    }
-}
-
-pub(crate) fn describe(replica: &Replica) -> Description {
-    let view = replica.store.view();
-    let tables = view.tables().map(|copy| DescribedTable {
-        id: copy.id(),
-        name: copy.def().name.to_string(),
-        mode: copy.mode(),
-        loading: !copy.is_ready(),
-        records: copy.len(),
-        bytes: copy.bytes(),
-        progress: replica.loading.progress(copy.id()),
-    });
-    Description {
-        name: replica.name.clone(),
-        incarnation: replica.incarnation,
-        applied: view.applied_index(),
-        tables: tables.collect(),
     }
 }

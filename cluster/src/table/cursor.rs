@@ -120,6 +120,15 @@ impl<'de> Deserialize<'de> for Cursor {
     }
 }
 
+/// Some records, and the cursor to continue from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Page<R> {
+    /// The records, in the order of the scan.
+    pub records: Vec<R>,
+    /// The cursor for the next page; `None` at the end.
+    pub next: Option<Cursor>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,6 +5,7 @@ mod cursor;
 mod index;
 mod no_wait;
 mod read;
+mod readable;
 pub(crate) mod record_iter;
 mod table_id_cache;
 mod update;
@@ -22,12 +23,11 @@ use crate::error::ReadError;
 use crate::node::shared::NodeShared;
 
 pub(crate) use bounds::key_bounds;
-pub use cursor::{Cursor, InvalidCursor};
+pub use cursor::{Cursor, InvalidCursor, Page};
 pub use index::Index;
 pub use no_wait::NoWait;
-pub(crate) use read::decoded;
+pub(crate) use readable::{check_records, decoded, ready};
 pub(crate) use update::{append, call};
-pub use walk::Page;
 pub use write::Sum;
 
 use self::table_id_cache::TableIdCache;
@@ -142,24 +142,5 @@ impl<R: Record> Table<R> {
         check_records(&self.def, table)?;
         self.known.set(view, table.id);
         Ok(table.id)
-    }
-}
-
-/// The copy, if there is one that can be read.
-pub(crate) fn ready<'v>(
-    copy: Option<&'v Arc<TableView>>,
-    name: &TableName,
-) -> Result<&'v Arc<TableView>, ReadError> {
-    let copy = copy.ok_or_else(|| ReadError::NoCopy(name.clone()))?;
-    if copy.is_ready() { Ok(copy) } else { Err(ReadError::Loading(name.clone())) }
-}
-
-/// Fails if records of the table cannot be read as those of the type. Copy modes, limits and indexes may differ,
-/// since the operator may change them.
-pub(crate) fn check_records(ours: &TableDef, table: &tabularaft_schema::Table) -> Result<(), ReadError> {
-    let differences = ours.record_differences(&table.def);
-    match differences.is_empty() {
-        true => Ok(()),
-        false => Err(ReadError::Definition { table: table.def.name.clone(), differences }),
     }
 }

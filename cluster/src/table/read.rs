@@ -4,10 +4,10 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
 use tabularaft_schema::{Key, KeyFor, Record, TableKind};
-use tabularaft_store::{LogIndex, RowRef, StoreError, StoredRecord, TableView, View};
+use tabularaft_store::{LogIndex, RowRef, TableView, View};
 
 use super::bounds::{end_of, key_bounds};
-use super::{Table, Versioned, ready};
+use super::{Table, Versioned, decoded, ready};
 use crate::error::ReadError;
 use crate::runtime;
 use crate::table::record_iter::Records;
@@ -170,13 +170,4 @@ impl<R: Record> Table<R> {
         };
         ready(copy, &self.def.name)
     }
-}
-
-/// Decodes a stored record.
-pub(crate) fn decoded<R: Record>(
-    copy: &TableView,
-    stored: Result<StoredRecord<'_>, StoreError>,
-) -> Result<R, ReadError> {
-    let stored = stored?;
-    Ok(R::decode(&copy.record_bytes(&stored)?)?)
 }

@@ -7,18 +7,9 @@ use tabularaft_store::{ALL_KEYS, KeyBounds};
 
 use super::Table;
 use super::bounds::end_of;
-use super::cursor::Cursor;
-use super::read::decoded;
+use super::cursor::{Cursor, Page};
+use super::readable::decoded;
 use crate::error::ReadError;
-
-/// Some records, and the cursor to continue from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Page<R> {
-    /// The records, in the order of the scan.
-    pub records: Vec<R>,
-    /// The cursor for the next page; `None` at the end.
-    pub next: Option<Cursor>,
-}
 
 /// The cost of these calls depends on how the records are held. Ordered sets, bags and everything on disk find a
 /// position in the time of a `get`. A set in memory has no order: each call scans all of its records and selects

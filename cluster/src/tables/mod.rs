@@ -5,3 +5,4 @@ pub(crate) mod compare;
 pub(crate) mod copies;
 pub(crate) mod functions;
 pub(crate) mod transform;
+pub(crate) mod transform_check;

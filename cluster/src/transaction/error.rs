@@ -2,7 +2,7 @@
 
 use tabularaft_schema::RecordError;
 
-use crate::error::{ReadError, WriteError};
+use crate::error::{ReadError, TooLarge, WriteError};
 use crate::write::Rejection;
 
 /// The application's reason for aborting a transaction.
@@ -45,22 +45,6 @@ impl From<ReadError> for TxError {
             other => Self::Read(other),
         }
     }
-}
-
-/// A transaction over a limit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the transaction has {found} {what}, the limit {setting} is {limit}; split the transaction or raise the limit"
-)]
-pub struct TooLarge {
-    /// What there is too much of.
-    pub what: &'static str,
-    /// How much there is.
-    pub found: usize,
-    /// The setting of [`NodeConfig`](crate::NodeConfig) that limits it.
-    pub setting: &'static str,
-    /// Its value.
-    pub limit: usize,
 }
 
 /// Why a transaction was not committed, or, for [`WriteError::Unknown`] alone, may not have been.

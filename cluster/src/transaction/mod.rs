@@ -34,7 +34,7 @@ mod view;
 mod write_table;
 mod writes;
 
-pub use error::{TooLarge, TransactionError, TxError};
+pub use error::{TransactionError, TxError};
 pub use options::{Transacted, TransactionOptions};
 pub use read_table::ReadTable;
 pub(crate) use reading::Reading;

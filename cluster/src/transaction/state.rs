@@ -7,8 +7,8 @@ use tabularaft_schema::TableId;
 use tabularaft_store::View;
 
 use crate::error::ReadError;
+use crate::error::TooLarge;
 use crate::node::config::NodeConfig;
-use crate::transaction::error::TooLarge;
 use crate::transaction::reads::Reads;
 use crate::transaction::writes::Writes;
 use crate::write::RecordKey;

@@ -9,7 +9,7 @@ use super::rejection::{Rejection, name, not_applicable};
 use super::request::Rewritten;
 use super::size::check_schema;
 use super::update::Update;
-use crate::tables::transform;
+use crate::tables::transform_check::check_records;
 
 /// A record that the request brings, in the table's shape: the request may have been on its way while the table was
 /// transformed.
@@ -138,7 +138,7 @@ pub(super) fn transform(
     let next = next.table(table.as_str()).ok_or_else(|| refused(&"the table is not there"))?;
     let upgrade = Upgrade::of(next);
     upgrade.check().map_err(|error| refused(&error))?;
-    transform::check_records(pending.table(next.id)?, &next.def, &upgrade, checked, &|_| {})?;
+    check_records(pending.table(next.id)?, &next.def, &upgrade, checked, &|_| {})?;
     pending.push(Effect::Schema(change));
     Ok(OpResult::Found(true))
 }

@@ -145,3 +145,16 @@ pub enum SchemaError {
         tables_max: usize,
     },
 }
+
+impl TableName {
+    /// Rejects a name that is reserved for the store's own tables.
+    ///
+    /// # Errors
+    /// [`SchemaError::ReservedName`] if it begins with [`TableName::RESERVED_PREFIX`].
+    pub fn check_not_reserved(&self) -> Result<(), SchemaError> {
+        match self.starts_with(Self::RESERVED_PREFIX) {
+            true => Err(SchemaError::ReservedName { table: self.clone() }),
+            false => Ok(()),
+        }
+    }
+}

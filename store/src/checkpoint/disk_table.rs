@@ -9,7 +9,7 @@ use super::database::TablesFile;
 use super::integrity;
 use super::layout::{self, Bytes};
 use crate::error::StoreError;
-use crate::table::range::{ALL_KEYS, KeyBounds};
+use crate::table::bounds::{ALL_KEYS, KeyBounds};
 use crate::table::row::{Row, RowRef};
 use crate::table::stored_record::StoredRecord;
 

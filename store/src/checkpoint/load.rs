@@ -13,7 +13,7 @@ use crate::error::StoreError;
 use crate::maps::{MemoryTable, OrderedBuilder};
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
-use crate::table::range::ALL_KEYS;
+use crate::table::bounds::ALL_KEYS;
 
 /// The last checkpoint, with the tables as they are on disk.
 pub(crate) struct LoadedCheckpoint {

@@ -11,7 +11,7 @@ use super::disk_table::DiskTable;
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, HashedMap, leading_number};
 use crate::os::threads::{self, Threads};
-use crate::table::range::KeyBounds;
+use crate::table::bounds::KeyBounds;
 
 /// Reading a smaller table takes less time than starting a second thread.
 const RECORDS_MIN: u64 = 32 * 1024;

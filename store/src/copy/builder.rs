@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, TableName};
 
-use super::chunk::{ChunkError, WireChunk};
+use super::chunk::WireChunk;
 use super::disk_writer::DiskWriter;
+use super::error::ChunkError;
 use crate::checkpoint::{DiskTable, Generation, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
-use crate::store::Store;
 use crate::table::digest::TableDigest;
 
 /// Gathers the chunks of one table in order. Nothing of it is visible until it is finished and installed; dropping it
@@ -70,16 +70,7 @@ pub(crate) enum LoadedRecords {
 }
 
 impl TableBuilder {
-    /// A builder for a copy of the table in this mode.
-    ///
-    /// In mode `disc` the records are gathered in memory and written to disk by [`finish`](Self::finish), in key
-    /// order, since that costs a tenth of the order in which a set arrives. In mode `disc-only` they are written as
-    /// they arrive, in transactions of some megabytes.
-    pub fn new(id: TableId, def: Arc<TableDef>, mode: CopyMode, store: &Store) -> Self {
-        Self::with_file(id, def, mode, store.tables_file())
-    }
-
-    pub(crate) fn with_file(
+    pub(crate) fn new(
         id: TableId,
         def: Arc<TableDef>,
         mode: CopyMode,

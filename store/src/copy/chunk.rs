@@ -7,9 +7,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableId;
 
+use super::error::ChunkError;
 use crate::data_dir::incarnation::Incarnation;
 use crate::error::StoreError;
-use crate::os::checksummed::{self, SealError};
+use crate::os::checksummed::{self};
 use crate::table::digest::TableDigest;
 use crate::table::range::TableRange;
 use crate::table::row::RowRef;
@@ -29,30 +30,6 @@ pub struct CopyChunk {
     pub bytes: Bytes,
     /// The cursor for the next chunk; `None` if this was the last.
     pub next: Option<Vec<u8>>,
-}
-
-/// Why a chunk cannot be used.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum ChunkError {
-    /// The bytes are no chunk that this build reads.
-    #[error("{0}")]
-    Unreadable(SealError),
-    /// The chunk is of another table.
-    #[error("it belongs to table {found:?}")]
-    OtherTable {
-        /// The table that it belongs to.
-        found: TableId,
-    },
-    /// The chunk does not follow the one before it: one was lost, or arrived twice.
-    #[error("it does not follow the chunk before it: resume from the builder's cursor")]
-    OutOfOrder,
-    /// The last chunk has been taken already, or has not arrived yet.
-    #[error("the copy is {}complete", if *.complete { "already " } else { "not " })]
-    Completeness {
-        /// Whether the last chunk had been taken.
-        complete: bool,
-    },
 }
 
 /// Persistent: the order of the fields is the format.

@@ -3,9 +3,11 @@
 mod builder;
 mod chunk;
 mod disk_writer;
+mod error;
 
 pub(crate) use builder::LoadedRecords;
 pub use builder::{LoadedTable, Received, TableBuilder, UncheckedTable};
+pub use chunk::CopyChunk;
 #[cfg(feature = "test-hooks")]
 pub(crate) use chunk::WireChunk;
-pub use chunk::{ChunkError, CopyChunk};
+pub use error::ChunkError;

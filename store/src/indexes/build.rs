@@ -12,8 +12,8 @@ use crate::maps::{OrderedBuilder, OrderedMap, leading_number};
 use crate::os::drop_thread::Garbage;
 use crate::os::threads::{Step, Worker};
 use crate::store_shared::Shared;
+use crate::table::bounds::ALL_KEYS;
 use crate::table::disk_overlay::Overlay;
-use crate::table::range::ALL_KEYS;
 use crate::table::row::RowRef;
 use crate::table::view::Records;
 

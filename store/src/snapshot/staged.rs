@@ -67,7 +67,7 @@ impl Staging {
     /// This node does not hold the table.
     pub fn builder(&self, table: TableId) -> Result<TableBuilder, StoreError> {
         let held = self.held.get(&table).ok_or(StoreError::NotHeld { table })?;
-        Ok(TableBuilder::with_file(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref()))
+        Ok(TableBuilder::new(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref()))
     }
 
     /// Adds a table that was copied from the view of which the snapshot was taken. Tables that are not added are

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
 use crate::maps::MemoryTable;
+use crate::table::bounds::KeyBounds;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::{Overlaid, Overlay};
-use crate::table::range::{KeyBounds, Merged};
+use crate::table::range::Merged;
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
 

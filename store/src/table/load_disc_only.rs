@@ -9,7 +9,7 @@ use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
 use crate::os::threads::{Step, Worker};
 use crate::store_shared::Shared;
-use crate::table::range::ALL_KEYS;
+use crate::table::bounds::ALL_KEYS;
 use crate::table::view::Records;
 
 /// How many records are read between two checks whether the store is being closed.

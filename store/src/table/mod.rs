@@ -1,6 +1,7 @@
 //! One node's copy of one table: records in memory or on disk, digests, and reads.
 
 pub(crate) mod bag_key;
+pub(crate) mod bounds;
 pub(crate) mod catch_up_buffer;
 pub(crate) mod content_digest;
 pub(crate) mod digest;

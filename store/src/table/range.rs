@@ -1,19 +1,14 @@
 //! Iterating over the records of a table, wherever they lie.
 
-use std::ops::{Bound, RangeBounds};
+use std::ops::Bound;
 
 use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
 use crate::maps::{OrderedRange, TableIter, excludes_all};
+use crate::table::bounds::{KeyBounds, contains};
 use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
 use crate::table::stored_record::StoredRecord;
-
-/// Two bounds on storage keys.
-pub type KeyBounds<'k> = (Bound<&'k [u8]>, Bound<&'k [u8]>);
-
-/// All keys.
-pub const ALL_KEYS: KeyBounds<'static> = (Bound::Unbounded, Bound::Unbounded);
 
 /// The records of a range of a table. After an error there is nothing more.
 pub struct TableRange<'a> {
@@ -98,11 +93,6 @@ impl<'a> Iterator for TableRange<'a> {
 
 fn as_slices(bounds: &(Bound<Vec<u8>>, Bound<Vec<u8>>)) -> KeyBounds<'_> {
     (bounds.0.as_ref().map(Vec::as_slice), bounds.1.as_ref().map(Vec::as_slice))
-}
-
-/// Whether a key lies between the bounds.
-pub(crate) fn contains(bounds: KeyBounds<'_>, key: &[u8]) -> bool {
-    RangeBounds::<[u8]>::contains(&bounds, key)
 }
 
 /// Records on disk under up to two overlays of younger changes, in key order.

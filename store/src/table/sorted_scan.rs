@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use crate::table::range::{KeyBounds, contains};
+use crate::table::bounds::{KeyBounds, contains};
 use crate::table::row::RowRef;
 
 type Record<'a> = (&'a [u8], RowRef<'a>);
@@ -67,7 +67,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::table::range::ALL_KEYS;
+    use crate::table::bounds::ALL_KEYS;
 
     fn keys(found: &[Record<'_>]) -> Vec<Vec<u8>> {
         found.iter().map(|(key, _)| key.to_vec()).collect()

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, Value};
-use tabularaft_store::{Change, Effect, Store, TableBuilder, bag_storage_key};
+use tabularaft_store::{Change, Effect, Store, bag_storage_key};
 
 use crate::harness::*;
 
@@ -106,7 +106,7 @@ fn a_key_that_is_deleted_while_the_table_is_copied_is_gone_after_the_copy() {
     ]);
     log.feed(&target);
     assert!(table(&target, id).is_loading());
-    let mut builder = TableBuilder::new(id, view.def().clone(), CopyMode::Ram, &target);
+    let mut builder = target.table_builder(id, view.def().clone(), CopyMode::Ram);
     copy_into(&mut builder, &view, 64);
     let loaded = builder.finish(view.digest().unwrap()).unwrap();
     let mut writer = target.writer();

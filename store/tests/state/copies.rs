@@ -1,6 +1,6 @@
 use proptest::prelude::*;
 use tabularaft_schema::{CopyMode, TableKind};
-use tabularaft_store::{ChunkError, StoreError, TableBuilder, TableDigest};
+use tabularaft_store::{ChunkError, StoreError, TableDigest};
 
 use crate::harness::*;
 
@@ -26,7 +26,7 @@ fn a_copy_resumes_from_its_cursor_and_takes_no_chunk_twice() {
         log.feed(&source);
 
         let receiver = diskless();
-        let mut builder = TableBuilder::new(id, held.def().clone(), CopyMode::Ram, &receiver);
+        let mut builder = receiver.table_builder(id, held.def().clone(), CopyMode::Ram);
         let first = held.chunk_after(None, 1000).unwrap();
         assert!(first.records > 1 && first.next.is_some());
         builder.push(&first.bytes).unwrap();
@@ -52,7 +52,7 @@ fn a_copy_that_is_not_what_the_source_holds_is_refused() {
     log.fill(id, 10);
     log.feed(&source);
     let held = table(&source, id);
-    let builder = || TableBuilder::new(id, held.def().clone(), CopyMode::Ram, &source);
+    let builder = || source.table_builder(id, held.def().clone(), CopyMode::Ram);
 
     let mut whole = builder();
     copy_into(&mut whole, &held, 100);
@@ -63,7 +63,7 @@ fn a_copy_that_is_not_what_the_source_holds_is_refused() {
     let error = half.finish(held.digest().unwrap()).err().unwrap();
     let incomplete = ChunkError::Completeness { complete: false };
     assert!(matches!(error, StoreError::Chunk { source, .. } if source == incomplete));
-    let other = TableBuilder::new(tabularaft_schema::TableId(9), held.def().clone(), CopyMode::Ram, &source);
+    let other = source.table_builder(tabularaft_schema::TableId(9), held.def().clone(), CopyMode::Ram);
     let mut other = other;
     let error = other.push(&held.chunk_after(None, 100).unwrap().bytes).err().unwrap();
     assert!(
@@ -92,7 +92,7 @@ fn an_unfinished_copy_leaves_nothing_on_disk() {
         let tables = transaction.list_tables().unwrap();
         tables.filter(|table| redb::TableHandle::name(table).starts_with('t')).count()
     };
-    let mut builder = TableBuilder::new(id, held.def().clone(), CopyMode::DiscOnly, &receiver);
+    let mut builder = receiver.table_builder(id, held.def().clone(), CopyMode::DiscOnly);
     copy_into(&mut builder, &held, 1 << 20);
     assert_eq!(tables_on_disk(), 1, "the copy is written as it comes");
     drop(builder);
@@ -108,7 +108,7 @@ proptest! {
         log.fill(id, records);
         log.feed(&source);
         let held = table(&source, id);
-        let mut builder = TableBuilder::new(id, held.def().clone(), CopyMode::Ram, &source);
+        let mut builder = source.table_builder(id, held.def().clone(), CopyMode::Ram);
         copy_into(&mut builder, &held, bytes_max);
         prop_assert!(builder.finish(held.digest().unwrap()).is_ok());
     }

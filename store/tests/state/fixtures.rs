@@ -7,7 +7,6 @@ use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableId, TableKind};
 use tabularaft_store::{
     Batch, Decided, Effect, Incarnation, Link, LogIndex, MemberChange, OpResult, RequestId, Seen,
-    TableBuilder,
 };
 
 use crate::harness::*;
@@ -130,7 +129,7 @@ fn every_released_format_is_read() {
     assert_eq!(staging.applied(), model.view().applied());
     assert_eq!(staging.tables().len(), 3);
     let of_model = table(&model, TableId(2));
-    let mut builder = TableBuilder::new(TableId(2), of_model.def().clone(), CopyMode::Ram, &model);
+    let mut builder = model.table_builder(TableId(2), of_model.def().clone(), CopyMode::Ram);
     assert!(builder.push(&read("chunk.bin")).unwrap().complete);
     builder.finish(of_model.digest().unwrap()).unwrap();
 }

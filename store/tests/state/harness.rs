@@ -200,5 +200,5 @@ pub(crate) fn copy_into(builder: &mut TableBuilder, source: &TableView, bytes_ma
 /// A builder for a table that the store holds, in the mode in which it holds it.
 pub(crate) fn table_builder(store: &Store, id: TableId) -> TableBuilder {
     let held = table(store, id);
-    TableBuilder::new(id, Arc::clone(held.def()), held.mode(), store)
+    store.table_builder(id, Arc::clone(held.def()), held.mode())
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use tabularaft_schema::{CopyMode, TableKind};
-use tabularaft_store::{Batch, BatchError, Position, StoreError, TableBuilder, batch_needs_sync};
+use tabularaft_store::{Batch, BatchError, Position, StoreError, batch_needs_sync};
 
 use crate::harness::*;
 
@@ -79,7 +79,7 @@ proptest! {
         let original = snapshot_and_chunk().1;
         let store = diskless();
         let def = std::sync::Arc::new(def("t", TableKind::OrderedSet, CopyMode::Ram));
-        let mut builder = TableBuilder::new(tabularaft_schema::TableId(1), def, CopyMode::Ram, &store);
+        let mut builder = store.table_builder(tabularaft_schema::TableId(1), def, CopyMode::Ram);
         if bytes != original {
             prop_assert!(builder.push(&bytes).is_err());
         }

@@ -4,9 +4,7 @@ use bytes::Bytes;
 use tabularaft_schema::{
     CopyMode, FieldType, RecordShape, SchemaChange, TableDef, TableId, TableKind, Value,
 };
-use tabularaft_store::{
-    Change, CopyState, Effect, LogIndex, Store, TableBuilder, TableView, bag_storage_key,
-};
+use tabularaft_store::{Change, CopyState, Effect, LogIndex, Store, TableView, bag_storage_key};
 
 use crate::harness::*;
 
@@ -168,7 +166,7 @@ fn a_copy_keeps_each_row_s_record_version() {
         log.append(vec![put(kind, id, 7, &second(7, 17), 20)]);
         log.feed(&target);
         let view = table(&source, id);
-        let mut builder = TableBuilder::new(id, view.def().clone(), CopyMode::Ram, &target);
+        let mut builder = target.table_builder(id, view.def().clone(), CopyMode::Ram);
         copy_into(&mut builder, &view, 64);
         let loaded = builder.finish(view.digest().unwrap()).unwrap();
         let mut writer = target.writer();

@@ -230,7 +230,7 @@ fn copy_table(run: &Run, id: TableId, source: &View) -> Result<(), String> {
         return Ok(());
     }
     let held = run.store.view().table(id).cloned().unwrap();
-    let mut builder = TableBuilder::new(id, held.def().clone(), held.mode(), &run.store);
+    let mut builder = run.store.table_builder(id, held.def().clone(), held.mode());
     fill(&mut builder, source)?;
     let loaded = builder.finish(source.table(id).unwrap().digest().unwrap()).map_err(said)?;
     let mut writer = run.store.writer();

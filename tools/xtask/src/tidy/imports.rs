@@ -1,11 +1,12 @@
-//! Which file of a library imports from which other one, read from its `use crate::…`, `super::…` and `self::…`.
+//! Which file of a library imports from which other one, read from its paths `crate::…`, `super::…` and `self::…`.
+//! A name that a `mod.rs` exports again leads to the file that defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::code::code_of;
 use super::tree::{LIBRARIES, SourceFile, Tree};
 
-/// The files from which each file imports. Tests and paths in expressions are left out.
+/// The files from which each file imports. Tests are left out.
 pub(super) type Imports<'t> = BTreeMap<&'t str, BTreeSet<&'t str>>;
 
 pub(super) fn imports(tree: &Tree) -> Imports<'_> {
@@ -13,10 +14,19 @@ pub(super) fn imports(tree: &Tree) -> Imports<'_> {
     let library = |file: &SourceFile| LIBRARIES.into_iter().find(|library| file.path.starts_with(library));
     let files = || tree.rust().filter(|file| !is_test(&file.path));
     // Files by the path of their module: `cluster/src/node` for `cluster/src/node/mod.rs`.
-    let modules: BTreeMap<&str, &str> = files()
+    let mut modules: BTreeMap<String, &str> = files()
         .filter(|file| library(file).is_some())
-        .map(|file| (module(&file.path), &*file.path))
+        .map(|file| (module(&file.path).to_owned(), &*file.path))
         .collect();
+    for file in files().filter(|file| file.path.ends_with("/mod.rs")) {
+        let folder = module(&file.path);
+        for path in paths(file) {
+            let defining = resolve(&format!("self::{path}"), folder, "", &modules);
+            if let (Some(defining), Some(name)) = (defining, path.rsplit([':', ' ']).next()) {
+                modules.entry(format!("{folder}/{name}")).or_insert(defining);
+            }
+        }
+    }
     let of = |file| library(file).map(|library| (file.path.as_str(), of_file(file, library, &modules)));
     files().filter_map(of).collect()
 }
@@ -26,15 +36,25 @@ fn module(path: &str) -> &str {
     path.strip_suffix("/mod").or_else(|| path.strip_suffix("/lib")).unwrap_or(path)
 }
 
-fn of_file<'t>(file: &SourceFile, library: &str, modules: &BTreeMap<&str, &'t str>) -> BTreeSet<&'t str> {
+fn of_file<'t>(file: &SourceFile, library: &str, modules: &BTreeMap<String, &'t str>) -> BTreeSet<&'t str> {
+    let imported =
+        paths(file).into_iter().filter_map(|path| resolve(&path, module(&file.path), library, modules));
+    imported.filter(|other| *other != file.path).collect()
+}
+
+/// The paths that a file imports, and those in its expressions and types that begin outside of it.
+fn paths(file: &SourceFile) -> Vec<String> {
     let code: Vec<&str> = file.text.lines().take_while(|line| *line != "mod tests {").map(code_of).collect();
     let code = code.join(" ");
     let uses =
         code.match_indices("use ").filter_map(|(at, word)| code.get(at + word.len()..)?.split(';').next());
     let mut paths = Vec::new();
     uses.for_each(|tree| expand("", tree, &mut paths));
-    let found = paths.iter().filter_map(|path| resolve(path, module(&file.path), library, modules));
-    found.filter(|other| *other != file.path).collect()
+    let words = code.split(|c: char| !c.is_alphanumeric() && !matches!(c, '_' | ':' | '$'));
+    let is_path =
+        |word: &&str| (word.starts_with("crate::") || word.starts_with("super::")) && !word.ends_with(':');
+    paths.extend(words.filter(is_path).map(str::to_owned));
+    paths
 }
 
 /// The paths of a `use` with braces.
@@ -63,7 +83,12 @@ fn expand(before: &str, tree: &str, into: &mut Vec<String>) {
 }
 
 /// The file of the innermost module that a path names.
-fn resolve<'t>(path: &str, from: &str, library: &str, modules: &BTreeMap<&str, &'t str>) -> Option<&'t str> {
+fn resolve<'t>(
+    path: &str,
+    from: &str,
+    library: &str,
+    modules: &BTreeMap<String, &'t str>,
+) -> Option<&'t str> {
     let mut words = path.split("::").map(str::trim).peekable();
     let mut at = match *words.peek()? {
         "crate" => library.to_owned(),
@@ -89,6 +114,17 @@ fn resolve<'t>(path: &str, from: &str, library: &str, modules: &BTreeMap<&str, &
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn neither_an_export_of_a_folder_nor_a_path_in_an_expression_hides_an_import() {
+        let tree = Tree::of(&[
+            ("cluster/src/x.rs", "use crate::a::B;\nfn f() { crate::a::begin(); }\n"),
+            ("cluster/src/a/mod.rs", "pub(crate) use b::B;\npub(crate) use c::run as begin;\n"),
+            ("cluster/src/a/b.rs", ""),
+            ("cluster/src/a/c.rs", ""),
+        ]);
+        assert_eq!(imports(&tree)["cluster/src/x.rs"], ["cluster/src/a/b.rs", "cluster/src/a/c.rs"].into());
+    }
 
     #[test]
     fn imports_lead_to_the_file_that_defines_the_module() {
