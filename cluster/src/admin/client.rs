@@ -13,7 +13,7 @@ use super::protocol::{
     AdminReply, AdminRequest, Cursor, OperationId, OperationStatus, Outcome, Page, ReadMode, ScanRequest,
     TableRef,
 };
-use super::{ClusterStatus, RecoveryStatus, VerifyReport};
+use super::{ClusterStatus, VerifyReport};
 use crate::membership::LocalData;
 use crate::membership::outcome::RemoveOptions;
 use crate::rpc::client::FEATURE_LEVEL;
@@ -94,18 +94,6 @@ impl AdminClient {
     pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
         match self.ask(&AdminRequest::Status).await? {
             AdminReply::Status(status) => Ok(status),
-            other => Err(self.unexpected(&other)),
-        }
-    }
-
-    /// The recoveries of the cluster from a lost majority, oldest first.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    pub async fn recoveries(&self) -> Result<Vec<RecoveryStatus>, AdminError> {
-        match self.ask(&AdminRequest::Recoveries).await? {
-            AdminReply::Recoveries(recoveries) => Ok(recoveries),
             other => Err(self.unexpected(&other)),
         }
     }

@@ -39,6 +39,8 @@ pub struct ClusterStatus {
     /// How many more voters may fail without losing the quorum, counting only those that this node reaches; absent
     /// when there is no quorum.
     pub may_fail: Option<u32>,
+    /// The recoveries from a lost majority, oldest first.
+    pub recoveries: Vec<RecoveryStatus>,
 }
 
 /// One recovery of the cluster from a lost majority.

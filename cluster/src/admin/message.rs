@@ -62,7 +62,6 @@ impl AdminRequest {
             Self::IndexDrop { .. } => "index-drop",
             Self::IndexList { .. } => "index-list",
             Self::Explain(_) => "explain",
-            Self::Recoveries => "recoveries",
             Self::TableCreateReserved { .. } => "table-create-reserved",
         }
     }
@@ -78,7 +77,6 @@ impl AdminRequest {
                 | Self::Scan(_)
                 | Self::IndexList { .. }
                 | Self::Explain(_)
-                | Self::Recoveries
                 | Self::Watch(_)
                 | Self::FormerShapes { .. }
                 | Self::Progress { .. }

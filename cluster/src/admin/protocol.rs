@@ -16,7 +16,7 @@ use tabularaft_schema::{
 };
 use tabularaft_store::ContentDigest;
 
-use super::document::{ClusterStatus, IndexSummary, RecoveryStatus, TableInfo, TableSummary, VerifyReport};
+use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary, VerifyReport};
 use super::error::AdminError;
 pub use super::scans::{
     Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan, ScanRequest,
@@ -258,8 +258,6 @@ pub enum AdminRequest {
     },
     /// How a scan would find its records. Answered with [`AdminReply::Plan`].
     Explain(ScanRequest),
-    /// The recoveries of the cluster from a lost majority. Answered with [`AdminReply::Recoveries`].
-    Recoveries,
     /// As [`AdminRequest::TableCreate`], for a restore: the table has a reserved name.
     TableCreateReserved {
         /// Its definition.
@@ -327,8 +325,6 @@ pub enum AdminReply {
     Indexes(Vec<IndexSummary>),
     /// To [`AdminRequest::Explain`].
     Plan(ScanPlan),
-    /// To [`AdminRequest::Recoveries`], oldest first.
-    Recoveries(Vec<RecoveryStatus>),
 }
 
 pub(super) type AdminResult = Result<AdminReply, AdminError>;

@@ -37,7 +37,6 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
         }
         match request {
             Ask::Status => status::cluster(node).await.map(AdminReply::Status),
-            Ask::Recoveries => status::recoveries(node).map(AdminReply::Recoveries),
             Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
             Ask::Leave => members::leave(node),
             Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),

@@ -90,6 +90,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         nodes,
         removed: removed_names(system),
         may_fail: there.checked_sub(voters.len() / 2 + 1).map(|more| more as u32),
+        recoveries: recoveries(system),
     })
 }
 
@@ -120,8 +121,7 @@ fn note(
 }
 
 /// The recoveries of the cluster from a lost majority.
-pub(super) fn recoveries(node: &NodeShared) -> Result<Vec<RecoveryStatus>, AdminError> {
-    let view = replica(node)?.store.view();
+fn recoveries(system: &SystemState) -> Vec<RecoveryStatus> {
     let shown = |recovery: &Recovery| RecoveryStatus {
         former_cluster_id: format!("{:032x}", recovery.former_id),
         cluster_id: format!("{:032x}", recovery.cluster_id),
@@ -130,7 +130,7 @@ pub(super) fn recoveries(node: &NodeShared) -> Result<Vec<RecoveryStatus>, Admin
         by: recovery.by.clone(),
         without: recovery.without.clone(),
     };
-    Ok(view.system().recoveries.iter().map(shown).collect())
+    system.recoveries.iter().map(shown).collect()
 }
 
 /// The names of removed nodes that have not rejoined under a new id.

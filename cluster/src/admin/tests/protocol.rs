@@ -66,7 +66,6 @@ fn requests() -> Vec<AdminRequest> {
         AdminRequest::IndexDrop { table: table(), index: "size".into() },
         AdminRequest::IndexList { table: table() },
         AdminRequest::Explain(scan()),
-        AdminRequest::Recoveries,
         AdminRequest::TableCreateReserved { def: def() },
     ]
 }

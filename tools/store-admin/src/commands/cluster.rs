@@ -1,7 +1,6 @@
 //! `cluster status|join|leave|remove`
 
 use tabularaft::RemoveOptions;
-use tabularaft::admin::AdminErrorKind;
 
 use crate::args::{ClusterCommand, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
 use crate::failure::{Failure, Outcome};
@@ -24,14 +23,8 @@ pub(super) async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome
 async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
     let client = connect(global).await?;
     let status = client.status().await?;
-    let recoveries = match client.recoveries().await {
-        // An older node does not support this request.
-        Err(error) if error.kind == AdminErrorKind::Invalid => Vec::new(),
-        answer => answer?,
-    };
-    let shown = output::ShownStatus { status, recoveries };
-    if args.json { output::print_json(&shown) } else { output::print(&output::status_text(&shown)) }?;
-    match output::reason_not_ready(&shown.status) {
+    if args.json { output::print_json(&status) } else { output::print(&output::status_text(&status)) }?;
+    match output::reason_not_ready(&status) {
         Some(reason) if args.require_ready => {
             Err(Failure::new(format_args!("the node at {} is not ready: {reason}", global.node)))
         }

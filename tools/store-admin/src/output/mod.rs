@@ -18,7 +18,7 @@ pub(crate) use backup::{backup_text, restore_text};
 pub(crate) use columns::Columns;
 pub(crate) use progress::Bar;
 pub(crate) use size::{bytes, count, duration, records, tables};
-pub(crate) use status::{ShownStatus, reason_not_ready, status_text, word};
+pub(crate) use status::{reason_not_ready, status_text, word};
 pub(crate) use tables::{TableDocument, index_text, info_text, list_text};
 pub(crate) use verdict::verdict_text;
 

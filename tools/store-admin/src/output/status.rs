@@ -7,27 +7,9 @@ use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, Rec
 
 use super::{Columns, bytes, count};
 
-/// The content of `cluster status`. With `--json` the fields of the status and the list of recoveries are at the
-/// same level.
-#[derive(Debug, Serialize)]
-pub(crate) struct ShownStatus {
-    #[serde(flatten)]
-    pub(crate) status: ClusterStatus,
-    /// The recoveries from a lost majority.
-    pub(crate) recoveries: Vec<RecoveryStatus>,
-}
-
-impl ShownStatus {
-    /// A status without recoveries.
-    pub(crate) fn of(status: ClusterStatus) -> Self {
-        Self { status, recoveries: Vec::new() }
-    }
-}
-
 /// The status as lines and aligned columns.
-pub(crate) fn status_text(shown: &ShownStatus) -> String {
-    let status = &shown.status;
-    let mut text = head(status, &shown.recoveries);
+pub(crate) fn status_text(status: &ClusterStatus) -> String {
+    let mut text = head(status);
     text.push('\n');
     text.push_str(&nodes(status).text());
     for node in &status.nodes {
@@ -43,7 +25,7 @@ pub(crate) fn status_text(shown: &ShownStatus) -> String {
     text
 }
 
-fn head(status: &ClusterStatus, recoveries: &[RecoveryStatus]) -> String {
+fn head(status: &ClusterStatus) -> String {
     let leader = match &status.leader {
         Some(leader) => format!("{leader}, term {}, committed {}", status.term, status.committed),
         None => format!("none known, term {}, committed {}", status.term, status.committed),
@@ -62,7 +44,7 @@ fn head(status: &ClusterStatus, recoveries: &[RecoveryStatus]) -> String {
     if !status.removed.is_empty() {
         lines.row(["removed".into(), list(&status.removed)]);
     }
-    for recovery in recoveries {
+    for recovery in &status.recoveries {
         let RecoveryStatus { by, at_log_index, without, .. } = recovery;
         let text = format!("by {by} at log index {at_log_index}, without {}", list(without));
         lines.row(["recovered".into(), text]);
@@ -203,6 +185,7 @@ mod tests {
             not_ready: None,
             nodes: vec![node("n1@h", NodeState::Running, Some(42)), node("n2@h", NodeState::Stopped, None)],
             removed: Vec::new(),
+            recoveries: Vec::new(),
             may_fail: Some(0),
         }
     }
@@ -232,7 +215,7 @@ n2@h    voter  stopped   1            -        -    -  127.0.0.1:7100
 TABLE  NODE  COPY  STATE  RECORDS    BYTES
 route  n1@h  ram   ready    1,200  2.0 KiB
 ";
-        assert_eq!(status_text(&ShownStatus::of(status)), wanted);
+        assert_eq!(status_text(&status), wanted);
     }
 
     #[test]
@@ -246,7 +229,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             missing: vec!["n2@h".parse().unwrap(), "n3@h".parse().unwrap()],
             tables: vec!["route".parse().unwrap()],
         });
-        let text = status_text(&ShownStatus::of(status));
+        let text = status_text(&status);
         let wanted = "ready    no: no majority; 1 of the 2 voters needed are here; waiting for n2@h, n3@h; not served: route\n";
         assert!(text.contains(wanted), "{text}");
         assert!(text.contains("leader   none known, term 3"), "{text}");
@@ -262,13 +245,13 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             by: "n1@h".parse().unwrap(),
             without: vec!["n2@h".parse().unwrap(), "n3@h".parse().unwrap()],
         };
-        let text = status_text(&ShownStatus { status: status(), recoveries: vec![recovery] });
+        let text = status_text(&ClusterStatus { recoveries: vec![recovery], ..status() });
         assert!(text.contains("recovered  by n1@h at log index 120, without n2@h, n3@h\n"), "{text}");
     }
 
     #[test]
     fn the_json_document_has_stable_field_names() {
-        let json = serde_json::to_value(ShownStatus::of(status())).unwrap();
+        let json = serde_json::to_value(status()).unwrap();
         let names: Vec<&String> = json.as_object().unwrap().keys().collect();
         let wanted = [
             "cluster",

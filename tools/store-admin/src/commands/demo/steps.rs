@@ -40,7 +40,7 @@ async fn form_cluster(nodes: &mut Nodes, steps: &mut Steps) -> Outcome {
     }
     let status = all_running(nodes, nodes.count() - 1).await?;
     let from = status.node.clone();
-    let text = output::status_text(&output::ShownStatus::of(status));
+    let text = output::status_text(&status);
     steps.saw(&format!("seen from {from}:\n\n{text}"))
 }
 
