@@ -2,6 +2,7 @@
 
 mod bounds;
 mod cursor;
+mod handle;
 mod index;
 mod no_wait;
 mod read;
@@ -12,135 +13,11 @@ mod update;
 mod walk;
 mod write;
 
-use std::marker::PhantomData;
-use std::sync::Arc;
-use std::time::Duration;
-
-use tabularaft_schema::{Record, TableDef, TableId, TableName};
-use tabularaft_store::{TableView, View};
-
-use crate::error::ReadError;
-use crate::node::shared::NodeShared;
-
 pub(crate) use bounds::key_bounds;
 pub use cursor::{Cursor, InvalidCursor, Page};
+pub use handle::{Table, Versioned};
 pub use index::Index;
 pub use no_wait::NoWait;
 pub(crate) use readable::{check_records, decoded, ready};
 pub(crate) use update::{append, call};
 pub use write::Sum;
-
-use self::table_id_cache::TableIdCache;
-
-/// A record with the version under which it is stored. Versions grow with every write anywhere in the cluster and are
-/// never used twice, so an equal version means that nothing was written in between.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Versioned<R> {
-    /// The record.
-    pub record: R,
-    /// Its version, greater than zero.
-    pub version: u64,
-}
-
-/// A table of records of type `R`.
-///
-/// Reads are local: they use this node's newest view, need no network, and see this node's own writes. Writes are
-/// replicated, and return when they are committed *and* applied on this node. Every write waits for at most the
-/// node's write timeout (see [`Table::with_timeout`]).
-///
-/// # Durability
-///
-/// A committed write survives the loss of any minority of nodes; in a table with a disc copy also a power loss of
-/// all nodes.
-///
-/// # Cancel safety
-///
-/// A write whose future is dropped may or may not happen.
-///
-/// ```
-/// # tokio::runtime::Runtime::new().unwrap().block_on(async {
-/// use serde::{Deserialize, Serialize};
-/// use tabularaft::{Node, Record};
-///
-/// #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
-/// #[record(table = "session", kind = "set", copy = "ram", crate = "tabularaft::schema")]
-/// struct Session { #[key] client: String, node: String, clean: bool }
-///
-/// let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
-/// node.create_table::<Session>().await?;
-/// let sessions = node.table::<Session>()?;
-/// sessions.insert(&Session { client: "c1".into(), node: "n1".into(), clean: true }).await?;
-/// assert_eq!(sessions.get("c1")?.unwrap().node, "n1");
-/// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
-/// ```
-pub struct Table<R> {
-    node: Arc<NodeShared>,
-    def: Arc<TableDef>,
-    /// The id under which the table was last found; checked at each use, since a dropped table's id is never reused.
-    known: Arc<TableIdCache>,
-    timeout: Duration,
-    record: PhantomData<fn() -> R>,
-}
-
-impl<R> Clone for Table<R> {
-    fn clone(&self) -> Self {
-        Self {
-            node: Arc::clone(&self.node),
-            def: Arc::clone(&self.def),
-            known: Arc::clone(&self.known),
-            timeout: self.timeout,
-            record: PhantomData,
-        }
-    }
-}
-
-impl<R: Record> Table<R> {
-    pub(crate) fn open(node: Arc<NodeShared>, timeout: Duration) -> Result<Self, ReadError> {
-        let def = Arc::new(R::table_def());
-        let replica = node.replica().ok_or(ReadError::Stopped)?;
-        let view = replica.store.view();
-        let table =
-            view.schema().table(def.name.as_str()).ok_or_else(|| ReadError::NoSuchTable(def.name.clone()))?;
-        check_records(&def, table)?;
-        let known = Arc::new(TableIdCache::new(&view, table.id));
-        Ok(Self { node, def, known, timeout, record: PhantomData })
-    }
-
-    /// The name under which the table was opened. The handle stays with its table when that is renamed.
-    pub fn name(&self) -> &TableName {
-        &self.def.name
-    }
-
-    pub(crate) fn node(&self) -> &Arc<NodeShared> {
-        &self.node
-    }
-
-    /// The same table with another time limit for writes and waiting reads.
-    #[must_use]
-    pub fn with_timeout(&self, timeout: Duration) -> Self {
-        Self { timeout, ..self.clone() }
-    }
-
-    /// The table's id in this view. The handle follows its table when that is renamed. Once the table is dropped,
-    /// or the node is in another cluster, the handle refers to the table that has its name.
-    pub(crate) fn id_in(&self, view: &View) -> Result<TableId, ReadError> {
-        self.known_copy(view).map_or_else(|| self.find(view), |copy| Ok(copy.id()))
-    }
-
-    /// This node's copy of the table under the id that is known, if it is still the same.
-    fn known_copy<'v>(&self, view: &'v View) -> Option<&'v Arc<TableView>> {
-        let copy = view.table(self.known.id_in(view)?)?;
-        // Under one id, records of one version have one shape.
-        (copy.def().shape.version == self.def.shape.version).then_some(copy)
-    }
-
-    fn find(&self, view: &View) -> Result<TableId, ReadError> {
-        let schema = view.schema();
-        let known = self.known.id_in(view).and_then(|id| schema.table_by_id(id));
-        let table = known.or_else(|| schema.table(self.def.name.as_str()));
-        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.def.name.clone()))?;
-        check_records(&self.def, table)?;
-        self.known.set(view, table.id);
-        Ok(table.id)
-    }
-}

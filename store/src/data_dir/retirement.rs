@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::error::WAY_OUT;
-use super::{DataDir, DataDirError, IDENTITY, LOCAL, LOG, TABLES};
+use super::directory::{DataDir, IDENTITY, LOCAL, LOG, TABLES};
+use super::error::{DataDirError, WAY_OUT};
 use crate::os::atomic_file::{SmallFile, SmallFileError};
 use crate::os::files::FileSystem;
 

@@ -1,0 +1,141 @@
+//! An open, locked data directory, and the names of its files.
+
+use std::fs::TryLockError;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::error::DataDirError;
+use crate::os::files::{DiskFile, FileSystem, Opening, OsFiles};
+
+// Persistent: add, never change or reuse.
+const LOCK: &str = "LOCK";
+pub(crate) const IDENTITY: &str = "identity";
+pub(super) const LOG: &str = "log";
+pub(super) const TABLES: &str = "tables.redb";
+pub(crate) const LOCAL: &str = "local";
+const DATABASE_ENDING: &str = ".redb";
+const EXPORTS: &str = "exports";
+
+/// A data directory that this process holds alone, until it is dropped.
+///
+/// The lock is the operating system's, so it ends with the process, however that ends; it does not hold between machines
+/// that share a network file system.
+#[derive(Debug)]
+pub struct DataDir {
+    pub(super) path: PathBuf,
+    pub(super) files: Arc<dyn FileSystem>,
+    /// Holds the lock as long as it is open.
+    _lock: Arc<dyn DiskFile>,
+}
+
+impl DataDir {
+    /// Opens a data directory, created with mode 0700 if need be, and takes its lock. A retirement or restoration that a
+    /// crash interrupted is resolved: an unfinished retirement is taken back, an unfinished restoration is finished.
+    ///
+    /// # Errors
+    /// [`DataDirError::InUse`] if another process, or another handle of this one, has it open.
+    pub fn open(path: impl AsRef<Path>) -> Result<Self, DataDirError> {
+        Self::open_on(path, Arc::new(OsFiles))
+    }
+
+    /// The same, in a file system of the caller's.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub fn open_on(path: impl AsRef<Path>, files: Arc<dyn FileSystem>) -> Result<Self, DataDirError> {
+        let path = path.as_ref().to_owned();
+        create(&path, files.as_ref()).map_err(|error| DataDirError::io(&path, "create", error))?;
+        let lock = take_lock(&path, files.as_ref())?;
+        let dir = Self { path, files, _lock: lock };
+        dir.resolve_interrupted_retirement()?;
+        Ok(dir)
+    }
+
+    /// The directory itself.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The file system it was opened in.
+    #[must_use]
+    pub fn files(&self) -> &Arc<dyn FileSystem> {
+        &self.files
+    }
+
+    /// Where the Raft log is. May not exist.
+    #[must_use]
+    pub fn log_dir(&self) -> PathBuf {
+        self.path.join(LOG)
+    }
+
+    /// Where the identity is. May not exist.
+    #[must_use]
+    pub fn identity_file(&self) -> PathBuf {
+        self.path.join(IDENTITY)
+    }
+
+    /// Where exports go. May not exist.
+    #[must_use]
+    pub fn exports_dir(&self) -> PathBuf {
+        self.path.join(EXPORTS)
+    }
+
+    /// Drops the page cache of the databases, which must be closed, so that the next reads come from the disk.
+    ///
+    /// # Errors
+    /// As the operating system's.
+    pub fn drop_database_caches(&self) -> io::Result<()> {
+        let folders = [self.path.clone(), self.path.join(LOCAL)];
+        for folder in folders.iter().filter(|folder| self.files.is_dir(folder)) {
+            let names = self.files.names(folder)?;
+            for name in names.iter().filter(|name| name.to_string_lossy().ends_with(DATABASE_ENDING)) {
+                self.files.open(&folder.join(name), Opening::Existing)?.drop_cache()?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn sync(&self, dir: &Path) -> Result<(), DataDirError> {
+        self.files.sync_dir(dir).map_err(|error| DataDirError::io(dir, "sync", error))
+    }
+}
+
+/// Whether the directory holds data that only a node with an identity can have written.
+pub(crate) fn holds_data(dir: &Path, files: &dyn FileSystem) -> bool {
+    files.exists(&dir.join(LOG)) || files.exists(&dir.join(TABLES))
+}
+
+fn create(path: &Path, files: &dyn FileSystem) -> io::Result<()> {
+    if files.is_dir(path) {
+        return Ok(());
+    }
+    files.create_dir_all(path)?;
+    match path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
+        Some(parent) => files.sync_dir(parent),
+        None => Ok(()),
+    }
+}
+
+/// Takes the lock and writes its holder into it, for the error message of other processes.
+fn take_lock(dir: &Path, files: &dyn FileSystem) -> Result<Arc<dyn DiskFile>, DataDirError> {
+    let path = dir.join(LOCK);
+    let fail = |doing, error| DataDirError::io(&path, doing, error);
+    let lock = match files.lock(&path) {
+        Ok(lock) => lock,
+        Err(TryLockError::WouldBlock) => {
+            // What the holder wrote is a courtesy; without it the message is merely less helpful.
+            let by =
+                files.read(&path).ok().and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
+            let by = if by.trim().is_empty() { "another process" } else { by.trim() };
+            return Err(DataDirError::InUse { path: dir.to_owned(), by: by.to_owned() });
+        }
+        Err(TryLockError::Error(error)) => return Err(fail("lock", error)),
+    };
+    let holder = format!("process {}\n", std::process::id());
+    lock.set_len(0)
+        .and_then(|()| lock.write_all_at(holder.as_bytes(), 0))
+        .map_err(|error| fail("write", error))?;
+    Ok(lock)
+}
