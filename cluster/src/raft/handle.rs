@@ -213,6 +213,14 @@ impl RaftHandle {
         super::hearing::acknowledged_by(&self.raft.metrics().borrow_watched(), node)
     }
 
+    /// Compares the log with what this node has acknowledged to the leader, before it takes the leader's message.
+    pub(super) fn check_log(&self, term: u64, acknowledged: Option<Position>) {
+        self.restored_log.note_leader(term, acknowledged);
+        if self.outdated_in().is_some() {
+            self.campaigns(false);
+        }
+    }
+
     /// The term of the leader to which this node has acknowledged more entries than it started with.
     pub(crate) fn outdated_in(&self) -> Option<u64> {
         self.restored_log.outdated_in()

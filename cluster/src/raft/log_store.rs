@@ -66,12 +66,15 @@ async fn written(
 /// Makes this node vote only in later terms: it may have voted in terms up to `term`, and lost the record of that.
 /// Raft must not be running.
 pub(crate) async fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> io::Result<()> {
-    let voted: Option<Vote> = log.vote().map(|bytes| codec::decode(&bytes)).transpose()?;
-    if voted.is_some_and(|vote| vote.leader_id.term >= term) {
+    if saved_vote(log)?.is_some_and(|vote| vote.leader_id.term >= term) {
         return Ok(());
     }
     let vote = codec::encode(&Vote::new(term, node))?;
     written(|done| log.save_vote(vote.into(), done)).await
+}
+
+pub(super) fn saved_vote(log: &RaftLog) -> io::Result<Option<Vote>> {
+    log.vote().map(|bytes| codec::decode(&bytes)).transpose()
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -87,7 +90,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        self.log.vote().map(|bytes| codec::decode(&bytes)).transpose()
+        saved_vote(&self.log)
     }
 }
 

@@ -216,6 +216,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             self.offering.clone(),
             (self.target, self.address()),
             vote,
+            self.majority.report_for(self.target).acknowledged,
             snapshot,
         );
         tokio::select! {

@@ -85,14 +85,14 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
 }
 
 async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
-    let RaftHandle { raft, heard, divergence, restored_log, .. } = handle;
     if let RaftMessage::Append { request, report } = &message {
-        restored_log.note_leader(request.vote.leader_id.term, report.acknowledged);
+        handle.check_log(request.vote.leader_id.term, report.acknowledged);
     }
-    if restored_log.outdated_in().is_some() {
+    if handle.outdated_in().is_some() {
         // The node neither votes nor acknowledges until it has rejoined.
         return reply.send_encoded(&RaftAnswer::Stopped);
     }
+    let RaftHandle { raft, heard, divergence, .. } = handle;
     let answer = match message {
         RaftMessage::Append { request, report } => {
             if divergence.contradicts_entries(&request) {

@@ -7,7 +7,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{NetworkError, StreamingError, Unreachable};
 use openraft::raft::SnapshotResponse;
 use openraft::storage::{Snapshot, SnapshotMeta};
-use tabularaft_store::{LogIndex, Store};
+use tabularaft_store::{LogIndex, Position, Store};
 
 use super::handle::RaftHandle;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
@@ -33,6 +33,7 @@ pub(super) async fn offer(
     offering: Offering,
     (target, address): (u64, String),
     vote: Vote,
+    acknowledged: Option<Position>,
     snapshot: SnapshotOf,
 ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
     let SnapshotData::Held(view) = snapshot.snapshot else {
@@ -44,6 +45,7 @@ pub(super) async fn offer(
     let _held = ViewLease { sources: Arc::clone(&offering.sources), token };
     let offer = SnapshotOffer {
         vote,
+        acknowledged,
         last_log_id: snapshot.meta.last_log_id,
         last_membership: snapshot.meta.last_membership,
         address: offering.address,
@@ -135,8 +137,10 @@ impl RaftHandle {
         if self.divergence.contradicts_snapshot(offer.vote.leader_id.voted_for, offer.last_log_id.as_ref()) {
             return Err("this node has applied entries that the voters have lost".to_owned());
         }
-        // A snapshot replaces the log, so the log that this node started with no longer matters.
-        self.restored_log.note_leader(offer.vote.leader_id.term, None);
+        self.check_log(offer.vote.leader_id.term, offer.acknowledged);
+        if self.outdated_in().is_some() {
+            return Err("the data directory of this node was restored from an older copy".to_owned());
+        }
         let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
         let peers = Arc::clone(peers);
         let SnapshotOffer { address, token, meta, tables, .. } = offer;

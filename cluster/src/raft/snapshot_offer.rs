@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_store::Position;
 
 use super::types::{LogId, StoredMembership, Vote};
 use crate::copy::OfferedTable;
@@ -10,6 +11,8 @@ use crate::copy::OfferedTable;
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SnapshotOffer {
     pub(super) vote: Vote,
+    /// The last entry that the follower has acknowledged to this leader.
+    pub(super) acknowledged: Option<Position>,
     pub(super) last_log_id: Option<LogId>,
     pub(super) last_membership: StoredMembership,
     /// The leader's address, to copy from, and the token of the view it holds.

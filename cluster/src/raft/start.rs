@@ -13,7 +13,7 @@ use super::handle::{RaftError, RaftHandle};
 use super::hearing::{HeardLeaders, MajorityWatch};
 use super::leadership::{self, Leadership};
 use super::log_filter;
-use super::log_store::LogStore;
+use super::log_store::{LogStore, saved_vote};
 use super::network::Network;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
@@ -48,6 +48,9 @@ pub(crate) async fn start(
     let majority = MajorityWatch::new(&parts.config);
     let applied = parts.applied.subscribe();
     let divergence = DivergenceCheck::new(Arc::clone(&parts.store), parts.log.clone(), parts.contradicted_by);
+    let voted = saved_vote(&parts.log).map_err(|error| RaftError::Failed(error.to_string()))?;
+    let restored_log =
+        RestoredLogCheck::new(parts.complete_until, voted.map_or(0, |vote| vote.leader_id.term));
     let starting = Raft::new(
         parts.node,
         Arc::new(config),
@@ -61,8 +64,7 @@ pub(crate) async fn start(
         .map_err(|error| RaftError::Failed(error.to_string()))?;
     majority.begin(raft.metrics());
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
-    let (divergence, restored_log) =
-        (Arc::new(divergence), Arc::new(RestoredLogCheck::new(parts.complete_until)));
+    let (divergence, restored_log) = (Arc::new(divergence), Arc::new(restored_log));
     Ok((RaftHandle { raft, heard: HeardLeaders::default(), divergence, restored_log, majority }, watch))
 }
 

@@ -91,8 +91,6 @@ impl Newcomers {
     }
 }
 
-impl Slots {}
-
 impl Taken {
     fn add(&mut self, now: Instant, limit: usize) -> (u64, oneshot::Receiver<()>) {
         while self.by_number.len() >= limit {

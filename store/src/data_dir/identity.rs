@@ -42,23 +42,17 @@ pub struct Identity {
     /// Whether the last incarnation ended cleanly.
     pub clean_shutdown: bool,
     /// The machine crashed in some earlier incarnation, and the node has not recovered from that yet.
-    #[serde(default)]
     pub crash_pending: bool,
     /// Set while this data is known to be an older copy of the node's data: the newest term of the member that
     /// detected it. The node may have voted in terms up to this one, and has lost those votes.
-    #[serde(default)]
     pub outdated: Option<u64>,
     /// Set while the node creates its cluster: its next start continues with that.
-    #[serde(default)]
     pub founding: bool,
     /// Set when the node has learned that the cluster removed it.
-    #[serde(default)]
     pub removed: Option<Removal>,
     /// The address that this node advertises to other nodes, if it was given one.
-    #[serde(default)]
     pub advertise: Option<String>,
     /// The other nodes last known, to find the cluster again.
-    #[serde(default)]
     pub peers: Vec<KnownPeer>,
 }
 

@@ -183,7 +183,7 @@ fn an_identity_of_format_1_opens() {
 }
 
 #[test]
-fn an_identity_of_format_1_from_before_a_field_was_added_opens() {
+fn an_identity_that_does_not_say_whether_the_machine_crashed_is_refused() {
     let temp = tempfile::tempdir().unwrap();
     let body = r#"{"cluster":"green","cluster_id":"0000000000000000000000000000002a","node":"a@b","node_id":1,
         "start":3,"boot_id":"x","clean_shutdown":false}"#;
@@ -193,6 +193,6 @@ fn an_identity_of_format_1_from_before_a_field_was_added_opens() {
         format!("tabularaft identity, format 1, crc32c {crc:08x}\n{body}"),
     )
     .unwrap();
-    let identity = Identity::load(temp.path()).unwrap().unwrap();
-    assert_eq!((identity.cluster_id, identity.start, identity.removed), (42, 3, None));
+    let error = Identity::load(temp.path()).unwrap_err().to_string();
+    assert!(error.contains("crash_pending"), "{error}");
 }

@@ -16,6 +16,7 @@ fn many_appends_share_few_syncs_on_a_slow_disk() {
     disk.delay_syncs(Duration::from_millis(5));
     let options = LogOptions { files: disk.clone(), ..LogOptions::default() };
     let (log, _) = RaftLog::open(dir.path(), options).unwrap();
+    let before = disk.syncs();
     let waiters: Vec<_> = (0..2000)
         .map(|index| {
             let (tell, waiter) = waiting();
@@ -27,7 +28,7 @@ fn many_appends_share_few_syncs_on_a_slow_disk() {
         waiter.wait().unwrap();
     }
     assert_eq!(read_all(&log).len(), 2000);
-    assert!(disk.syncs() < 500, "{} syncs for 2000 appends", disk.syncs());
+    assert!((before + 1..500).contains(&disk.syncs()), "{} syncs for 2000 appends", disk.syncs());
 }
 
 #[test]

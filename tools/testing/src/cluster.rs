@@ -180,6 +180,7 @@ mod tests {
             node.create_table::<Job>().await.unwrap();
             node.table::<Job>().unwrap().insert(&Job { id: 1 }).await.unwrap();
         });
+        cluster.run(1, |_| tokio::time::sleep(Duration::from_millis(100)));
         cluster.kill(cluster.leader().unwrap());
         cluster.wait_until("another node leads", |cluster| cluster.leader().is_some());
         let next = cluster.leader();

@@ -208,6 +208,7 @@ impl Machine {
         F: Future<Output = T> + Send + 'static,
     {
         let process = self.process.as_ref()?;
+        let _entered = process.runtime.enter();
         match &process.start {
             Start::Done(node) => Some(process.runtime.spawn(act(node.clone()))),
             Start::UnderWay(_) | Start::Failed(_) => None,
