@@ -25,7 +25,7 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::CopiesTrusted, None),
     (Mutation::FoundingGivenUp, Some(0)),
     (Mutation::EntriesClosedByRequests, Some(0)),
-    (Mutation::MemoryDropped, Some(1)),
+    (Mutation::MemoryDropped, Some(7)),
 ];
 
 /// The bug with this name in the code.
