@@ -21,6 +21,8 @@ pub(super) struct Clients {
     pub(super) stop: Arc<AtomicBool>,
     /// Set while the cluster heals: the clients then send few requests.
     pub(super) calm: Arc<AtomicBool>,
+    /// Set while the clients write only what needs no fsync.
+    pub(super) ram_only: Arc<AtomicBool>,
     /// The next number of a value, element or client, unique within the run.
     next: Arc<AtomicU64>,
     /// Whether they run almost only transactions, so that there are hardly any entries and retries of other kinds.
@@ -48,7 +50,14 @@ const CALM_MS: u64 = 800;
 impl Clients {
     pub(super) fn new(ledger: ClientLog, mostly_transact: bool) -> Self {
         let next = Arc::new(AtomicU64::new(1));
-        Self { ledger, stop: Arc::default(), calm: Arc::default(), next, mostly_transact }
+        Self {
+            ledger,
+            stop: Arc::default(),
+            calm: Arc::default(),
+            ram_only: Arc::default(),
+            next,
+            mostly_transact,
+        }
     }
 
     pub(super) fn next(&self) -> u64 {
@@ -81,6 +90,9 @@ impl Client {
 
     /// Runs one operation; false if the client does not know its outcome.
     async fn act(&mut self) -> bool {
+        if self.clients.ram_only.load(Ordering::Relaxed) {
+            return self.add("ram_event").await;
+        }
         if self.random.once_in(LARGE_ONE_IN) {
             if self.random.once_in(3) {
                 self.count_at_once().await;

@@ -75,6 +75,8 @@ pub(super) enum Fault {
     Blackout,
     /// Every machine loses power at once, except those whose nodes never vote.
     BlackoutOfVoters,
+    /// Clients write only to ram tables, until the voters lose power.
+    RamWritesOnly,
     /// Every process dies at once.
     KillAll,
     /// A node gets no CPU time to propose what it has decided.
@@ -144,7 +146,12 @@ impl Fault {
             Self::LoseIdentity(_) => "lost identity file",
             // Counted when it can be done.
             Self::PutDataBack(_) | Self::EndClone(_) => return None,
-            Self::Resume(_) | Self::Heal | Self::Widen | Self::Feed | Self::Remember => return None,
+            Self::Resume(_)
+            | Self::Heal
+            | Self::Widen
+            | Self::RamWritesOnly
+            | Self::Feed
+            | Self::Remember => return None,
             Self::Space(_) | Self::SpaceForAll => return None,
         })
     }

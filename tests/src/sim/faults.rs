@@ -6,9 +6,6 @@ use super::fault::Fault;
 use super::network::Host;
 use super::random::Random;
 
-/// How long the disks of the voters hang; their machines lose power meanwhile.
-const HANGS_MS: u64 = 1_500;
-
 /// What is known of the machines when a fault is chosen.
 pub(super) struct Situation {
     /// Members whose processes run undisturbed, with their tables loaded.
@@ -254,16 +251,14 @@ impl Faults {
         vec![Fault::KillAll]
     }
 
-    /// The disks of the voters hang until they lose power: entries that were acknowledged meanwhile are only on
-    /// the learners, and in no voter's log.
+    /// Nothing is synced for a while before the voters lose power: entries that were acknowledged meanwhile are then
+    /// only on the learners.
     fn lose_voters(&mut self, now_ms: u64, situation: &Situation) -> Vec<Fault> {
-        let voters: Vec<Host> = situation.members.difference(&situation.learners).copied().collect();
-        self.later(now_ms, 200, HANGS_MS - 500, Fault::BlackoutOfVoters);
-        for host in &voters {
-            self.later(now_ms, HANGS_MS, HANGS_MS, Fault::SlowDisc(*host, 0));
-            self.later(now_ms, HANGS_MS + 1, HANGS_MS + 2_000, Fault::Restart(*host));
+        self.later(now_ms, 500, 1_400, Fault::BlackoutOfVoters);
+        for host in situation.members.difference(&situation.learners) {
+            self.later(now_ms, 1_500, 3_500, Fault::Restart(*host));
         }
-        voters.into_iter().map(|host| Fault::SlowDisc(host, HANGS_MS)).collect()
+        vec![Fault::RamWritesOnly]
     }
 
     /// A leader is starved while another one is elected. If it is elected again, it proposes in a later term what

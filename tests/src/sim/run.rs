@@ -257,6 +257,9 @@ impl Run {
         if *fault == Fault::BlackoutOfVoters {
             self.watchdog.doubt(&self.stage.world);
         }
+        if matches!(fault, Fault::RamWritesOnly | Fault::BlackoutOfVoters) {
+            self.clients.ram_only.store(*fault == Fault::RamWritesOnly, Ordering::Relaxed);
+        }
         self.stage.apply(fault);
         Ok(())
     }
@@ -307,7 +310,7 @@ impl Run {
     /// Ends all faults, and waits until every machine is a member that serves.
     fn heal(&mut self) -> Result<(), String> {
         for fault in self.faults.all_ends() {
-            self.stage.apply(&fault);
+            self.apply(&fault)?;
         }
         self.stage.make_whole();
         self.clients.calm.store(true, Ordering::Relaxed);

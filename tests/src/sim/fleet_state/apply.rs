@@ -75,6 +75,8 @@ impl FleetState {
             Fault::Copy(host, number) => self.change_copy(*host, *number),
             Fault::Blackout => self.blackout(),
             Fault::BlackoutOfVoters => self.blackout_of_voters(),
+            // The run applies it to its clients.
+            Fault::RamWritesOnly => {}
             Fault::CopyData(host) => self.copy_data(*host),
             Fault::PutDataBack(host) => self.put_data_back(*host),
             Fault::CloneData { of, on } => self.clone_data(*of, *on),
