@@ -127,7 +127,7 @@ fn a_restored_directory_is_detected_although_the_leader_does_not_answer_at_the_s
         let written = write(&mut world, COPIED, "after the backup", 20);
         world.machine(COPIED).kill();
         world.machine(COPIED).disk.put_back(&copy);
-        assert!(node(&world, 0).is_some_and(Node::is_leader));
+        assert_eq!(world.leader(), Some(0));
         world.network.wires().block(0, COPIED);
         restart(&mut world, COPIED);
         world.wait(1_000, |_| false);

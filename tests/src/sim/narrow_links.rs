@@ -119,10 +119,9 @@ fn a_cluster_forms_over_slow_links_and_replaces_its_leader() {
     let created = created.unwrap();
     assert!(world.wait(10_000, |_| created.is_finished()));
     created.now_or_never().unwrap().unwrap().unwrap();
-    let leads = |world: &World| world.nodes().find(|(_, node)| node.is_leader()).map(|(host, _)| host);
-    let leader = leads(&world).unwrap();
+    let leader = world.leader().unwrap();
     world.machine(leader).kill();
-    assert!(world.wait(10_000, |world| leads(world).is_some()), "no leader takes its place");
-    let next = leads(&world).unwrap();
+    assert!(world.wait(10_000, |world| world.leader().is_some()), "no leader takes its place");
+    let next = world.leader().unwrap();
     write(&mut world, next, 1);
 }

@@ -77,7 +77,7 @@ fn outlive(seed: u64, bug: Option<Mutation>) -> Option<u64> {
         world.machine(host).power_up();
         world.start(host, (host > 0).then_some(0));
     }
-    let leads = |world: &World| world.nodes().any(|(_, node)| node.is_leader());
+    let leads = |world: &World| world.leader().is_some();
     assert!(world.wait(30_000, leads), "seed {seed}: nobody leads");
     let deadline_ms = world.now_ms() + 20_000;
     // New entries now get the indexes of those that the voters have lost.

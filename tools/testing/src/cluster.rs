@@ -45,22 +45,22 @@ impl Cluster {
         cluster
     }
 
-    /// A node, for local reads. Its `async` methods need [`Cluster::run`].
+    /// Calls `look` with a node, for local reads; no time passes. Its `async` methods need [`Cluster::run`].
     ///
     /// # Panics
     ///
     /// If the node does not run.
     #[track_caller]
-    pub fn node(&self, at: usize) -> &Node {
-        let Some(node) = self.world.machines().get(at).and_then(Machine::node) else {
+    pub fn with_node<T>(&self, at: usize, look: impl FnOnce(&Node) -> T) -> T {
+        let Some(seen) = self.world.machines().get(at).and_then(|machine| machine.with_node(look)) else {
             panic!("node {at} does not run");
         };
-        node
+        seen
     }
 
     /// The node that leads a majority, if there is one.
     pub fn leader(&self) -> Option<usize> {
-        self.world.nodes().find(|(_, node)| node.is_leader()).map(|(at, _)| at)
+        self.world.leader()
     }
 
     /// Runs a task in the process of a node, and returns its result. The task may use tokio's timers and channels,
@@ -189,7 +189,7 @@ mod tests {
         (0..3).for_each(|at| cluster.restart(at));
         cluster.wait_ready();
         let has_job = |node: &Node| node.table::<Job>().is_ok_and(|jobs| jobs.contains(1_u64).unwrap());
-        cluster.wait_until("all have the job", |cluster| (0..3).all(|at| has_job(cluster.node(at))));
+        cluster.wait_until("all have the job", |cluster| (0..3).all(|at| cluster.with_node(at, has_job)));
         (next, cluster.elapsed())
     }
 
@@ -197,6 +197,14 @@ mod tests {
     fn a_write_survives_a_kill_and_a_power_loss_and_the_seed_decides_the_run() {
         assert_eq!(survive_faults(1), survive_faults(1));
         assert_ne!(survive_faults(1), survive_faults(2));
+    }
+
+    #[test]
+    fn a_node_that_is_looked_at_has_the_simulated_time() {
+        let mut cluster = Cluster::new(1, 0);
+        let before = cluster.with_node(0, |_| tokio::time::Instant::now());
+        cluster.advance(Duration::from_secs(5));
+        assert_eq!(cluster.with_node(0, |_| before.elapsed()), Duration::from_secs(5));
     }
 
     #[test]

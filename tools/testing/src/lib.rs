@@ -32,7 +32,7 @@
 //! cluster.run(1, connect)?;
 //!
 //! cluster.heal();
-//! let sessions = cluster.node(0).table::<Session>()?;
+//! let sessions = cluster.with_node(0, Node::table::<Session>)?;
 //! cluster.wait_until("the minority has caught up", |_| sessions.contains("c1").unwrap());
 //! # Ok::<(), Error>(())
 //! ```

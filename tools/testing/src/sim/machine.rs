@@ -185,6 +185,12 @@ impl Machine {
         }
     }
 
+    /// Looks at the node with the clock of its process. Outside of this, a node that reads the time gets the real one.
+    pub fn with_node<T>(&self, look: impl FnOnce(&Node) -> T) -> Option<T> {
+        let _entered = self.process.as_ref()?.runtime.enter();
+        self.node().map(look)
+    }
+
     /// The node, if its process has started, stopped or not.
     pub fn any_node(&self) -> Option<&Node> {
         match &self.process.as_ref()?.start {

@@ -66,6 +66,11 @@ impl World {
         self.machines.iter().filter_map(|machine| Some((machine.number, machine.node()?)))
     }
 
+    /// The machine whose node leads a majority.
+    pub fn leader(&self) -> Option<Host> {
+        self.machines.iter().position(|machine| machine.with_node(Node::is_leader) == Some(true))
+    }
+
     /// Starts a machine's process with what is on its disk; a new one founds a cluster, or joins that of `join`.
     pub fn start(&mut self, host: Host, join: Option<Host>) {
         let adapt = self.options(host, join);
