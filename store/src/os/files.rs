@@ -184,14 +184,14 @@ impl FileSystem for OsFiles {
         let mut options = OpenOptions::new();
         let file =
             options.read(true).write(true).create(create).truncate(truncate).mode(OWNER_ALONE).open(path)?;
-        Ok(Arc::new(file))
+        Ok(Arc::new(OsFile(file)))
     }
 
     fn lock(&self, path: &Path) -> Result<Arc<dyn DiskFile>, TryLockError> {
         let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
         let file = opened.map_err(TryLockError::Error)?;
         file.try_lock()?;
-        Ok(Arc::new(file))
+        Ok(Arc::new(OsFile(file)))
     }
 
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>> {
@@ -231,32 +231,43 @@ impl FileSystem for OsFiles {
     }
 }
 
-impl DiskFile for File {
+#[derive(Debug)]
+struct OsFile(File);
+
+impl Drop for OsFile {
+    /// Closing alone may not release the lock: a child process that another thread is just starting has a copy of
+    /// every descriptor until it calls `exec`.
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
+}
+
+impl DiskFile for OsFile {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.metadata()?.len())
+        Ok(self.0.metadata()?.len())
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        FileExt::read_exact_at(self, bytes, offset)
+        self.0.read_exact_at(bytes, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        FileExt::write_all_at(self, bytes, offset)
+        self.0.write_all_at(bytes, offset)
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
-        File::set_len(self, bytes)
+        self.0.set_len(bytes)
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
         use rustix::fs::{FallocateFlags, fallocate};
         use rustix::io::Errno;
-        match fallocate(self, FallocateFlags::empty(), 0, bytes) {
+        match fallocate(&self.0, FallocateFlags::empty(), 0, bytes) {
             Ok(()) => Ok(()),
             // This file system cannot reserve space. A sparse file behaves the same, but may fill up while it is written.
             Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => {
-                if self.metadata()?.len() < bytes {
-                    File::set_len(self, bytes)
+                if self.0.metadata()?.len() < bytes {
+                    self.0.set_len(bytes)
                 } else {
                     Ok(())
                 }
@@ -266,23 +277,39 @@ impl DiskFile for File {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        File::sync_data(self)
+        self.0.sync_data()
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        File::sync_all(self)
+        self.0.sync_all()
     }
 
     fn drop_cache(&self) -> io::Result<()> {
-        rustix::fs::fadvise(self, 0, None, rustix::fs::Advice::DontNeed)?;
+        rustix::fs::fadvise(&self.0, 0, None, rustix::fs::Advice::DontNeed)?;
         Ok(())
     }
 
     fn try_lock(&self) -> io::Result<bool> {
-        match File::try_lock(self) {
+        match self.0.try_lock() {
             Ok(()) => Ok(true),
             Err(TryLockError::WouldBlock) => Ok(false),
             Err(TryLockError::Error(error)) => Err(error),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lock_is_released_although_a_child_process_has_a_copy_of_the_descriptor() {
+        let named = tempfile::NamedTempFile::new().unwrap();
+        let file = OsFile(named.reopen().unwrap());
+        assert!(file.try_lock().unwrap());
+        let _inherited = file.0.try_clone().unwrap();
+        assert!(OsFiles.lock(named.path()).is_err());
+        drop(file);
+        OsFiles.lock(named.path()).unwrap();
     }
 }
