@@ -253,8 +253,6 @@ impl Run {
         if matches!(fault, Fault::Blackout | Fault::BlackoutOfVoters) {
             self.watchdog.look(&self.stage.world)?;
             self.watchdog.lose_what_was_not_synced();
-        }
-        if *fault == Fault::BlackoutOfVoters {
             self.watchdog.doubt(&self.stage.world);
         }
         if matches!(fault, Fault::RamWritesOnly | Fault::BlackoutOfVoters) {

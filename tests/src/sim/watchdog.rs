@@ -31,7 +31,7 @@ pub(super) struct Watchdog {
     leases: BTreeMap<(Cluster, u64), (u64, u64)>,
     /// The contents of the tables at an index, and the node that had them first.
     contents: BTreeMap<(Cluster, u64), (String, Contents)>,
-    /// Nodes that kept running while all voters lost power, with their term at that time: their contents may
+    /// Nodes that had no vote when all voters lost power, with their term at that time: their contents may
     /// differ from those of the others until they have an entry of a later term.
     doubted: BTreeMap<(Cluster, u64), u64>,
 }
@@ -72,11 +72,17 @@ impl Watchdog {
         }
     }
 
-    /// Notes that all voters lose power; learners that keep running may hold entries that the voters lose.
+    /// Notes that all voters lose power. Each node without a vote may hold entries that they lose: in memory, or in
+    /// a log that happened to reach its disk.
     pub(super) fn doubt(&mut self, world: &World) {
-        for (_, node) in world.nodes().filter(|(host, _)| world.learners.contains(host)) {
+        for (host, node) in world.nodes() {
             let Some(standing) = node.standing() else { continue };
-            self.doubted.insert((standing.cluster, standing.node), standing.term);
+            let voters = node.voters();
+            let learners = node.raft_group().into_iter().filter(|id| !voters.contains(id));
+            for learner in learners.chain(world.learners.contains(&host).then_some(standing.node)) {
+                let term = self.doubted.entry((standing.cluster, learner)).or_default();
+                *term = standing.term.max(*term);
+            }
         }
     }
 
