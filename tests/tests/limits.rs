@@ -54,6 +54,8 @@ fn patient<R: Record>(node: &Node) -> Table<R> {
 /// Settings of a cluster that moves megabytes at a time on a busy machine.
 fn calm(config: &mut NodeConfig) {
     (config.heartbeat_ms, config.election_ms) = (1_000, 6_000);
+    // For transactions, which do not go through a `patient` handle.
+    config.write_timeout_ms = PATIENCE.as_millis() as u64;
 }
 
 /// The sizes of the log entries after an index.

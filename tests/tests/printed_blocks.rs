@@ -72,6 +72,7 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
     let included =
         ["lib.rs", "guide.rs"].map(|file| fs::read_to_string(root().join("cluster/src").join(file)).unwrap());
     let ci = fs::read_to_string(root().join(".ci/run")).unwrap();
+    let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
     for (page, blocks) in pages() {
         for Block { kind, text } in blocks {
             match kind.as_str() {
@@ -93,6 +94,12 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
                         let command = line.split("  #").next().unwrap().trim_end();
                         let has_it = ci.lines().any(|line| line.trim_start().starts_with(command));
                         assert!(has_it, "{page}: .ci/run does not run `{command}`");
+                    }
+                }
+                // Settings for a user's manifest are those that this workspace is built with.
+                "toml" => {
+                    for line in text.lines().map(|line| line.split("  #").next().unwrap().trim_end()) {
+                        assert!(manifest.lines().any(|own| own == line), "{page}: Cargo.toml lacks `{line}`");
                     }
                 }
                 other => panic!("{page}: a block of kind {other:?}, which nobody runs"),
