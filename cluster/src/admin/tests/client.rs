@@ -10,8 +10,7 @@ use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationSta
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 use crate::rpc::message::{Answer, Call};
 use crate::transport::{
-    Admission, Closed, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Service, Session,
-    TransportConfig,
+    Admission, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Service, Session, TransportConfig,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -68,8 +67,6 @@ impl Session for Desk {
             None => self.silent.lock().unwrap().push(reply),
         }
     }
-
-    fn closed(&mut self, _why: &Closed) {}
 }
 
 async fn node(script: impl Fn(AdminRequest) -> Reaction + Send + Sync + 'static) -> Listener {
@@ -81,6 +78,27 @@ async fn node(script: impl Fn(AdminRequest) -> Reaction + Send + Sync + 'static)
 
 async fn client(node: &Listener, timeout: Duration) -> AdminClient {
     AdminClient::connect(&node.local_addr().to_string(), None, timeout).await.unwrap()
+}
+
+/// Asks a node that never answers, and breaks the connection once the request has arrived. Returns the error, and
+/// how often the node was asked.
+async fn interrupted<T: std::fmt::Debug>(
+    timeout: Duration,
+    ask: impl AsyncFnOnce(&AdminClient) -> Result<T, AdminError>,
+) -> (AdminError, usize) {
+    let (count, mut asked) = tokio::sync::watch::channel(0);
+    let node = node(move |_| {
+        count.send_modify(|count| *count += 1);
+        None
+    })
+    .await;
+    let client = client(&node, timeout).await;
+    let interrupt = async {
+        tokio::time::timeout(TIMEOUT, asked.changed()).await.expect("the request arrives").unwrap();
+        node.disconnect_all();
+    };
+    let (result, ()) = tokio::join!(ask(&client), interrupt);
+    (result.unwrap_err(), *asked.borrow())
 }
 
 fn progress(records_done: u64, finished: Option<Result<Outcome, AdminError>>) -> Reaction {
@@ -178,55 +196,15 @@ async fn a_write_without_an_answer_is_unknown_and_a_read_is_not() {
 
 #[tokio::test]
 async fn a_timeout_is_said_as_it_was_given_however_many_tries_shared_it() {
-    let asked = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&asked);
-    let node = node(move |_| {
-        counted.fetch_add(1, Ordering::Relaxed);
-        None
-    })
-    .await;
-    let client = client(&node, Duration::from_millis(1_500)).await;
-    let tables = client.tables();
-    tokio::pin!(tables);
-    let mut is_broken = false;
-    let error = loop {
-        tokio::select! {
-            result = &mut tables => break result.unwrap_err(),
-            () = tokio::time::sleep(Duration::from_millis(5)) => {
-                if !is_broken && asked.load(Ordering::Relaxed) > 0 {
-                    is_broken = true;
-                    node.disconnect_all();
-                }
-            }
-        }
-    };
-    assert!(is_broken && error.message.contains("within 1.5 s"), "{error}");
+    let (error, _) = interrupted(Duration::from_millis(1_500), async |client| client.tables().await).await;
+    assert!(error.message.contains("within 1.5 s"), "{error}");
 }
 
 #[tokio::test]
 async fn a_write_that_was_under_way_is_not_repeated_on_a_new_connection() {
-    let writes = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&writes);
-    let node = node(move |_| {
-        counted.fetch_add(1, Ordering::Relaxed);
-        None
-    })
-    .await;
-    let client = client(&node, TIMEOUT).await;
-    let reference = table();
-    let write = client.put_many(&reference, vec![Bytes::from_static(b"r")]);
-    tokio::pin!(write);
-    let error = loop {
-        tokio::select! {
-            result = &mut write => break result.unwrap_err(),
-            () = tokio::time::sleep(Duration::from_millis(5)) => {
-                if writes.load(Ordering::Relaxed) > 0 {
-                    node.disconnect_all();
-                }
-            }
-        }
-    };
-    assert_eq!((error.kind, writes.load(Ordering::Relaxed)), (AdminErrorKind::Unknown, 1));
+    let write = async |client: &AdminClient| client.put_many(&table(), vec![Bytes::from_static(b"r")]).await;
+    let (error, writes) = interrupted(TIMEOUT, write).await;
+    assert_eq!((error.kind, writes), (AdminErrorKind::Unknown, 1));
 }
 
 #[tokio::test]

@@ -83,9 +83,7 @@ async fn a_reply_that_is_too_large_is_reported_to_the_caller_and_the_connection_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_without_a_reply_ends_at_its_deadline() {
-    let held = Mutex::new(Vec::new());
-    let server =
-        Server::start(TransportConfig::default(), move |_, reply| held.lock().unwrap().push(reply)).await;
+    let (server, _held) = Server::holding(TransportConfig::default()).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let deadline = Instant::now() + Duration::from_millis(50);
     let error = soon("the deadline", connection.call("x".into(), deadline)).await.unwrap_err();
@@ -95,9 +93,7 @@ async fn a_call_without_a_reply_ends_at_its_deadline() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_client_waits_and_what_waited_past_its_deadline_was_not_sent() {
-    let (held_sender, mut held) = mpsc::channel(QUEUE);
-    let server =
-        Server::start(TransportConfig::default(), move |_, reply| held_sender.try_send(reply).unwrap()).await;
+    let (server, mut held) = Server::holding(TransportConfig::default()).await;
     let config = TransportConfig { max_unanswered: 2, ..TransportConfig::default() };
     let connection = server.connect(&config).await;
     let first = start(&connection, "1".into()).unwrap();
@@ -109,7 +105,7 @@ async fn a_full_client_waits_and_what_waited_past_its_deadline_was_not_sent() {
     let waiting = connection.start("5".into(), Order::Kept);
     tokio::pin!(waiting);
     assert!(futures::poll!(&mut waiting).is_pending());
-    soon("the first request", held.recv()).await.unwrap().send(Bytes::new());
+    soon("the first request", held.recv()).await.unwrap().1.send(Bytes::new());
     soon("the first reply", first).await.unwrap();
     assert!(connection.start("6".into(), Order::Kept).now_or_never().is_none(), "nobody passes a waiter");
     let _fifth = soon("room", waiting).await.unwrap();
@@ -117,10 +113,8 @@ async fn a_full_client_waits_and_what_waited_past_its_deadline_was_not_sent() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_reads_no_further_than_its_limit_of_unanswered_requests() {
-    let (seen_sender, mut seen) = mpsc::channel(QUEUE);
     let config = TransportConfig { max_unanswered: 4, ..TransportConfig::default() };
-    let server =
-        Server::start(config, move |payload, reply| seen_sender.try_send((payload, reply)).unwrap()).await;
+    let (server, mut seen) = Server::holding(config).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let answers: Vec<_> = (0..10u8).map(|i| start(&connection, vec![i].into()).unwrap()).collect();
     let mut held = Vec::new();

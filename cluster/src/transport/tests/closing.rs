@@ -2,15 +2,10 @@
 
 use super::*;
 
-fn silent() -> impl Fn(Bytes, Reply) + Send + Sync + 'static {
-    let held = Mutex::new(Vec::new());
-    move |_, reply| held.lock().unwrap().push(reply)
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_death_of_the_peer_is_noticed_at_once_and_calls_under_way_may_have_arrived() {
     let config = with(&secret());
-    let server = Server::start(config.clone(), silent()).await;
+    let (server, _held) = Server::holding(config.clone()).await;
     let connection = server.connect(&config).await;
     let answer = start(&connection, "x".into()).unwrap();
     assert!(!connection.is_closed());
@@ -28,9 +23,7 @@ async fn the_death_of_the_peer_is_noticed_at_once_and_calls_under_way_may_have_a
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_request_that_reached_a_peer_that_died_may_have_been_carried_out() {
-    let (seen_sender, mut seen) = mpsc::channel(QUEUE);
-    let server =
-        Server::start(TransportConfig::default(), move |_, reply| seen_sender.try_send(reply).unwrap()).await;
+    let (server, mut seen) = Server::holding(TransportConfig::default()).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let answer = start(&connection, "x".into()).unwrap();
     let _reply = soon("the request", seen.recv()).await;
@@ -56,11 +49,7 @@ async fn a_shut_down_listener_says_good_bye_and_frees_its_port() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_last_dropped_handle_closes_the_connection_after_what_was_queued() {
-    let (seen_sender, mut seen) = mpsc::channel(QUEUE);
-    let mut server = Server::start(TransportConfig::default(), move |payload, reply| {
-        seen_sender.try_send((payload, reply)).unwrap()
-    })
-    .await;
+    let (mut server, mut seen) = Server::holding(TransportConfig::default()).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let clone = connection.clone();
     drop(connection);

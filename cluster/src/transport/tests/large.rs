@@ -131,9 +131,7 @@ async fn what_keeps_its_order_waits_behind_what_is_large() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_ends_when_nothing_has_arrived_for_as_long_as_its_caller_is_patient() {
-    let held = Mutex::new(Vec::new());
-    let server =
-        Server::start(TransportConfig::default(), move |_, reply| held.lock().unwrap().push(reply)).await;
+    let (server, _held) = Server::holding(TransportConfig::default()).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let answer = connection.call_unless_idle(vec![7; 1 << 20].into(), Order::Any, Duration::from_millis(100));
     let error = soon("the end of patience", answer).await.unwrap_err();
@@ -143,10 +141,8 @@ async fn a_call_ends_when_nothing_has_arrived_for_as_long_as_its_caller_is_patie
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_keeps_no_more_than_its_limit_of_large_requests() {
-    let (seen_sender, mut seen) = mpsc::channel(QUEUE);
     let config = TransportConfig { unanswered_bytes: 250_000, ..TransportConfig::default() };
-    let server =
-        Server::start(config, move |payload, reply| seen_sender.try_send((payload, reply)).unwrap()).await;
+    let (server, mut seen) = Server::holding(config).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let mut answers = Vec::new();
     for _ in 0..6 {

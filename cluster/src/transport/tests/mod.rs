@@ -177,6 +177,15 @@ impl Server {
         Self::start(config, |payload, reply| reply.send(payload)).await
     }
 
+    /// Leaves its requests to the test. They stay unanswered while the receiver holds them.
+    async fn holding(config: TransportConfig) -> (Self, mpsc::Receiver<(Bytes, Reply)>) {
+        let (sender, requests) = mpsc::channel(QUEUE);
+        (
+            Self::start(config, move |payload, reply| sender.try_send((payload, reply)).unwrap()).await,
+            requests,
+        )
+    }
+
     async fn connect(&self, config: &TransportConfig) -> Connection {
         soon("a connection", Connection::open(&self.addr, hello(), config)).await.unwrap()
     }
