@@ -48,7 +48,7 @@ pub(crate) struct Halves {
 
 impl Halves {
     fn new(stream: Stream, protection: Protection, stall_timeout: Duration) -> Self {
-        let (read, write) = stream.into_split();
+        let (read, write) = stream.into_inner();
         let opener = Opener::new(protection.clone());
         Self {
             reader: FrameReader::new(read, opener, stall_timeout),

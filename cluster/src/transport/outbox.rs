@@ -7,7 +7,7 @@ use std::time::Instant;
 use tokio::sync::{Notify, watch};
 
 use super::frame::{FRAME_BYTES_MAX, Frame, HEADER_BYTES};
-use super::parts::Outgoing;
+use super::parts::next_frame;
 use super::window::Window;
 use super::{Closed, TransportConfig};
 use crate::mutex::Mutex;
@@ -43,7 +43,7 @@ struct Queue {
     frames: Vec<Frame>,
     frames_bytes: usize,
     /// Messages that are sent in parts, and those that keep their order after them.
-    large: VecDeque<Outgoing>,
+    large: VecDeque<Frame>,
     large_bytes: usize,
     /// The parts in flight. Only a client limits them: a server's reader may wait until replies are written, and
     /// would then never read the acknowledgements of their parts.
@@ -118,7 +118,7 @@ impl Outbox {
         // first message of either kind has to notify it.
         let wake = if is_large || (order == Order::Kept && !queue.large.is_empty()) {
             queue.large_bytes += message.size();
-            queue.large.push_back(Outgoing::new(message));
+            queue.large.push_back(message);
             queue.large.len() == 1
         } else {
             queue.frames_bytes += message.size();
@@ -325,7 +325,7 @@ impl Queue {
         // Acknowledgements of parts may no longer be read once the connection is about to end.
         let may_send = self.ended || self.window.as_ref().is_none_or(Window::has_room);
         if let Some(message) = self.large.front_mut().filter(|_| may_send) {
-            let (frame, is_last) = message.next();
+            let (frame, is_last) = next_frame(message);
             self.large_bytes -= frame.payload.len();
             if is_last {
                 self.large_bytes -= HEADER_BYTES;

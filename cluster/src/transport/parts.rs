@@ -8,35 +8,18 @@
 //! In each direction of a connection only one message at a time is sent in parts, so the receiver keeps at most
 //! one unfinished message. The size of a message is not announced: the receiver buffers only what has arrived.
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 
 use super::Closed;
 use super::frame::{FRAME_BYTES_MAX, Frame, FrameKind};
 
-/// A message on its way out.
-#[derive(Debug)]
-pub(crate) struct Outgoing {
-    kind: FrameKind,
-    id: u64,
-    /// What has not been handed to the writer yet.
-    rest: Bytes,
-}
-
-impl Outgoing {
-    pub(crate) fn new(message: Frame) -> Self {
-        let Frame { kind, id, payload } = message;
-        Self { kind, id, rest: payload }
+/// Cuts the next frame off a message that is on its way out. Also returns whether it is the last one.
+pub(crate) fn next_frame(message: &mut Frame) -> (Frame, bool) {
+    if message.payload.len() <= FRAME_BYTES_MAX {
+        return (Frame { payload: std::mem::take(&mut message.payload), ..*message }, true);
     }
-
-    /// The next frame of the message, and whether it is the last one.
-    pub(crate) fn next(&mut self) -> (Frame, bool) {
-        if self.rest.len() <= FRAME_BYTES_MAX {
-            let payload = std::mem::take(&mut self.rest);
-            return (Frame { kind: self.kind, id: self.id, payload }, true);
-        }
-        let payload = self.rest.split_to(FRAME_BYTES_MAX);
-        (Frame { kind: FrameKind::Part, id: self.id, payload }, false)
-    }
+    let payload = message.payload.split_to(FRAME_BYTES_MAX);
+    (Frame { kind: FrameKind::Part, id: message.id, payload }, false)
 }
 
 /// Puts the parts of messages together as they arrive.

@@ -1,7 +1,7 @@
 //! The operating system's sockets, behind a trait, so that a simulation can put its own network there.
 
 use std::{
-    io::{self, IoSlice},
+    io,
     net::SocketAddr,
     pin::Pin,
     task::{Context, Poll},
@@ -34,10 +34,7 @@ const KEEPALIVE_PROBES: u32 = 3;
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
 
 /// A connected socket.
-pub(crate) struct Stream {
-    read: ReadHalf,
-    write: WriteHalf,
-}
+pub(crate) type Stream = tokio::io::Join<ReadHalf, WriteHalf>;
 
 /// What reads from a socket.
 pub(crate) enum ReadHalf {
@@ -65,11 +62,11 @@ pub(crate) async fn resolve(addr: &str) -> io::Result<Vec<SocketAddr>> {
 /// Connects to the first of `targets` that answers.
 pub(crate) async fn connect(targets: &[SocketAddr], config: &TransportConfig) -> io::Result<Stream> {
     if let (Some(network), Some(target)) = (&config.network, targets.first()) {
-        return network.connect(*target).await.map(Stream::simulated);
+        return network.connect(*target).await.map(simulated_stream);
     }
     let stream = TcpStream::connect(targets).await?;
     tune(&stream)?;
-    Ok(Stream::tcp(stream))
+    Ok(tcp_stream(stream))
 }
 
 /// Binds a listener; port 0 lets the system choose.
@@ -119,30 +116,24 @@ impl Acceptor {
             Self::Tcp(listener) => {
                 let (stream, remote) = listener.accept().await?;
                 tune(&stream)?;
-                Ok((Stream::tcp(stream), remote))
+                Ok((tcp_stream(stream), remote))
             }
             Self::Simulated(accept, _) => {
                 let (stream, remote) = accept.accept().await?;
-                Ok((Stream::simulated(stream), remote))
+                Ok((simulated_stream(stream), remote))
             }
         }
     }
 }
 
-impl Stream {
-    fn tcp(stream: TcpStream) -> Self {
-        let (read, write) = stream.into_split();
-        Self { read: ReadHalf::Tcp(read), write: WriteHalf::Tcp(write) }
-    }
+fn tcp_stream(stream: TcpStream) -> Stream {
+    let (read, write) = stream.into_split();
+    tokio::io::join(ReadHalf::Tcp(read), WriteHalf::Tcp(write))
+}
 
-    fn simulated(stream: Box<dyn ByteStream>) -> Self {
-        let (read, write) = tokio::io::split(stream);
-        Self { read: ReadHalf::Simulated(read), write: WriteHalf::Simulated(write) }
-    }
-
-    pub(crate) fn into_split(self) -> (ReadHalf, WriteHalf) {
-        (self.read, self.write)
-    }
+fn simulated_stream(stream: Box<dyn ByteStream>) -> Stream {
+    let (read, write) = tokio::io::split(stream);
+    tokio::io::join(ReadHalf::Simulated(read), WriteHalf::Simulated(write))
 }
 
 impl AsyncRead for ReadHalf {
@@ -166,24 +157,6 @@ impl AsyncWrite for WriteHalf {
         }
     }
 
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Tcp(half) => Pin::new(half).poll_write_vectored(context, bytes),
-            Self::Simulated(half) => Pin::new(half).poll_write_vectored(context, bytes),
-        }
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        match self {
-            Self::Tcp(half) => half.is_write_vectored(),
-            Self::Simulated(half) => half.is_write_vectored(),
-        }
-    }
-
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Tcp(half) => Pin::new(half).poll_flush(context),
@@ -196,33 +169,5 @@ impl AsyncWrite for WriteHalf {
             Self::Tcp(half) => Pin::new(half).poll_shutdown(context),
             Self::Simulated(half) => Pin::new(half).poll_shutdown(context),
         }
-    }
-}
-
-impl AsyncRead for Stream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.read).poll_read(context, buffer)
-    }
-}
-
-impl AsyncWrite for Stream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.write).poll_write(context, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.write).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.write).poll_shutdown(context)
     }
 }
