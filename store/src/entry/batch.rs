@@ -12,12 +12,9 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{SchemaChange, TableId};
 
-use crate::data_dir::incarnation::Incarnation;
 use crate::entry::effect::Effect;
 use crate::entry::request::{Decided, OpResult};
-use crate::replicated::membership::MemberChange;
 
 const FORMAT_VERSION: u8 = 1;
 const FLAG_NEEDS_SYNC: u8 = 1;
@@ -80,7 +77,7 @@ impl Batch {
             term: self.term,
             based_on: self.based_on,
             decided: Cow::Borrowed(&self.decided),
-            effects: self.effects.iter().map(WireEffect::of).collect(),
+            effects: Cow::Borrowed(&self.effects),
         };
         let mut bytes = Vec::with_capacity(self.bytes_max());
         let encodes = "the wire form has only types that postcard encodes";
@@ -98,12 +95,12 @@ impl Batch {
             None => return Err(damaged("it is empty")),
         }
         let body = payload.get(HEADER_BYTES..).ok_or_else(|| damaged("it ends in its header"))?;
-        let (wire, rest) =
-            postcard::take_from_bytes::<WireBatch<'_>>(body).map_err(|error| damaged(&error.to_string()))?;
+        let (wire, rest) = postcard::take_from_bytes::<WireBatch<'_, &[u8]>>(body)
+            .map_err(|error| damaged(&error.to_string()))?;
         if !rest.is_empty() {
             return Err(damaged("bytes follow its end"));
         }
-        let effects = wire.effects.into_iter().map(|effect| effect.into_effect(payload)).collect();
+        let effects = wire.effects.into_owned().into_iter().map(|effect| effect.sharing(payload)).collect();
         Ok(Batch { term: wire.term, decided: wire.decided.into_owned(), effects, based_on: wire.based_on })
     }
 
@@ -163,94 +160,35 @@ pub fn batch_needs_sync(payload: &[u8]) -> bool {
 
 /// Persistent: the order of the fields is the format.
 #[derive(Serialize, Deserialize)]
-struct WireBatch<'a> {
+struct WireBatch<'a, B: Clone> {
     term: u64,
     based_on: Option<Link>,
     decided: Cow<'a, [Decided]>,
-    #[serde(borrow)]
-    effects: Vec<WireEffect<'a>>,
+    effects: Cow<'a, [Effect<B>]>,
 }
 
-/// Persistent: add variants at the end, never change or reuse one.
-#[derive(Serialize, Deserialize)]
-enum WireEffect<'a> {
-    Put {
-        table: TableId,
-        #[serde(borrow, with = "serde_bytes")]
-        key: &'a [u8],
-        #[serde(borrow, with = "serde_bytes")]
-        value: &'a [u8],
-        version: u64,
-        owner: Option<Incarnation>,
-    },
-    Delete {
-        table: TableId,
-        #[serde(borrow, with = "serde_bytes")]
-        key: &'a [u8],
-        version: u64,
-    },
-    DeleteKey {
-        table: TableId,
-        #[serde(borrow, with = "serde_bytes")]
-        key: &'a [u8],
-        version: u64,
-    },
-    Clear {
-        table: TableId,
-        version: u64,
-    },
-    Schema(Cow<'a, SchemaChange>),
-    Member(Cow<'a, MemberChange>),
-    Barrier {
-        token: u64,
-    },
-    Clock {
-        at_ms: u64,
-        upto: u64,
-    },
-}
-
-impl<'a> WireEffect<'a> {
-    fn of(effect: &'a Effect) -> Self {
-        match effect {
-            Effect::Put { table, key, value, version, owner } => {
-                WireEffect::Put { table: *table, key, value, version: *version, owner: *owner }
-            }
-            Effect::Delete { table, key, version } => {
-                WireEffect::Delete { table: *table, key, version: *version }
-            }
-            Effect::DeleteKey { table, key, version } => {
-                WireEffect::DeleteKey { table: *table, key, version: *version }
-            }
-            Effect::Clear { table, version } => WireEffect::Clear { table: *table, version: *version },
-            Effect::Schema(change) => WireEffect::Schema(Cow::Borrowed(change)),
-            Effect::Member(change) => WireEffect::Member(Cow::Borrowed(change)),
-            Effect::Barrier { token } => WireEffect::Barrier { token: *token },
-            Effect::Clock { at_ms, upto } => WireEffect::Clock { at_ms: *at_ms, upto: *upto },
-        }
-    }
-
+impl Effect<&[u8]> {
     /// `payload` is where the borrowed slices lie, so that taking them out of it copies nothing.
-    fn into_effect(self, payload: &Bytes) -> Effect {
+    fn sharing(self, payload: &Bytes) -> Effect {
         match self {
-            WireEffect::Put { table, key, value, version, owner } => Effect::Put {
+            Self::Put { table, key, value, version, owner } => Effect::Put {
                 table,
                 key: payload.slice_ref(key),
                 value: payload.slice_ref(value),
                 version,
                 owner,
             },
-            WireEffect::Delete { table, key, version } => {
+            Self::Delete { table, key, version } => {
                 Effect::Delete { table, key: payload.slice_ref(key), version }
             }
-            WireEffect::DeleteKey { table, key, version } => {
+            Self::DeleteKey { table, key, version } => {
                 Effect::DeleteKey { table, key: payload.slice_ref(key), version }
             }
-            WireEffect::Clear { table, version } => Effect::Clear { table, version },
-            WireEffect::Schema(change) => Effect::Schema(change.into_owned()),
-            WireEffect::Member(change) => Effect::Member(change.into_owned()),
-            WireEffect::Barrier { token } => Effect::Barrier { token },
-            WireEffect::Clock { at_ms, upto } => Effect::Clock { at_ms, upto },
+            Self::Clear { table, version } => Effect::Clear { table, version },
+            Self::Schema(change) => Effect::Schema(change),
+            Self::Member(change) => Effect::Member(change),
+            Self::Barrier { token } => Effect::Barrier { token },
+            Self::Clock { at_ms, upto } => Effect::Clock { at_ms, upto },
         }
     }
 }

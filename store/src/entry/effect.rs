@@ -1,23 +1,27 @@
 //! Effects: what the sequencer decides and every node applies without deciding anything again.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use tabularaft_schema::{SchemaChange, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
 use crate::replicated::membership::MemberChange;
 
 /// One decided change. Applying it needs no clock, no randomness and no look at other records.
-#[derive(Debug, Clone, PartialEq)]
+///
+/// `B` holds keys and values; it is a slice of the log entry only while that is decoded.
+/// Persistent: add variants at the end, never change or reuse one.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum Effect {
+pub enum Effect<B = Bytes> {
     /// The record under `key` is `value` from now on.
     Put {
         /// The table.
         table: TableId,
         /// The storage key: the encoded key, and in a bag a digest of the record after it.
-        key: Bytes,
+        key: B,
         /// The record's bytes.
-        value: Bytes,
+        value: B,
         /// The record's new version, greater than every version before it in the cluster; or, if the record is only
         /// rewritten in the present shape, the version that it already has.
         version: u64,
@@ -29,7 +33,7 @@ pub enum Effect {
         /// The table.
         table: TableId,
         /// The storage key.
-        key: Bytes,
+        key: B,
         /// The version of the deletion, so that a later record's version is greater still.
         version: u64,
     },
@@ -38,7 +42,7 @@ pub enum Effect {
         /// The table.
         table: TableId,
         /// The encoded key.
-        key: Bytes,
+        key: B,
         /// The version of the deletions.
         version: u64,
     },
