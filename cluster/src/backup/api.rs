@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 use super::endpoint::Endpoint;
 use super::error::BackupFailure;
-use super::feed::{self, Pull, WAITING_MAX};
+use super::feed::{self, Pull, WAITING_MAX, blocking};
 use super::options::{BackupOptions, RestoreOptions};
 use super::report::{BackupReport, RestoreReport};
 use super::restore::{self, OnProgress};
@@ -16,7 +16,6 @@ use super::take;
 use crate::admin::AdminClient;
 use crate::admin::protocol::{OperationStatus, ReadMode};
 use crate::node::handle::Node;
-use crate::runtime;
 use tabularaft_schema::TableName;
 
 impl Node {
@@ -232,10 +231,7 @@ async fn from_file(
     let report = blocking(move || BackupReport::of_file(&checked)).await??;
     let (items, taken) = mpsc::channel(WAITING_MAX);
     let feeding = feed::from_file(path.to_owned(), items);
-    if dry_run {
-        return futures::join!(feeding, restore::dry_run(endpoint, taken, options)).1;
-    }
-    let restoring = restore::restore(endpoint, taken, options, report.records, on_progress);
+    let restoring = restore::restore(endpoint, taken, options, dry_run, report.records, on_progress);
     futures::join!(feeding, restoring).1
 }
 
@@ -250,10 +246,6 @@ async fn import(
     let (records_total, name) = (pull.records_total, format!("what {} sent", source.address()));
     let (items, taken) = mpsc::channel(WAITING_MAX);
     let feeding = feed::from_node(pull, name, items);
-    let restoring = restore::restore(endpoint, taken, options, records_total, on_progress);
+    let restoring = restore::restore(endpoint, taken, options, false, records_total, on_progress);
     futures::join!(feeding, restoring).1
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, BackupFailure> {
-    runtime::blocking(work).await.map_err(|_| BackupFailure::Panicked)
 }

@@ -1,7 +1,6 @@
 //! Where the parts of a backup come from: a node, or a file.
 
 use std::fs::File;
-use std::io::{self, Read as _};
 use std::path::PathBuf;
 
 use bytes::Bytes;
@@ -20,8 +19,6 @@ pub(super) const WAITING_MAX: usize = 4;
 /// Items of a backup, in order.
 pub(super) type Items = mpsc::Receiver<Result<BackupItem, BackupFailure>>;
 type ItemSender = mpsc::Sender<Result<BackupItem, BackupFailure>>;
-
-const READ_BYTES: u64 = 256 * 1024;
 
 /// A backup that is read from a node.
 pub(super) struct Pull<'a> {
@@ -81,21 +78,7 @@ impl Drop for Pull<'_> {
 
 /// Reads a table from a node, item by item, until the receiver is dropped.
 pub(super) async fn from_node(mut pull: Pull<'_>, name: String, items: ItemSender) {
-    let mut decoder = BackupDecoder::new(name);
-    let ended = loop {
-        let pulled = match pull.next().await {
-            Ok(pulled) => pulled,
-            Err(failure) => break Err(failure),
-        };
-        decoder.push(&pulled.bytes);
-        match pass_on(&mut decoder, &items).await {
-            Ok(true) if pulled.last => break decoder.finish().map_err(BackupFailure::from),
-            Ok(true) => {}
-            // The receiver was dropped.
-            Ok(false) => break Ok(()),
-            Err(failure) => break Err(failure),
-        }
-    };
+    let ended = send_pulled(&mut pull, BackupDecoder::new(name), &items).await;
     pull.end().await;
     if let Err(failure) = ended {
         // The receiver may have been dropped already.
@@ -103,80 +86,45 @@ pub(super) async fn from_node(mut pull: Pull<'_>, name: String, items: ItemSende
     }
 }
 
-async fn pass_on(decoder: &mut BackupDecoder, items: &ItemSender) -> Result<bool, BackupFailure> {
-    while let Some(item) = decoder.next_item()? {
-        if items.send(Ok(item)).await.is_err() {
-            return Ok(false);
+async fn send_pulled(
+    pull: &mut Pull<'_>,
+    mut decoder: BackupDecoder,
+    items: &ItemSender,
+) -> Result<(), BackupFailure> {
+    loop {
+        let pulled = pull.next().await?;
+        decoder.push(&pulled.bytes);
+        while let Some(item) = decoder.next_item()? {
+            let Ok(()) = items.send(Ok(item)).await else { return Ok(()) };
+        }
+        if pulled.last {
+            return Ok(decoder.finish()?);
         }
     }
-    Ok(true)
 }
 
 /// Reads a file item by item, until the receiver is dropped.
 pub(super) async fn from_file(path: PathBuf, items: ItemSender) {
-    let mut reading = FileItems::new(path);
+    if let Err(failure) = send_file(path, &items).await {
+        let _ = items.send(Err(failure)).await;
+    }
+}
+
+async fn send_file(path: PathBuf, items: &ItemSender) -> Result<(), BackupFailure> {
+    let name = path.display().to_string();
+    let mut decoder = BackupDecoder::new(name.as_str());
+    let opened = blocking(move || File::open(path)).await?;
+    let mut file = opened.map_err(|source| BackupError::Io { doing: "reading", file: name, source })?;
     loop {
-        let read = runtime::blocking(move || reading.some().map(|some| (reading, some)));
-        let some = match read.await {
-            Ok(Ok((rest, some))) => {
-                reading = rest;
-                some
-            }
-            Ok(Err(error)) => return drop(items.send(Err(error.into())).await),
-            Err(_) => return drop(items.send(Err(BackupFailure::Panicked)).await),
-        };
-        if some.is_empty() {
-            return;
-        }
-        for item in some {
-            let Ok(()) = items.send(Ok(item)).await else { return };
-        }
+        let item;
+        (item, decoder, file) = blocking(move || (decoder.read_item(&mut file), decoder, file)).await?;
+        let Some(item) = item? else { return Ok(()) };
+        let Ok(()) = items.send(Ok(item)).await else { return Ok(()) };
     }
 }
 
-/// A file that is read block by block, with blocking calls.
-struct FileItems {
-    path: PathBuf,
-    file: Option<File>,
-    decoder: BackupDecoder,
-}
-
-impl FileItems {
-    fn new(path: PathBuf) -> Self {
-        let decoder = BackupDecoder::new(path.display().to_string());
-        Self { path, file: None, decoder }
-    }
-
-    /// The items that follow; none at the end.
-    fn some(&mut self) -> Result<Vec<BackupItem>, BackupError> {
-        let mut some = Vec::new();
-        loop {
-            while let Some(item) = self.decoder.next_item()? {
-                some.push(item);
-            }
-            if !some.is_empty() {
-                return Ok(some);
-            }
-            let block = self.block().map_err(|source| BackupError::Io {
-                doing: "reading",
-                file: self.path.display().to_string(),
-                source,
-            })?;
-            if block.is_empty() {
-                self.decoder.finish()?;
-                return Ok(some);
-            }
-            self.decoder.push(&block);
-        }
-    }
-
-    fn block(&mut self) -> io::Result<Vec<u8>> {
-        let file = match &mut self.file {
-            Some(file) => file,
-            None => self.file.insert(File::open(&self.path)?),
-        };
-        let mut block = Vec::new();
-        file.take(READ_BYTES).read_to_end(&mut block)?;
-        Ok(block)
-    }
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, BackupFailure> {
+    runtime::blocking(work).await.map_err(|_| BackupFailure::Panicked)
 }

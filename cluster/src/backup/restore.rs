@@ -33,17 +33,23 @@ struct Restore<'a> {
     summaries: BTreeMap<usize, TableSummary>,
 }
 
-/// Restores the tables in `items`.
+/// Restores the tables in `items`; a dry run only reports what that would do.
 pub(super) async fn restore(
     endpoint: Endpoint<'_>,
     mut items: Items,
     options: &RestoreOptions,
+    dry_run: bool,
     records_total: u64,
     on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let Definitions { header, tables, first } = definitions(&mut items).await?;
     let planned = plan(&tables, &existing(endpoint).await?, options)?;
     let mut restore = Restore { endpoint, planned, targets: BTreeMap::new(), summaries: BTreeMap::new() };
+    if dry_run {
+        // Without targets, loading only collects the summaries.
+        restore.load(first, &mut items, records_total, on_progress).await?;
+        return Ok(restore.report(&header, &tables, true));
+    }
     let done = async {
         restore.create().await?;
         restore.load(first, &mut items, records_total, on_progress).await?;
@@ -54,25 +60,6 @@ pub(super) async fn restore(
         Ok(()) => Ok(restore.report(&header, &tables, false)),
         Err(failure) => Err(restore.undo(failure).await),
     }
-}
-
-/// What a restore of these items would do.
-pub(super) async fn dry_run(
-    endpoint: Endpoint<'_>,
-    mut items: Items,
-    options: &RestoreOptions,
-) -> Result<RestoreReport, BackupFailure> {
-    let Definitions { header, tables, mut first } = definitions(&mut items).await?;
-    let planned = plan(&tables, &existing(endpoint).await?, options)?;
-    let mut summaries = BTreeMap::new();
-    while let Some(item) = first {
-        if let BackupItem::TableEnd { table, summary } = item {
-            summaries.insert(table, summary);
-        }
-        first = items.recv().await.transpose()?;
-    }
-    let restore = Restore { endpoint, planned, targets: BTreeMap::new(), summaries };
-    Ok(restore.report(&header, &tables, true))
 }
 
 /// The beginning of a backup, and the item that follows it.

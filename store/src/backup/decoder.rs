@@ -1,11 +1,13 @@
 //! Reading a backup from bytes as they come.
 
+use std::io::Read;
+
 use xxhash_rust::xxh3::Xxh3;
 
 use super::error::BackupError;
 use super::form::{
-    ChunkHead, EndForm, FRAME_HEAD_BYTES, FrameKind, HeaderForm, PAYLOAD_BYTES_MAX, PREAMBLE, RecordForm,
-    TableEndForm, TableForm, checksum,
+    CHUNK_BYTES, ChunkHead, EndForm, FRAME_HEAD_BYTES, FrameKind, HeaderForm, PAYLOAD_BYTES_MAX, PREAMBLE,
+    RecordForm, TableEndForm, TableForm, checksum,
 };
 use super::item::{BackupItem, BackupRecord, BackupSummary, BackupTable, TableSummary};
 use crate::os::checksummed::{self, Header, SealError};
@@ -88,6 +90,25 @@ impl BackupDecoder {
             BackupItem::End(summary) => BackupItem::End(BackupSummary { bytes: self.offset, ..summary }),
             item => item,
         }))
+    }
+
+    /// The next item, for which it reads as much of `input` as it needs; `None` after the end.
+    ///
+    /// # Errors
+    /// As [`Self::next_item`] and [`Self::finish`], or if `input` cannot be read.
+    pub fn read_item(&mut self, input: &mut impl Read) -> Result<Option<BackupItem>, BackupError> {
+        let mut bytes = Vec::new();
+        loop {
+            if let Some(item) = self.next_item()? {
+                return Ok(Some(item));
+            }
+            bytes.clear();
+            let failed = |source| BackupError::Io { doing: "reading", file: self.name.clone(), source };
+            if input.take(CHUNK_BYTES as u64).read_to_end(&mut bytes).map_err(failed)? == 0 {
+                return self.finish().map(|()| None);
+            }
+            self.push(&bytes);
+        }
     }
 
     /// Where in the file the next item begins.

@@ -12,8 +12,6 @@ use super::item::{
     BackedUp, BackupHeader, BackupItem, BackupRecord, BackupSummary, BackupTable, TableSummary,
 };
 
-const READ_BYTES: usize = 256 * 1024;
-
 /// Reads a backup: its header and definitions at once, then record by record with [`Iterator`], each as its Rust
 /// type or as JSON. Holds one chunk of records in memory. Every part is verified before it is returned; the backup
 /// is complete if the iterator ends without an error.
@@ -73,7 +71,7 @@ impl<R: Read> BackupReader<R> {
             failed: false,
         };
         loop {
-            match reader.read_item()? {
+            match reader.decoder.read_item(&mut reader.input)? {
                 Some(BackupItem::Header(header)) => reader.header = header,
                 Some(BackupItem::Table(table)) => reader.tables.push(table),
                 first => {
@@ -119,7 +117,7 @@ impl<R: Read> BackupReader<R> {
         loop {
             let item = match self.ahead.take() {
                 Some(item) => Some(item),
-                None => self.read_item().inspect_err(|_| self.failed = true)?,
+                None => self.decoder.read_item(&mut self.input).inspect_err(|_| self.failed = true)?,
             };
             match item {
                 Some(BackupItem::Records { table, records }) => return Ok(Some((table, records))),
@@ -139,25 +137,6 @@ impl<R: Read> BackupReader<R> {
         while self.next_records()?.is_some() {}
         let (file, offset) = (self.name.clone(), self.decoder.offset());
         self.end.ok_or(BackupError::Truncated { file, offset })
-    }
-
-    /// The next item; `None` after the end.
-    fn read_item(&mut self) -> Result<Option<BackupItem>, BackupError> {
-        let mut bytes = Vec::new();
-        loop {
-            if let Some(item) = self.decoder.next_item()? {
-                return Ok(Some(item));
-            }
-            bytes.clear();
-            let read = Read::by_ref(&mut self.input).take(READ_BYTES as u64).read_to_end(&mut bytes);
-            let file = || self.name.clone();
-            let read = read.map_err(|source| BackupError::Io { doing: "reading", file: file(), source })?;
-            if read == 0 {
-                self.decoder.finish()?;
-                return Ok(None);
-            }
-            self.decoder.push(&bytes);
-        }
     }
 }
 
