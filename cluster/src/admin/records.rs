@@ -158,16 +158,9 @@ impl HeldScan {
             return Ok(Box::new(copy.in_key_order(bounds, reverse, few)));
         }
         let keys = self.sorted_keys(copy, bounds)?;
-        let first = keys.partition_point(|key| match bounds.0 {
-            Bound::Included(low) => key.as_slice() < low,
-            Bound::Excluded(low) => key.as_slice() <= low,
-            Bound::Unbounded => false,
-        });
-        let end = keys.partition_point(|key| match bounds.1 {
-            Bound::Included(high) => key.as_slice() <= high,
-            Bound::Excluded(high) => key.as_slice() < high,
-            Bound::Unbounded => true,
-        });
+        let within = |bounds: KeyBounds<'_>, key: &[u8]| RangeBounds::<[u8]>::contains(&bounds, key);
+        let first = keys.partition_point(|key| !within((bounds.0, Bound::Unbounded), key));
+        let end = keys.partition_point(|key| within((Bound::Unbounded, bounds.1), key));
         let keys = keys.get(first..end).unwrap_or_default().iter();
         let find = |key: &'a Vec<u8>| copy.get_all(key).map(|mut found| found.pop()).transpose();
         Ok(if reverse { Box::new(keys.rev().filter_map(find)) } else { Box::new(keys.filter_map(find)) })

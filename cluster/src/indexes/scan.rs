@@ -215,7 +215,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
         after: Option<&Cursor>,
         visit: Visit<'_>,
     ) -> Result<(), ReadError> {
-        let index = reading.index(&self.index)?;
+        let index = reading.copy.index(&self.index)?;
         let mut bounds = self.bounds(reading.copy, index)?;
         if let Some(cursor) = after {
             if cursor.table != reading.copy.id() || cursor.index.as_ref() != Some(&self.index) {

@@ -89,11 +89,12 @@ fn by_key(copy: &TableView, conjuncts: &[&Filter]) -> Option<Chosen> {
         break;
     }
     if let Some((ranges, positions)) = ranged {
+        // So far one condition is covered for each key field of the prefix.
+        let is_last = covered.len() + 1 == copy.def().key.len();
         conditions.extend(
             positions.iter().filter_map(|position| conjuncts.get(*position)).map(ToString::to_string),
         );
         covered.extend(positions);
-        let is_last = covered_fields(copy, &prefix) + 1 == copy.def().key.len();
         let keys: Option<Vec<_>> = ranges.iter().map(|range| exact_key(&prefix, range)).collect();
         if let Some(keys) = keys.filter(|_| is_last) {
             return Some(keys_chosen(keys, conditions, covered));
@@ -106,18 +107,6 @@ fn by_key(copy: &TableView, conjuncts: &[&Filter]) -> Option<Chosen> {
         (false, true) => None,
         (false, false) => key_ranges(copy, vec![IndexBounds::prefix(&prefix)], conditions, covered),
     }
-}
-
-/// How many key fields the prefix consists of.
-fn covered_fields(copy: &TableView, prefix: &[u8]) -> usize {
-    let mut rest = prefix;
-    let mut count = 0;
-    for field in copy.def().key_fields() {
-        let Some((_, after)) = field.field_type.split_key(rest).filter(|_| !rest.is_empty()) else { break };
-        rest = after;
-        count += 1;
-    }
-    count
 }
 
 /// The one key of a range that holds only one.
@@ -147,7 +136,7 @@ fn key_ranges(
         return None;
     }
     let counted: usize =
-        ranges.iter().map(|range| copy.range(bytes_of(range), false, Some(COUNTED_MAX)).count()).sum();
+        ranges.iter().map(|range| copy.range(range.as_bytes(), false, Some(COUNTED_MAX)).count()).sum();
     Some(Chosen {
         path: Path::KeyRanges(ranges),
         access: Access::KeyRange { condition: conditions.join(" and ") },
@@ -228,8 +217,4 @@ fn ranges_of(
     let positions: Vec<_> = ranged.iter().map(|(position, _)| *position).collect();
     let tightest = ranged.into_iter().flat_map(|(_, ranges)| ranges).reduce(ranges::both)?;
     Some((vec![tightest], positions))
-}
-
-pub(super) fn bytes_of(bounds: &IndexBounds) -> tabularaft_store::KeyBounds<'_> {
-    (bounds.low.as_ref().map(Vec::as_slice), bounds.high.as_ref().map(Vec::as_slice))
 }

@@ -9,7 +9,7 @@ use tabularaft_store::{StoreError, StoredRecord, TableView};
 use super::compiled::Compiled;
 use super::filter::{Filter, text};
 use super::plan::{Chosen, Path, Plan};
-use super::planner::{self, bytes_of};
+use super::planner;
 use crate::error::ReadError;
 
 /// What a query asks of a table, without the caller's closures.
@@ -144,7 +144,7 @@ impl Prepared {
             }
             Path::KeyRanges(ranges) => {
                 let ranges = directed(ranges, reverse);
-                until_enough(ranges.flat_map(|range| copy.range(bytes_of(range), reverse, None)), &mut give)
+                until_enough(ranges.flat_map(|range| copy.range(range.as_bytes(), reverse, None)), &mut give)
             }
             Path::Index { index, ranges, repeats } => {
                 let index = copy.index(index)?;

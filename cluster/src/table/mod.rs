@@ -19,5 +19,5 @@ pub use handle::{Table, Versioned};
 pub use index::Index;
 pub use no_wait::NoWait;
 pub(crate) use readable::{check_records, decoded, ready};
-pub(crate) use update::{append, call};
+pub(crate) use update::{append, call, field_number};
 pub use write::Sum;

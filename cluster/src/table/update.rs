@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft_schema::{KeyFor, Record};
+use tabularaft_schema::{KeyFor, Record, TableDef};
 use tabularaft_store::OpResult;
 
 use super::Table;
@@ -70,7 +70,7 @@ impl<R: Record> Table<R> {
         otherwise: Option<&R>,
     ) -> Result<u64, WriteError> {
         let otherwise = otherwise.map(parts).transpose()?.map(|(_, value)| value);
-        let change = append(self.field(field)?, item, otherwise).map_err(|why| self.not_applicable(why))?;
+        let change = append(&self.def, field_number(&self.def, field)?, item, otherwise)?;
         match self.change(key, change).await? {
             Some(OpResult::Count(length)) => Ok(length),
             _ => Ok(0),
@@ -135,7 +135,7 @@ impl<R: Record> Table<R> {
         let ((key, before), (other_key, value)) = (parts(expected)?, parts(record)?);
         if key != other_key {
             let why = "a record is only replaced by one with the same key".to_owned();
-            return Err(self.not_applicable(why));
+            return Err(not_applicable(&self.def, why).into());
         }
         self.write(|table| {
             let guard = Guard::Value { table, key: key.clone(), record: before };
@@ -154,7 +154,7 @@ impl<R: Record> Table<R> {
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
         let otherwise = otherwise.map(parts).transpose()?.map(|(_, value)| value);
-        let change = Update::Combine { field: self.field(field)?, how, number, otherwise };
+        let change = Update::Combine { field: field_number(&self.def, field)?, how, number, otherwise };
         Ok(sum(self.change(key, change).await?))
     }
 
@@ -163,20 +163,16 @@ impl<R: Record> Table<R> {
         let committed = self.write(|table| Request::one(Op::Update { table, key, change })).await?;
         Ok(committed.results.into_iter().next())
     }
-
-    fn field(&self, name: &str) -> Result<u32, WriteError> {
-        let at = self.def.shape.position(name);
-        at.map(|at| at as u32).ok_or_else(|| self.not_applicable(format!("it has no field {name}")))
-    }
-
-    fn not_applicable(&self, why: String) -> WriteError {
-        WriteError::Rejected(Rejection::NotApplicable { table: self.def.name.to_string(), why })
-    }
 }
 
 /// The change that appends an item to a list.
-pub(crate) fn append<I: Serialize>(field: u32, item: &I, otherwise: Option<Bytes>) -> Result<Update, String> {
-    let item = postcard::to_stdvec(item).map_err(|error| error.to_string())?;
+pub(crate) fn append<I: Serialize>(
+    def: &TableDef,
+    field: u32,
+    item: &I,
+    otherwise: Option<Bytes>,
+) -> Result<Update, Rejection> {
+    let item = postcard::to_stdvec(item).map_err(|error| not_applicable(def, error.to_string()))?;
     Ok(Update::Append { field, item: item.into(), otherwise })
 }
 
@@ -190,4 +186,13 @@ pub(crate) fn call<R: Record, A: Serialize, V>(
         Ok(argument) => Ok(Update::Call { function, argument: argument.into() }),
         Err(error) => Err(Rejection::Function { function, why: error.to_string() }),
     }
+}
+
+pub(crate) fn field_number(def: &TableDef, name: &str) -> Result<u32, Rejection> {
+    let at = def.shape.position(name);
+    at.map(|at| at as u32).ok_or_else(|| not_applicable(def, format!("it has no field {name}")))
+}
+
+fn not_applicable(def: &TableDef, why: String) -> Rejection {
+    Rejection::NotApplicable { table: def.name.to_string(), why }
 }

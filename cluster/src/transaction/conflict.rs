@@ -80,9 +80,6 @@ impl Conflict {
 
 fn key_as_text(copy: &TableView, storage_key: &[u8]) -> String {
     let def = copy.def();
-    let key = match def.kind {
-        TableKind::Bag => key_of_storage_key(def, storage_key),
-        _ => storage_key,
-    };
+    let key = key_of_storage_key(def, storage_key);
     def.key_to_json(key).unwrap_or_else(|_| Json::from(key.escape_ascii().to_string())).to_string()
 }

@@ -6,7 +6,7 @@ use std::ops::{Bound, RangeBounds};
 use bytes::Bytes;
 use tabularaft_schema::{KeyFor, Record, TableKind};
 
-use super::reading::{Reading, decode};
+use super::reading::Reading;
 use super::scan::Scan;
 use crate::error::ReadError;
 use crate::indexes::IndexScan;
@@ -37,7 +37,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
         if self.is_bag() {
             return self.scan().under(key).first();
         }
-        let record = self.reading.record(&key.into_bytes().into(), decode)?.transpose()?;
+        let record = self.reading.record(&key.into_bytes().into(), R::decode)?.transpose()?;
         self.reading.check_size()?;
         Ok(record)
     }

@@ -7,8 +7,8 @@ use std::iter::Peekable;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
-use tabularaft_schema::Record;
-use tabularaft_store::{RowRef, StoredRecord, TableRange, TableView};
+use tabularaft_store::maps::excludes_all;
+use tabularaft_store::{KeyBounds, RowRef, StoredRecord, TableRange, TableView};
 
 use super::reads::Range;
 use super::state::TxState;
@@ -30,6 +30,12 @@ pub(super) struct Span {
     pub(super) low: Bound<Bytes>,
     pub(super) high: Bound<Bytes>,
     pub(super) reverse: bool,
+}
+
+impl Span {
+    fn bounds(&self) -> KeyBounds<'_> {
+        (self.low.as_ref().map(|key| &key[..]), self.high.as_ref().map(|key| &key[..]))
+    }
 }
 
 /// What the visitor of a scan returns after each record.
@@ -55,16 +61,21 @@ impl<'t> Reading<'t> {
         match state.writes.shadow(self.copy.id()).and_then(|shadow| shadow.own(key)).cloned() {
             Some(Own::Record(record)) => Ok(Some(read(&record))),
             Some(Own::Gone) => Ok(None),
-            Some(own) => {
-                let before = match own.is_based_on_view() {
-                    true => self.base(state, key, Bytes::copy_from_slice)?,
-                    false => None,
-                };
-                let record = state.writes.after(self.copy.def(), &own, before)?;
-                Ok(record.map(|record| read(&record)))
-            }
+            Some(own) => Ok(self.changed(state, key, &own)?.map(|record| read(&record))),
             None => self.base(state, key, read),
         }
+    }
+
+    /// The record as the transaction's own writes leave it. If they are based on the view, that is a read.
+    pub(super) fn changed(
+        &self,
+        state: &mut TxState,
+        key: &Bytes,
+        own: &Own,
+    ) -> Result<Option<Bytes>, ReadError> {
+        let before =
+            if own.is_based_on_view() { self.base(state, key, Bytes::copy_from_slice)? } else { None };
+        state.writes.after(self.copy.def(), own, before)
     }
 
     /// The record as the view has it or, if the transaction has a lease on it, as the holders before it leave it.
@@ -101,7 +112,7 @@ impl<'t> Reading<'t> {
         span: &Span,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        if excludes_all(span) {
+        if excludes_all(span.bounds()) {
             return Ok(());
         }
         let (reached, outcome) = self.visit_all(span, visit);
@@ -149,17 +160,12 @@ impl<'t> Reading<'t> {
         let (own, wiped) = self.own(span);
         Visits {
             copy: self.copy,
-            stored: self.stored(span).peekable(),
+            stored: self.copy.in_key_order(span.bounds(), span.reverse, None).peekable(),
             own: own.into_iter().peekable(),
             state: self.state,
             wiped,
             reverse: span.reverse,
         }
-    }
-
-    fn stored(&self, span: &Span) -> TableRange<'_> {
-        let bounds = (span.low.as_ref().map(|key| &key[..]), span.high.as_ref().map(|key| &key[..]));
-        self.copy.in_key_order(bounds, span.reverse, None)
     }
 
     /// What the transaction has done within the span so far, in the span's order.
@@ -237,21 +243,4 @@ impl<'v> Iterator for Visits<'v> {
     fn next(&mut self) -> Option<Self::Item> {
         self.take().transpose()
     }
-}
-
-/// Whether no key can lie between the bounds.
-fn excludes_all(span: &Span) -> bool {
-    let (Bound::Included(low) | Bound::Excluded(low)) = &span.low else { return false };
-    let (Bound::Included(high) | Bound::Excluded(high)) = &span.high else { return false };
-    match low.cmp(high) {
-        std::cmp::Ordering::Less => false,
-        std::cmp::Ordering::Equal => {
-            !matches!((&span.low, &span.high), (Bound::Included(_), Bound::Included(_)))
-        }
-        std::cmp::Ordering::Greater => true,
-    }
-}
-
-pub(super) fn decode<R: Record>(record: &[u8]) -> Result<R, ReadError> {
-    Ok(R::decode(record)?)
 }

@@ -28,12 +28,7 @@ struct OwnEntry {
 /// Called for each entry, with its encoded value, the storage key and the record.
 type Visit<'v> = &'v mut dyn FnMut(IndexEntry<'_>, &[u8]) -> Next;
 
-impl<'t> Reading<'t> {
-    /// The index of this name, if it can be read.
-    pub(crate) fn index(&self, name: &str) -> Result<&'t IndexView, ReadError> {
-        Ok(self.copy.index(name)?)
-    }
-
+impl Reading<'_> {
     /// Passes the records of the span to `visit` in the order of their values, until it returns `Break`.
     pub(crate) fn scan_index(
         &self,
@@ -160,12 +155,7 @@ impl<'t> Reading<'t> {
         let all: Vec<_> = all.map(|(key, own)| (key.clone(), own.clone())).collect();
         let mut records = Vec::new();
         for (key, own) in all {
-            let before = match own.is_based_on_view() {
-                true => self.base(state, &key, Bytes::copy_from_slice)?,
-                false => None,
-            };
-            let record = state.writes.after(self.copy.def(), &own, before)?;
-            records.extend(record.map(|record| (key, record)));
+            records.extend(self.changed(state, &key, &own)?.map(|record| (key, record)));
         }
         Ok(records)
     }

@@ -6,7 +6,7 @@ use std::ops::{Bound, ControlFlow, RangeBounds};
 use bytes::Bytes;
 use tabularaft_schema::{Key, KeyFor, Record};
 
-use super::reading::{Reading, Span, decode};
+use super::reading::{Reading, Span};
 use crate::error::ReadError;
 use crate::table::key_bounds;
 
@@ -121,7 +121,7 @@ impl<'t, R: Record> Scan<'t, R> {
     pub fn fold<A>(self, start: A, mut fold: impl FnMut(A, R) -> A) -> Result<A, ReadError> {
         let mut folded = Some(start);
         self.visit(&mut |record| {
-            let record = decode(record)?;
+            let record = R::decode(record)?;
             folded = folded.take().map(|folded| fold(folded, record));
             Ok(())
         })?;

@@ -6,9 +6,9 @@ use tabularaft_schema::{KeyFor, Record};
 
 use super::error::TxError;
 use super::write_table::TxTable;
-use crate::table::{append, call};
+use crate::table::{append, call, field_number};
 use crate::tables::functions::Function;
-use crate::write::{Combine, Delta, Op, Rejection, Update};
+use crate::write::{Combine, Delta, Op, Update};
 
 impl<R: Record> TxTable<'_, R> {
     /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. Nothing is read for it.
@@ -88,8 +88,8 @@ impl<R: Record> TxTable<'_, R> {
         item: &I,
         otherwise: Option<&R>,
     ) -> Result<(), TxError> {
-        let change = append(self.field(field)?, item, encoded(otherwise)?);
-        self.change(key, change.map_err(|why| self.not_applicable(why))?)
+        let def = self.read.reading.copy.def();
+        self.change(key, append(def, field_number(def, field)?, item, encoded(otherwise)?)?)
     }
 
     /// Runs a registered function on the record at the end. Otherwise as [`TxTable::add`].
@@ -114,23 +114,13 @@ impl<R: Record> TxTable<'_, R> {
         number: Delta,
         otherwise: Option<&R>,
     ) -> Result<(), TxError> {
-        let (field, otherwise) = (self.field(field)?, encoded(otherwise)?);
+        let (field, otherwise) = (field_number(self.read.reading.copy.def(), field)?, encoded(otherwise)?);
         self.change(key, Update::Combine { field, how, number, otherwise })
     }
 
     fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<(), TxError> {
         let key = key.to_key().into_bytes().into();
         self.push(Op::Update { table: self.id(), key, change })
-    }
-
-    fn field(&self, name: &str) -> Result<u32, TxError> {
-        let at = self.read.reading.copy.def().shape.position(name);
-        at.map(|at| at as u32).ok_or_else(|| self.not_applicable(format!("it has no field {name}")))
-    }
-
-    fn not_applicable(&self, why: String) -> TxError {
-        let table = self.read.reading.copy.def().name.to_string();
-        TxError::Refused(Rejection::NotApplicable { table, why })
     }
 }
 

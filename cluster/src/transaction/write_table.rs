@@ -8,8 +8,9 @@ use tabularaft_schema::{KeyFor, Record, TableId};
 
 use super::error::TxError;
 use super::read_table::ReadTable;
-use super::reading::{Reading, decode};
+use super::reading::Reading;
 use super::state::TxState;
+use crate::error::ReadError;
 use crate::write::{Op, Rejection};
 
 /// A typed table in a transaction. What is read is checked at the end. Writes happen at the end too, but the
@@ -65,7 +66,7 @@ impl<'t, R: Record> TxTable<'t, R> {
             return Err(TxError::Refused(Rejection::NotApplicable { table, why }));
         }
         self.state.borrow_mut().want((self.id(), key.clone()));
-        let record = self.read.reading.record(&key, decode)?.transpose()?;
+        let record = self.read.reading.record(&key, R::decode)?.transpose().map_err(ReadError::from)?;
         self.read.reading.check_size()?;
         Ok(record)
     }

@@ -99,7 +99,8 @@ impl IndexBounds {
         RangeBounds::<[u8]>::contains(&self.as_bytes(), entry)
     }
 
-    pub(crate) fn as_bytes(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
+    /// Both bounds, borrowed.
+    pub fn as_bytes(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         (self.low.as_ref().map(Vec::as_slice), self.high.as_ref().map(Vec::as_slice))
     }
 }

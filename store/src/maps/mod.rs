@@ -21,6 +21,6 @@ mod tests;
 
 pub use hashed::{HashedBuilder, HashedIter, HashedMap};
 pub(crate) use heap::allocation_bytes;
-pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange};
-pub(crate) use ordered::{excludes_all, leading_number};
+pub(crate) use ordered::leading_number;
+pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange, excludes_all};
 pub use table::{MemoryTable, TableIter};

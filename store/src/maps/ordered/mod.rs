@@ -9,5 +9,4 @@ mod range;
 pub use build::{NotAscending, OrderedBuilder};
 pub(crate) use fences::leading_number;
 pub use map::OrderedMap;
-pub use range::OrderedRange;
-pub(crate) use range::excludes_all;
+pub use range::{OrderedRange, excludes_all};

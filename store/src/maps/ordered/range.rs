@@ -52,7 +52,7 @@ impl<'a> OrderedRange<'a> {
 }
 
 /// Whether no key can lie between the bounds.
-pub(crate) fn excludes_all(bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
+pub fn excludes_all(bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
     match bounds {
         (Bound::Unbounded, _) | (_, Bound::Unbounded) => false,
         (Bound::Included(low), Bound::Included(high)) => low > high,
