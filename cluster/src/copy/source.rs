@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{NodeId, TableId};
-use tabularaft_store::{LogIndex, View};
+use tabularaft_schema::TableId;
+use tabularaft_store::{LogIndex, StoreError, TableView, View};
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
@@ -50,13 +50,17 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
         }
         BulkCall::Open { at_least, term, .. } => open(&replica, at_least, term).await,
         BulkCall::Chunk { token, table, cursor, bytes_max } => {
-            let view = replica.sources.get(token);
-            let node = replica.node();
-            reading(view, move |view| chunk(&view, table, cursor, bytes_max, node)).await
+            let (view, node) = (replica.sources.get(token), replica.node());
+            let chunk = move |copy: &Arc<TableView>| {
+                let chunk = copy.chunk_after(cursor.as_deref(), bytes_max.min(CHUNK_BYTES_MAX) as usize)?;
+                let chunk = simulation::chunk_to_send(node, chunk);
+                Ok(BulkAnswer::Chunk { chunk: chunk.bytes, next: chunk.next.map(Bytes::from) })
+            };
+            reading(view, table, chunk).await
         }
         BulkCall::Digest { token, table } => {
             let view = replica.sources.get(token);
-            reading(view, move |view| digest(&replica, &view, table)).await
+            reading(view, table, move |copy| replica.digests.of(copy).map(BulkAnswer::Digest)).await
         }
         BulkCall::Close { token } => {
             replica.sources.close(token);
@@ -100,29 +104,13 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
 /// Reads on a blocking thread: a chunk of a disc-only table comes from the disk, a digest reads every record.
 async fn reading(
     view: Option<Arc<View>>,
-    read: impl FnOnce(Arc<View>) -> BulkAnswer + Send + 'static,
+    table: TableId,
+    read: impl FnOnce(&Arc<TableView>) -> Result<BulkAnswer, StoreError> + Send + 'static,
 ) -> BulkAnswer {
     let Some(view) = view else { return BulkAnswer::UnknownView };
-    runtime::blocking(move || read(view)).await.unwrap_or_else(|error| BulkAnswer::Failed(error.to_string()))
-}
-
-/// `node` is this node. Only the simulation of a source that loses records uses it.
-fn chunk(view: &View, table: TableId, cursor: Option<Bytes>, bytes_max: u32, node: NodeId) -> BulkAnswer {
-    let Some(copy) = view.table(table) else {
-        return BulkAnswer::Failed(format!("no copy of table {table:?} here"));
-    };
-    match copy.chunk_after(cursor.as_deref(), bytes_max.min(CHUNK_BYTES_MAX) as usize) {
-        Ok(chunk) => {
-            let chunk = simulation::chunk_to_send(node, chunk);
-            BulkAnswer::Chunk { chunk: chunk.bytes, next: chunk.next.map(Bytes::from) }
-        }
-        Err(error) => BulkAnswer::Failed(error.to_string()),
-    }
-}
-
-fn digest(replica: &Replica, view: &View, table: TableId) -> BulkAnswer {
-    let Some(copy) = view.table(table) else {
-        return BulkAnswer::Failed(format!("no copy of table {table:?} here"));
-    };
-    replica.digests.of(copy).map_or_else(|error| BulkAnswer::Failed(error.to_string()), BulkAnswer::Digest)
+    let answer = runtime::blocking(move || match view.table(table) {
+        Some(copy) => read(copy).unwrap_or_else(|error| BulkAnswer::Failed(error.to_string())),
+        None => BulkAnswer::Failed(format!("no copy of table {table:?} here")),
+    });
+    answer.await.unwrap_or_else(|error| BulkAnswer::Failed(error.to_string()))
 }

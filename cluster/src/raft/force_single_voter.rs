@@ -12,6 +12,7 @@ use tabularaft_store::log::{Durability, LogEntry, LogError, OnDone, RaftLog};
 use tabularaft_store::{Batch, Effect, Position};
 
 use super::codec;
+use super::log_store::saved_vote;
 use super::types::{Entry, EntryPayload, Payload, Peer, Vote, log_id};
 
 /// How long the log may take to write two entries.
@@ -25,7 +26,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 /// after it leaves a node that has voted for itself. Both entries are one write, after which the recovery is
 /// complete.
 pub(crate) fn force(log: &RaftLog, node: NodeId, peer: Peer, effects: Vec<Effect>) -> io::Result<Position> {
-    let voted: Option<Vote> = log.vote().map(|bytes| codec::decode(&bytes)).transpose()?;
+    let voted = saved_vote(log)?;
     let last = log.bounds().last;
     let known = voted.map_or(0, |vote| vote.leader_id.term).max(last.map_or(0, |last| last.term));
     let term = known + 1;

@@ -62,6 +62,7 @@ pub(super) enum RaftAnswer {
 }
 
 /// Creates a link per peer and purpose.
+#[derive(Clone)]
 pub(crate) struct Network {
     pub(super) peers: Arc<Peers>,
     pub(super) offering: Offering,
@@ -70,9 +71,7 @@ pub(crate) struct Network {
 
 /// Sends to one peer.
 pub(crate) struct Link {
-    peers: Arc<Peers>,
-    offering: Offering,
-    majority: MajorityWatch,
+    network: Network,
     target: u64,
     /// The address in the membership entry, used if the system state has no newer one.
     address: String,
@@ -84,14 +83,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Link;
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> Link {
-        Link {
-            peers: Arc::clone(&self.peers),
-            offering: self.offering.clone(),
-            majority: self.majority.clone(),
-            target,
-            address: node.address.clone(),
-            appends: Lane::Raft,
-        }
+        Link { network: self.clone(), target, address: node.address.clone(), appends: Lane::Raft }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Link {
@@ -101,13 +93,13 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
 impl Link {
     fn address(&self) -> String {
-        self.peers.address_of(self.target).unwrap_or_else(|| self.address.clone())
+        self.network.peers.address_of(self.target).unwrap_or_else(|| self.address.clone())
     }
 
     async fn connection(&self, lane: Lane) -> Rpc<Connection> {
-        let connected = self.peers.connect(&self.address(), lane, Some(self.target)).await;
+        let connected = self.network.peers.connect(&self.address(), lane, Some(self.target)).await;
         let connection = connected.map_err(|error| unreachable(&error))?;
-        if !self.peers.is_current(connection.peer()) {
+        if !self.network.peers.is_current(connection.peer()) {
             // Neither its vote nor its acknowledgement counts.
             return Err(RPCError::Unreachable(Unreachable::from_string(
                 "the peer's data was restored, or copied",
@@ -142,7 +134,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
-        let report = self.majority.report_for(self.target);
+        let report = self.network.majority.report_for(self.target);
         match self.call(&RaftMessage::Append { request: rpc, report }, &option).await? {
             RaftAnswer::Append(answer) => Ok(answer),
             _ => Err(unexpected()),
@@ -167,7 +159,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
                     return Err(error);
                 }
             };
-            let (majority, target) = (self.majority.clone(), self.target);
+            let (majority, target) = (self.network.majority.clone(), self.target);
             let answers = input
                 .then(move |request| append(connection.clone(), request, majority.report_for(target)))
                 .buffered(APPENDS_IN_FLIGHT);
@@ -212,11 +204,11 @@ impl RaftNetworkV2<TypeConfig> for Link {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let offered = snapshot::offer(
-            Arc::clone(&self.peers),
-            self.offering.clone(),
+            Arc::clone(&self.network.peers),
+            self.network.offering.clone(),
             (self.target, self.address()),
             vote,
-            self.majority.report_for(self.target).acknowledged,
+            self.network.majority.report_for(self.target).acknowledged,
             snapshot,
         );
         tokio::select! {

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tracing::instrument::WithSubscriber as _;
 
 use super::divergence::DivergenceCheck;
-use super::handle::{RaftError, RaftHandle};
+use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
 use super::leadership::{self, Leadership};
 use super::log_filter;
@@ -43,12 +43,11 @@ pub(crate) struct RaftParts {
 pub(crate) async fn start(
     parts: RaftParts,
 ) -> Result<(RaftHandle, impl Future<Output = ()> + Send), RaftError> {
-    let config = openraft_config(&parts.config, parts.campaigns)
-        .map_err(|error| RaftError::Failed(error.to_string()))?;
+    let config = openraft_config(&parts.config, parts.campaigns).map_err(failed)?;
     let majority = MajorityWatch::new(&parts.config);
     let applied = parts.applied.subscribe();
     let divergence = DivergenceCheck::new(Arc::clone(&parts.store), parts.log.clone(), parts.contradicted_by);
-    let voted = saved_vote(&parts.log).map_err(|error| RaftError::Failed(error.to_string()))?;
+    let voted = saved_vote(&parts.log).map_err(failed)?;
     let restored_log =
         RestoredLogCheck::new(parts.complete_until, voted.map_or(0, |vote| vote.leader_id.term));
     let starting = Raft::new(
@@ -58,10 +57,7 @@ pub(crate) async fn start(
         LogStore::new(parts.log.clone()),
         StateMachine::new(parts.store, parts.log, parts.applied),
     );
-    let raft = starting
-        .with_subscriber(log_filter::subscriber())
-        .await
-        .map_err(|error| RaftError::Failed(error.to_string()))?;
+    let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
     majority.begin(raft.metrics());
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
     let (divergence, restored_log) = (Arc::new(divergence), Arc::new(restored_log));

@@ -193,9 +193,12 @@ impl DataDir {
         let note = self.read_note()?;
         let discarded = note.as_ref().filter(|note| note.step == Step::Discarding).map(|note| note.number);
         let pending = note.filter(|note| note.step == Step::Retired).map(|note| self.describe(&note));
-        let mut retired: Vec<Retired> = self
-            .numbered(RETIRED_PREFIX)?
-            .into_iter()
+        let names =
+            self.files.names(&self.path).map_err(|error| DataDirError::io(&self.path, "list", error))?;
+        let number_of = |name: &str| name.strip_prefix(RETIRED_PREFIX)?.parse::<u64>().ok();
+        let mut retired: Vec<Retired> = names
+            .iter()
+            .filter_map(|name| Some((number_of(name.to_str()?)?, self.path.join(name))))
             .filter(|(number, _)| Some(*number) != discarded)
             .map(|(number, path)| match &pending {
                 Some(pending) if pending.number == number => pending.clone(),
@@ -340,22 +343,6 @@ impl DataDir {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Folders with a prefix and a number.
-    fn numbered(&self, prefix: &str) -> Result<Vec<(u64, PathBuf)>, DataDirError> {
-        let fail = |error| DataDirError::io(&self.path, "list", error);
-        let mut found = Vec::new();
-        for name in self.files.names(&self.path).map_err(fail)? {
-            let number = name
-                .to_str()
-                .and_then(|name| name.strip_prefix(prefix))
-                .and_then(|number| number.parse().ok());
-            if let Some(number) = number {
-                found.push((number, self.path.join(&name)));
-            }
-        }
-        Ok(found)
     }
 
     fn describe(&self, note: &Note) -> Retired {

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::mutex::Mutex;
 use crate::runtime;
 use crate::write::RecordKey;
 
@@ -53,12 +54,8 @@ impl Contention {
     /// Permission to go without a lease; `None`: another transaction has it for one of the records, or one is hot.
     pub(super) fn bypass(self: &Arc<Self>, keys: BTreeSet<RecordKey>) -> Option<Bypass> {
         let hashes: Vec<u64> = keys.iter().map(hash).collect();
-        let is_free = self.with(|records| records.bypass(&hashes, runtime::now()));
+        let is_free = self.records.lock().bypass(&hashes, runtime::now());
         is_free.then(|| Bypass { contention: Arc::clone(self), keys, hashes })
-    }
-
-    fn with<T>(&self, act: impl FnOnce(&mut Records) -> T) -> T {
-        act(&mut self.records.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -107,24 +104,25 @@ impl Records {
 impl Bypass {
     /// No other transaction has changed the records in between.
     pub(crate) fn was_alone(self) {
-        self.contention.with(|records| self.hashes.iter().for_each(|hash| records.alone(*hash)));
+        let mut records = self.contention.records.lock();
+        self.hashes.iter().for_each(|hash| records.alone(*hash));
     }
 
     /// Another transaction has changed a record first. Returns the records, for leases.
     pub(crate) fn has_met(mut self) -> BTreeSet<RecordKey> {
         let now = runtime::now();
-        self.contention.with(|records| self.hashes.iter().for_each(|hash| records.met(*hash, now)));
+        let mut records = self.contention.records.lock();
+        self.hashes.iter().for_each(|hash| records.met(*hash, now));
         std::mem::take(&mut self.keys)
     }
 }
 
 impl Drop for Bypass {
     fn drop(&mut self) {
-        self.contention.with(|records| {
-            for hash in &self.hashes {
-                records.bypassed.remove(hash);
-            }
-        });
+        let mut records = self.contention.records.lock();
+        for hash in &self.hashes {
+            records.bypassed.remove(hash);
+        }
     }
 }
 
