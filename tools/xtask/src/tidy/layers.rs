@@ -14,6 +14,7 @@ const MUST_NOT_DEPEND: &[(&str, &[&str])] = &[
     ("schema/derive", &["tabularaft-schema", "tabularaft-store", "tabularaft", "anyhow"]),
     ("store", &["tokio", "openraft", "futures", "clap", "anyhow", "tabularaft"]),
     ("cluster", &["clap", "anyhow", "redb"]),
+    ("cluster/discovery", &["tabularaft-schema", "tabularaft-store", "tabularaft", "clap", "anyhow"]),
 ];
 
 /// A source folder, and the modules that must not be named below it.

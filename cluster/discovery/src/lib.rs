@@ -1,0 +1,26 @@
+//! How the nodes of a Tabularaft cluster find each other.
+//!
+//! A [`Discovery`] returns addresses to ask. Only the nodes at those addresses know whether there is a cluster.
+//! [`DiscoveryConfig`] opens one of the built-in strategies. DNS, etcd and Kubernetes need the cargo features `dns`,
+//! `etcd` and `kubernetes`.
+//!
+//! ```
+//! let mut config = tabularaft_discovery::DiscoveryConfig::default();
+//! config.set_strategy("static:db-0:7000,db-1:7000")?;
+//! config.form = Some("first-seed".parse()?);
+//! assert!(config.open()?.is_some());
+//! # Ok::<(), tabularaft_discovery::DiscoveryError>(())
+//! ```
+
+mod address;
+mod bounded_read;
+mod config;
+mod discovery;
+mod lists;
+mod open;
+
+pub use config::{
+    CommandConfig, DiscoveryConfig, DnsConfig, DnsRecords, EtcdConfig, FileConfig, Form, KubernetesConfig,
+    MulticastConfig, Strategy,
+};
+pub use discovery::{Discovery, DiscoveryError, DiscoveryFuture, Lease, LocalNode};
