@@ -16,7 +16,16 @@ mod address;
 mod bounded_read;
 mod config;
 mod discovery;
+#[cfg(feature = "dns")]
+mod dns;
+#[cfg(feature = "etcd")]
+mod etcd;
+#[cfg(feature = "_http")]
+mod http;
+#[cfg(feature = "kubernetes")]
+mod kubernetes;
 mod lists;
+mod multicast;
 mod open;
 
 pub use config::{

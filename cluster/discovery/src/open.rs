@@ -19,7 +19,21 @@ impl DiscoveryConfig {
             Strategy::Static => Arc::new(Seeds::new(&self.seeds)?),
             Strategy::File => Arc::new(FileList::new(self.file.path.clone())),
             Strategy::Command => Arc::new(CommandList(self.command.clone())),
-            _ => return Err(missing_feature(&self.strategy.to_string())),
+            Strategy::Multicast => Arc::new(crate::multicast::Multicast::new(self.multicast.clone())),
+            #[cfg(feature = "dns")]
+            Strategy::Dns | Strategy::DnsSrv => {
+                Arc::new(crate::dns::Dns { config: self.dns.clone(), srv: self.strategy == Strategy::DnsSrv })
+            }
+            #[cfg(not(feature = "dns"))]
+            Strategy::Dns | Strategy::DnsSrv => return Err(missing_feature("dns")),
+            #[cfg(feature = "etcd")]
+            Strategy::Etcd => Arc::new(crate::etcd::Etcd::new(&self.etcd)?),
+            #[cfg(not(feature = "etcd"))]
+            Strategy::Etcd => return Err(missing_feature("etcd")),
+            #[cfg(feature = "kubernetes")]
+            Strategy::Kubernetes => Arc::new(crate::kubernetes::Kubernetes(self.kubernetes.clone())),
+            #[cfg(not(feature = "kubernetes"))]
+            Strategy::Kubernetes => return Err(missing_feature("kubernetes")),
         }))
     }
 
@@ -30,10 +44,14 @@ impl DiscoveryConfig {
     /// The settings of `etcd` are invalid, or the cargo feature `etcd` is off.
     pub fn open_lease(&self) -> Result<Arc<dyn Lease>, DiscoveryError> {
         self.etcd.validate()?;
+        #[cfg(feature = "etcd")]
+        return Ok(Arc::new(crate::etcd::EtcdLease::new(&self.etcd)?));
+        #[cfg(not(feature = "etcd"))]
         Err(missing_feature("etcd"))
     }
 }
 
+#[cfg(not(all(feature = "dns", feature = "etcd", feature = "kubernetes")))]
 fn missing_feature(feature: &str) -> DiscoveryError {
     DiscoveryError(format!(
         "this program has no support for {feature}; build it with the cargo feature `{feature}`"

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// The source folders of the libraries.
-pub(super) const LIBRARIES: [&str; 3] = ["schema/src", "store/src", "cluster/src"];
+pub(super) const LIBRARIES: [&str; 4] = ["schema/src", "store/src", "cluster/src", "cluster/discovery/src"];
 
 /// All text files that are tracked, or would be by `git add --all`.
 pub(super) struct Tree {

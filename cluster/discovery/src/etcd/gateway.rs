@@ -1,0 +1,105 @@
+//! Sends a call to the first server that works, and logs in when needed.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use hyper::Request;
+use serde_json::{Value, json};
+
+use crate::bounded_read::read_file;
+use crate::config::{EtcdConfig, ServerUrl};
+use crate::discovery::DiscoveryError;
+use crate::http::{Response, Server, TlsFiles};
+
+/// Refusals which say that the call has nothing left to do: it may have reached another server before.
+const ALREADY_DONE: [(&str, &str); 2] =
+    [("lease/grant", "lease already exists"), ("lease/revoke", "lease not found")];
+/// Refusals that a new login cures. Their status differs between versions of etcd.
+const STALE_TOKEN: [&str; 3] = ["invalid auth token", "auth store is old", "revision in header is old"];
+
+pub(super) struct Gateway {
+    servers: Vec<Server>,
+    /// The server to try first. It moves at each failure, so that a call which is dropped still makes progress.
+    preferred: AtomicUsize,
+    login: Option<(String, PathBuf)>,
+    token: Mutex<Option<String>>,
+}
+
+impl Gateway {
+    pub(super) fn new(config: &EtcdConfig) -> Result<Self, DiscoveryError> {
+        let identity = config.cert_file.clone().zip(config.key_file.clone());
+        let tls = config.ca_file.clone().map(|ca| TlsFiles { ca, identity });
+        let servers = config.endpoints.iter().map(|url| {
+            let url = ServerUrl::parse("etcd.endpoints", url)?;
+            Ok(Server { kind: "etcd", url, tls: tls.clone(), timeout_ms: config.timeout_ms })
+        });
+        Ok(Self {
+            servers: servers.collect::<Result<_, _>>()?,
+            preferred: AtomicUsize::new(0),
+            login: config.user.clone().zip(config.password_file.clone()),
+            token: Mutex::default(),
+        })
+    }
+
+    /// The call MUST be idempotent: a server that gave no answer may have applied it.
+    pub(super) async fn call(&self, method: &str, body: Value) -> Result<Value, DiscoveryError> {
+        let first = self.preferred.load(Ordering::Relaxed);
+        let mut problems = Vec::new();
+        for (index, server) in self.servers.iter().enumerate().cycle().skip(first).take(self.servers.len()) {
+            match self.call_at(server, method, &body).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => problems.push(error.0),
+            }
+            self.preferred.store(index + 1, Ordering::Relaxed);
+        }
+        Err(DiscoveryError(format!("{}; check etcd and the settings in discovery.etcd", problems.join("; "))))
+    }
+
+    async fn call_at(&self, server: &Server, method: &str, body: &Value) -> Result<Value, DiscoveryError> {
+        let mut response = post(server, method, body, self.log_in(server).await?).await?;
+        if response.status == 401 || STALE_TOKEN.iter().any(|text| response.problem().contains(text)) {
+            *self.token() = None;
+            response = post(server, method, body, self.log_in(server).await?).await?;
+        }
+        // A stream wraps its answer, and may report an error with status 200.
+        let answer = response.body.get("result").unwrap_or(&response.body);
+        if response.status == 200 && answer.get("header").is_some() {
+            return Ok(answer.clone());
+        }
+        let problem = response.problem();
+        let done = ALREADY_DONE.iter().any(|(call, text)| *call == method && problem.contains(text));
+        if done { Ok(Value::Null) } else { Err(server.error(&format!("{method}: {problem}"))) }
+    }
+
+    async fn log_in(&self, server: &Server) -> Result<Option<String>, DiscoveryError> {
+        let known = self.token().clone();
+        let (None, Some((user, password_file))) = (&known, &self.login) else {
+            return Ok(known);
+        };
+        let password = read_file(password_file).await?;
+        let body = json!({"name": user, "password": String::from_utf8_lossy(&password).trim_end_matches(['\r', '\n'])});
+        let response = post(server, "auth/authenticate", &body, None).await?;
+        match response.body.get("token").and_then(Value::as_str) {
+            Some(token) => Ok(Some(self.token().insert(token.to_owned()).clone())),
+            None => Err(server.error(&format!("login as `{user}`: {}", response.problem()))),
+        }
+    }
+
+    fn token(&self) -> MutexGuard<'_, Option<String>> {
+        self.token.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+async fn post(
+    server: &Server,
+    method: &str,
+    body: &Value,
+    token: Option<String>,
+) -> Result<Response, DiscoveryError> {
+    let mut request = Request::post(format!("/v3/{method}")).header("content-type", "application/json");
+    if let Some(token) = token {
+        request = request.header("authorization", token);
+    }
+    server.send(request, body.to_string()).await
+}

@@ -1,0 +1,57 @@
+//! TLS from PEM files. The server's certificate is always checked.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+
+use crate::bounded_read::read_file;
+
+/// The files rotate, so they are read for each connection.
+#[derive(Clone)]
+pub(crate) struct TlsFiles {
+    pub(crate) ca: PathBuf,
+    /// The client's certificate and its key.
+    pub(crate) identity: Option<(PathBuf, PathBuf)>,
+}
+
+impl TlsFiles {
+    pub(super) async fn connect(&self, address: &str) -> io::Result<TlsStream<TcpStream>> {
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        let connector = TlsConnector::from(Arc::new(self.load().await?));
+        let stream = connector.connect(name, TcpStream::connect(address).await?).await;
+        stream.map_err(|error| io::Error::other(format!("TLS with the CA in {}: {error}", self.ca.display())))
+    }
+
+    async fn load(&self) -> io::Result<ClientConfig> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(read_pem(&self.ca, "certificate").await?);
+        #[expect(deprecated, reason = "ring lacks post-quantum key exchange, but aws-lc is a large C build")]
+        let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .map_err(io::Error::other)?
+            .with_root_certificates(roots);
+        let Some((certificate, key)) = &self.identity else {
+            return Ok(builder.with_no_client_auth());
+        };
+        let key = read_pem(key, "private key").await?.pop().expect("read_pem refuses an empty file");
+        builder
+            .with_client_auth_cert(read_pem(certificate, "certificate").await?, key)
+            .map_err(|error| io::Error::other(format!("{}: {error}", certificate.display())))
+    }
+}
+
+async fn read_pem<T: PemObject>(path: &Path, kind: &str) -> io::Result<Vec<T>> {
+    let bytes = read_file(path).await.map_err(io::Error::other)?;
+    let items =
+        T::pem_slice_iter(&bytes).collect::<Result<Vec<T>, _>>().ok().filter(|items| !items.is_empty());
+    items.ok_or_else(|| io::Error::other(format!("{} has no {kind} in PEM", path.display())))
+}
