@@ -9,6 +9,9 @@
 //! [events.md]: crate::guide::events
 //! [backup.md]: crate::guide::backup
 //! [membership.md]: crate::guide::membership
+//! [forming.md]: crate::guide::forming
+//! [member-events.md]: crate::guide::member_events
+//! [drain.md]: crate::guide::drain
 //! [operations.md]: crate::guide::operations
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
@@ -49,3 +52,12 @@ pub mod failures {}
 
 #[doc = include_str!("../guide/coming-from-mnesia.md")]
 pub mod coming_from_mnesia {}
+
+#[doc = include_str!("../guide/forming.md")]
+pub mod forming {}
+
+#[doc = include_str!("../guide/member-events.md")]
+pub mod member_events {}
+
+#[doc = include_str!("../guide/drain.md")]
+pub mod drain {}

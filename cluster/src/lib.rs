@@ -35,6 +35,7 @@ pub mod admin;
 #[cfg(feature = "test-hooks")]
 #[doc(hidden)]
 pub mod decoders;
+pub mod discovery;
 pub mod error;
 // For the documentation alone.
 #[cfg(any(doc, doctest))]
@@ -48,8 +49,11 @@ pub mod transport;
 
 mod backup;
 mod copy;
+mod downing;
 mod events;
+mod failure_detector;
 mod indexes;
+mod members;
 mod membership;
 mod mutex;
 mod node;
@@ -58,6 +62,7 @@ mod raft;
 mod replica;
 mod rpc;
 mod runtime;
+mod shutdown;
 #[cfg(not(any(test, feature = "test-hooks")))]
 #[allow(dead_code, unreachable_pub, reason = "a simulation alone uses the rest")]
 mod simulation;
@@ -75,33 +80,43 @@ pub use tabularaft_schema::{
 pub use tabularaft_store as store;
 pub use tabularaft_store::{
     BackedUp, BackupError, BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWriter, Incarnation,
-    IndexReadError, LogIndex,
+    IndexReadError, LabelOverride, LogIndex, MemberStatus, RemovalReason,
 };
 
 pub use backup::{
     BackupFailure, BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreReport,
     Restored, RestoredTable,
 };
+pub use downing::config::{DowningConfig, DowningStrategy, OnDown};
 pub use error::{
-    Error, FailedWrite, FlushError, JoinError, LeaveError, Mismatch, NotReady, ReadError, StartError,
+    Error, FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, StartError,
     TableError, TooLarge, WriteError,
 };
 pub use events::{
-    AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, MemberEvent, SubscribeError,
-    Subscription,
+    AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, SubscribeError, Subscription,
 };
+pub use failure_detector::config::{DetectorMethod, FailureDetectorConfig, ZoneDistance};
+pub use failure_detector::reachability::{Reachability, ReachabilityEvent};
 pub use indexes::{IndexInfo, IndexScan};
+pub use members::config::MembershipConfig;
+pub use members::event::{MemberEvent, MemberEventKind};
+pub use members::ring::Ring;
+pub use members::snapshot::{MemberInfo, Membership};
+pub use members::subscription::{MemberSubscription, MemberUpdate};
 pub use membership::LocalData;
+pub use membership::join_checks::JoinCheck;
 pub use membership::outcome::{Joined, RemoveOptions, Removed};
 pub use node::builder::NodeBuilder;
 pub use node::config::NodeConfig;
 pub use node::handle::Node;
-pub use node::lifecycle::{Lifecycle, PrepareHook, Reason, RebootHook};
+pub use node::lifecycle::{Lifecycle, PrepareHook, RebootHook};
+pub use node::reason::{Reason, StopCause};
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use node::testing::{Entry, Remains, Standing};
 pub use progress::Progress;
 pub use query::Query;
+pub use shutdown::hooks::{HookFailed, ShutdownHook, ShutdownPhase};
 pub use table::record_iter::Records;
 pub use table::{Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, Versioned};
 #[doc(hidden)]

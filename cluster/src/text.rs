@@ -1,4 +1,4 @@
-//! Spans of time and lists in messages.
+//! Spans of time, lists and ranges in messages.
 
 use std::time::Duration;
 
@@ -15,6 +15,20 @@ pub(crate) fn duration_text(duration: Duration) -> String {
 /// The items one after the other.
 pub(crate) fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+}
+
+/// The message for a setting that is outside its range.
+pub(crate) fn in_range<T: PartialOrd + std::fmt::Display>(
+    name: &str,
+    value: T,
+    min: T,
+    max: T,
+) -> Result<(), String> {
+    if value >= min && value <= max {
+        Ok(())
+    } else {
+        Err(format!("{name} is {value}, it must be {min} to {max}"))
+    }
 }
 
 #[cfg(test)]

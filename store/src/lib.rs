@@ -47,13 +47,16 @@ pub use entry::effect::Effect;
 pub use entry::position::{LogIndex, Position};
 pub use entry::request::{Decided, OpResult, RequestId, Seen};
 pub use error::StoreError;
-pub use history::{Change, History, HistoryEntry, HistoryError, HistoryPage, NewRow, TableEvent};
+pub use history::{
+    Change, ChangedMember, History, HistoryEntry, HistoryError, HistoryPage, NewRow, TableEvent,
+};
 pub use indexes::{Duplicates, IndexBounds, IndexEntries, IndexEntry, IndexReadError, IndexState, IndexView};
 pub use options::StoreOptions;
 pub use os::atomic_file::SmallFileError;
 pub use os::checksummed::SealError;
 pub use replicated::dedup_window::{OUTCOMES_PER_INCARNATION, RESULT_BYTES_PER_INCARNATION};
-pub use replicated::membership::{Cluster, Member, MemberChange, MemberError, RemovedMember, SystemState};
+pub use replicated::member::{LabelOverride, Labels, Member, MemberStatus, RemovalReason};
+pub use replicated::membership::{Cluster, MemberChange, MemberError, RemovedMember, SystemState};
 pub use replicated::quorum_recovery::Recovery;
 pub use replicated::version_clock::ClockMark;
 pub use snapshot::retained_tables::RetainedTables;

@@ -92,6 +92,7 @@ async fn peers_that_send_half_a_frame_and_stall_hold_nobody_up_and_are_cut_off()
     }
 }
 
+/// EK-10
 #[tokio::test(flavor = "multi_thread")]
 async fn data_of_another_node_of_another_cluster_or_in_use_is_refused_and_left_alone() {
     let mut cluster = TestCluster::start(1).await;
@@ -255,6 +256,7 @@ struct OtherWord {
     word: u64,
 }
 
+/// EK-13
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_tables_and_differing_definitions_are_named_on_every_node() {
     let cluster = TestCluster::start(2).await;

@@ -8,7 +8,8 @@ use futures::FutureExt;
 use tabularaft::schema::TableDef;
 use tabularaft::transport::Secret;
 use tabularaft::{
-    JoinError, Joined, LeaveError, LocalData, NodeName, Reason, Record, RemoveOptions, Removed, StartError,
+    JoinError, Joined, LocalData, MembershipError, NodeName, Reason, Record, RemoveOptions, Removed,
+    StartError,
 };
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
@@ -38,6 +39,7 @@ async fn nodes_that_join_at_once_all_become_members() {
         .await;
 }
 
+/// EK-1, EM-1, EM-5, EM-6
 #[tokio::test(flavor = "multi_thread")]
 async fn joining_oneself_is_ignored_and_joining_twice_is_refused() {
     let cluster = TestCluster::start(2).await;
@@ -45,6 +47,7 @@ async fn joining_oneself_is_ignored_and_joining_twice_is_refused() {
     assert!(matches!(cluster.join(1, 0).await, Err(JoinError::AlreadyInCluster { members: 2, .. })));
 }
 
+/// EK-12
 #[tokio::test(flavor = "multi_thread")]
 async fn a_join_through_nobody_touches_nothing() {
     let cluster = TestCluster::start(1).await;
@@ -58,6 +61,7 @@ async fn a_join_through_nobody_touches_nothing() {
     assert!(words.contains("mine").unwrap());
 }
 
+/// EK-15, EK-16
 #[tokio::test(flavor = "multi_thread")]
 async fn records_are_not_discarded_unasked_and_exported_ones_can_be_read_back() {
     let mut cluster = TestCluster::start(2).await;
@@ -87,6 +91,7 @@ async fn records_are_not_discarded_unasked_and_exported_ones_can_be_read_back() 
     assert!(cluster[own].node().table::<DiscWord>().is_err(), "its schema is the cluster's now");
 }
 
+/// EK-5
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hook_that_objects_stops_the_join_and_hooks_run_in_their_order() {
     let told: Arc<Mutex<Vec<String>>> = Arc::default();
@@ -177,6 +182,7 @@ async fn settings_that_must_agree_are_named_with_both_values() {
     assert!(error.to_string().contains("4321 here, 1048576 there"), "{error}");
 }
 
+/// EK-7, EK-8
 #[tokio::test(flavor = "multi_thread")]
 async fn another_cluster_name_or_another_secret_is_refused_at_once() {
     let one = TestCluster::start(1).await;
@@ -213,6 +219,7 @@ async fn a_name_is_there_once_and_a_dead_member_of_that_name_is_replaced() {
     eventually("three members again", PATIENCE, || cluster[twin].node().members().len() == 3).await;
 }
 
+/// EK-2, EK-17, EM-2
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_leaves_serves_alone_and_joins_again() {
     let cluster = TestCluster::start(3).await;
@@ -228,7 +235,7 @@ async fn a_node_that_leaves_serves_alone_and_joins_again() {
     cluster.join(leader, rest).await.unwrap();
     assert!(cluster[leader].node().table::<DiscWord>().unwrap().contains("without it").unwrap());
     let alone = TestCluster::start(1).await;
-    assert!(matches!(alone.handles()[0].leave().await, Err(LeaveError::NotInCluster)));
+    assert!(matches!(alone.handles()[0].leave().await, Err(MembershipError::NotInCluster)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -247,6 +254,6 @@ async fn a_removal_that_would_cost_the_majority_needs_force() {
     assert!(said.contains("no majority") && said.contains(dead.as_str()), "{said}");
     node.remove(&dead, RemoveOptions::default()).await.unwrap();
     eventually("two members are left", PATIENCE, || node.members().len() == 2).await;
-    assert!(matches!(node.remove(&dead, live).await, Err(LeaveError::NoSuchMember(_))));
+    assert!(matches!(node.remove(&dead, live).await, Err(MembershipError::NoSuchMember(_))));
     assert_eq!(node.remove(node.name(), live).await.unwrap(), Removed::Ignored);
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use tabularaft::{
-    Change, ChangeKind, LogIndex, MemberEvent, ReadError, Record, SubscribeError, Subscription, Table,
+    Change, ChangeKind, LogIndex, MemberEventKind, ReadError, Record, SubscribeError, Subscription, Table,
 };
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamCount, RamEvent, RamWord};
 use tabularaft_tests::workload::Writers;
@@ -269,7 +269,7 @@ async fn the_whole_store_is_followed_with_its_tables_and_members() {
     let mut cluster = TestCluster::start(2).await;
     let node = cluster[0].node().clone();
     let (view, mut changes) = node.subscribe().unwrap();
-    let (_, mut members) = node.subscribe_members().unwrap();
+    let (_, members) = node.subscribe_members().unwrap();
     assert_eq!(view.index(), changes.position().index());
     cluster.create::<DiscWord>().await;
     node.table::<DiscWord>().unwrap().insert(&DiscWord::new("k", "v")).await.unwrap();
@@ -277,7 +277,7 @@ async fn the_whole_store_is_followed_with_its_tables_and_members() {
     cluster.start_joining(third, 0).await.unwrap();
     let name = cluster[third].name().clone();
     let mut kinds = Vec::new();
-    let admitted = |kind: &ChangeKind| matches!(kind, ChangeKind::Member(MemberEvent::Admitted { .. }));
+    let admitted = |kind: &ChangeKind| matches!(kind, ChangeKind::Member(event) if event.kind == MemberEventKind::Admitted);
     while !kinds.last().is_some_and(admitted) {
         let change = tokio::time::timeout(PATIENCE, changes.next()).await.unwrap().unwrap().unwrap();
         if let Some(record) = change.new {
@@ -287,14 +287,9 @@ async fn the_whole_store_is_followed_with_its_tables_and_members() {
         kinds.push(change.kind);
     }
     assert!(kinds.contains(&ChangeKind::Created) && kinds.contains(&ChangeKind::Put), "{kinds:?}");
-    loop {
-        let change = tokio::time::timeout(PATIENCE, members.next()).await.unwrap().unwrap().unwrap();
-        match change.kind {
-            ChangeKind::Member(MemberEvent::Admitted { name: admitted, .. }) if admitted == name => break,
-            ChangeKind::Member(_) => {}
-            other => panic!("{other:?}"),
-        }
-    }
+    let mut admissions = members.filter(|event| event.kind == MemberEventKind::Admitted);
+    let update = tokio::time::timeout(PATIENCE, admissions.next()).await.unwrap().unwrap();
+    assert_eq!(update.events[0].member.name, name);
 }
 
 /// Private to each node.

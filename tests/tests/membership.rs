@@ -240,6 +240,7 @@ async fn the_number_of_voters_stays_odd_and_operators_say_who_may_vote() {
     .await;
 }
 
+/// EK-63
 #[tokio::test(flavor = "multi_thread")]
 async fn a_joiner_at_an_address_that_nobody_reaches_is_refused_and_nothing_has_changed() {
     let mut cluster = TestCluster::start(1).await;
@@ -304,6 +305,7 @@ async fn a_node_without_a_disk_that_is_removed_keeps_its_records_and_says_that_i
     assert!(words.insert(&DiscWord::new("own", "x")).await.is_err(), "it accepts nothing");
 }
 
+/// EK-14
 #[tokio::test(flavor = "multi_thread")]
 async fn what_an_operator_has_set_for_a_node_without_a_disk_outlives_its_process() {
     let mut cluster = TestCluster::start(3).await;

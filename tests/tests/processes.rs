@@ -201,6 +201,7 @@ fn a_node_with_records_joins_only_when_told_what_becomes_of_them() {
     joiner.done(&["verify"]);
 }
 
+/// EK-3, EM-3, EM-8
 #[test]
 fn a_dead_node_can_be_removed_and_is_told_so_when_it_comes_back() {
     let mut cluster = Cluster::start();

@@ -86,6 +86,7 @@ fn a_follower_that_its_leader_cannot_reach_is_not_ready_and_does_not_know_its_la
     assert!(text.contains("unknown"), "{text}");
 }
 
+/// EK-4, EK-18, EM-4
 #[test]
 fn a_follower_without_a_majority_is_not_ready_and_its_status_is_an_answer_all_the_same() {
     let mut cluster = Cluster::start();

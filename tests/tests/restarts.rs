@@ -31,6 +31,7 @@ async fn filled() -> TestCluster {
     cluster
 }
 
+/// EK-20
 #[tokio::test(flavor = "multi_thread")]
 async fn after_all_nodes_were_killed_disc_tables_are_whole_and_ram_tables_writable_in_whatever_order_they_start()
  {
@@ -109,6 +110,7 @@ async fn what_writers_put_on_disc_survives_the_death_of_all_nodes() {
     assert!(tallies.iter().all(|tally| tally.acknowledged() > 0));
 }
 
+/// EK-19
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_starts_alone_serves_its_disc_tables_and_says_for_whom_it_waits() {
     let mut cluster = filled().await;

@@ -19,8 +19,9 @@ use tabularaft_benches::node::{self, NodeArgs};
 use tabularaft_benches::protocol::Command;
 use tracing_subscriber::EnvFilter;
 
-/// Context switches per second that a node may need: alone, following, and leading three nodes.
-const BUDGETS: [(&str, f64); 3] = [("single node", 10.0), ("follower", 25.0), ("leader", 60.0)];
+/// Context switches per second that a node may need: alone, following, and leading three nodes. The probes of the
+/// failure detector are included: one a second to and from each peer.
+const BUDGETS: [(&str, f64); 3] = [("single node", 10.0), ("follower", 32.0), ("leader", 60.0)];
 
 /// Counts context switches of nodes without callers.
 #[derive(Parser)]

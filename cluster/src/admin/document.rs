@@ -41,6 +41,8 @@ pub struct ClusterStatus {
     pub may_fail: Option<u32>,
     /// The recoveries from a lost majority, oldest first.
     pub recoveries: Vec<RecoveryStatus>,
+    /// What needs an operator: another cluster of this name, or that this node is down.
+    pub warnings: Vec<String>,
 }
 
 /// One recovery of the cluster from a lost majority.

@@ -5,13 +5,19 @@ use std::sync::Arc;
 use tabularaft_schema::NodeName;
 
 use super::AdminError;
+use super::control_request::ControlRequest;
 use super::operations::Reporter;
-use super::protocol::{AdminResult, Outcome};
+use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::start_operation;
+use crate::discovery::status::DiscoveryPhase;
+use crate::members::snapshot::Membership;
 use crate::membership::outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::{self, LocalData};
-use crate::node::lifecycle::{Lifecycle, Reason};
+use crate::node::handle::Node;
+use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
+use crate::shutdown::hooks::HookFailed;
 
 pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) -> AdminResult {
     start_operation(node, "joining", |node, reporter| join_and_report(node, peer, local_data, reporter))
@@ -38,12 +44,51 @@ pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -
     })
 }
 
+pub(super) fn list(node: &NodeShared) -> AdminResult {
+    Ok(AdminReply::Membership(Membership::of(&super::response::replica(node)?.store.view())))
+}
+
+/// A node that sends no probes must not answer that nobody is unreachable.
+pub(super) fn reachability(node: &NodeShared) -> AdminResult {
+    super::response::replica(node).map(|_| AdminReply::Reachability(node.reachability.snapshot()))
+}
+
+pub(super) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminResult {
+    start_operation(node, "working", |inner, _| async move {
+        let node = Node { inner };
+        let has_discovery = node.discovery_status().borrow().phase != DiscoveryPhase::Off;
+        match request {
+            ControlRequest::FormCluster => node.form_cluster().await?,
+            ControlRequest::TransferLeader(to) => node.transfer_leader(to.as_ref()).await?,
+            ControlRequest::PrepareShutdown => node.prepare_shutdown().await?,
+            ControlRequest::PauseDiscovery | ControlRequest::ResumeDiscovery if !has_discovery => {
+                return Err(AdminError::refused("this node has no discovery; start it with --discovery"));
+            }
+            ControlRequest::PauseDiscovery => node.pause_discovery(),
+            ControlRequest::ResumeDiscovery => node.resume_discovery(),
+            ControlRequest::SetLabel(label) => node.set_label(label).await?,
+            ControlRequest::SetAddress(address) => node.set_address(&address).await?,
+            ControlRequest::Drain => {
+                if let Some(HookFailed { hook, why }) = node.drain().await?.first() {
+                    return Err(AdminError::internal(format!(
+                        "the node is drained, but hook {hook} failed: {why}"
+                    )));
+                }
+            }
+            ControlRequest::Undrain => node.undrain().await?,
+            ControlRequest::AwaitSafeToStop(timeout) => node.await_safe_to_stop(timeout).await?,
+        }
+        Ok(Outcome::Done)
+    })
+}
+
 async fn join_and_report(
     node: Arc<NodeShared>,
     peer: String,
     local_data: LocalData,
     reporter: Reporter,
 ) -> Result<Outcome, AdminError> {
+    let _suspended = node.formation.suspend().await;
     let mut events = node.lifecycle.subscribe();
     let joining = membership::join(&node, &peer, local_data, Reason::Join);
     tokio::pin!(joining);

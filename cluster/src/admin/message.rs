@@ -63,6 +63,10 @@ impl AdminRequest {
             Self::IndexList { .. } => "index-list",
             Self::Explain(_) => "explain",
             Self::TableCreateReserved { .. } => "table-create-reserved",
+            Self::Membership => "membership",
+            Self::Reachability => "reachability",
+            Self::DiscoveryStatus => "discovery-status",
+            Self::Control(_) => "control",
         }
     }
 
@@ -71,6 +75,9 @@ impl AdminRequest {
         matches!(
             self,
             Self::Status
+                | Self::Membership
+                | Self::Reachability
+                | Self::DiscoveryStatus
                 | Self::TableList
                 | Self::TableInfo { .. }
                 | Self::Get { .. }

@@ -3,8 +3,10 @@
 mod access;
 mod backups;
 mod client;
+mod client_members;
 mod client_tables;
 mod client_watch;
+mod control_request;
 mod document;
 mod error;
 mod filter;

@@ -16,6 +16,7 @@ use tabularaft_schema::{
 };
 use tabularaft_store::ContentDigest;
 
+pub use super::control_request::ControlRequest;
 use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary, VerifyReport};
 use super::error::AdminError;
 pub use super::scans::{
@@ -26,6 +27,9 @@ pub use super::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
+use crate::discovery::DiscoveryStatus;
+use crate::failure_detector::reachability::Reachability;
+use crate::members::snapshot::Membership;
 use crate::membership::LocalData;
 use crate::progress::Progress;
 
@@ -263,6 +267,14 @@ pub enum AdminRequest {
         /// Its definition.
         def: TableDef,
     },
+    /// The members with their status and labels.
+    Membership,
+    /// Which members the node reaches.
+    Reachability,
+    /// What its discovery does.
+    DiscoveryStatus,
+    /// An operation on its membership, its discovery or its drain.
+    Control(ControlRequest),
 }
 
 /// What a node answers.
@@ -325,6 +337,12 @@ pub enum AdminReply {
     Indexes(Vec<IndexSummary>),
     /// To [`AdminRequest::Explain`].
     Plan(ScanPlan),
+    /// Of [`AdminRequest::Membership`].
+    Membership(Membership),
+    /// Of [`AdminRequest::Reachability`].
+    Reachability(Reachability),
+    /// Of [`AdminRequest::DiscoveryStatus`].
+    DiscoveryStatus(DiscoveryStatus),
 }
 
 pub(super) type AdminResult = Result<AdminReply, AdminError>;

@@ -8,7 +8,7 @@ use tabularaft_store::OpResult;
 use super::AdminError;
 use super::operations::Reporter;
 use super::protocol::{AdminReply, Outcome, TableRef};
-use crate::error::{JoinError, LeaveError, ReadError, TableError, WriteError};
+use crate::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::write::Committed;
@@ -24,7 +24,7 @@ pub(super) fn written(committed: &Committed) -> AdminReply {
 }
 
 pub(super) fn replica(node: &NodeShared) -> Result<Arc<Replica>, AdminError> {
-    node.replica().ok_or_else(|| AdminError::not_ready("this node is restarting; try again"))
+    node.replica().ok_or_else(|| AdminError::not_ready(node.why_no_replica()))
 }
 
 pub(super) fn no_table(table: &TableName) -> AdminError {
@@ -89,11 +89,11 @@ impl From<JoinError> for AdminError {
     }
 }
 
-impl From<LeaveError> for AdminError {
-    fn from(error: LeaveError) -> Self {
+impl From<MembershipError> for AdminError {
+    fn from(error: MembershipError) -> Self {
         match &error {
-            LeaveError::NoSuchMember(_) => AdminError::not_found(error.to_string()),
-            LeaveError::NotDone(_) => AdminError::unknown(error.to_string()),
+            MembershipError::NoSuchMember(_) => AdminError::not_found(error.to_string()),
+            MembershipError::NotDone(_) => AdminError::unknown(error.to_string()),
             _ => AdminError::refused(error.to_string()),
         }
     }

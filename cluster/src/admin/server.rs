@@ -29,9 +29,9 @@ pub(crate) async fn serve(node: &Arc<NodeShared>, request: &[u8]) -> Bytes {
 pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture<'_, AdminResult> {
     Box::pin(async move {
         use AdminRequest as Ask;
-        if !matches!(request, Ask::Progress { .. }) {
+        if !matches!(request, Ask::Progress { .. } | Ask::DiscoveryStatus) {
             let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);
-            while node.replica().is_none() && runtime::now() < deadline {
+            while node.replica().is_none() && !node.is_unformed() && runtime::now() < deadline {
                 runtime::sleep(runtime::ms(10)).await;
             }
         }
@@ -41,6 +41,10 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::Leave => members::leave(node),
             Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),
             Ask::MayVote { name, may_vote } => members::let_vote(node, name, may_vote),
+            Ask::Membership => members::list(node),
+            Ask::Reachability => members::reachability(node),
+            Ask::DiscoveryStatus => Ok(AdminReply::DiscoveryStatus(node.formation.status.borrow().clone())),
+            Ask::Control(request) => members::control(node, request),
             Ask::TableList => status::tables(node).map(AdminReply::Tables),
             Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
             Ask::TableCreate { def } => table_changes::create(node, def).await,

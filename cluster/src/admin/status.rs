@@ -39,6 +39,9 @@ enum MemberReport {
 type Descriptions = BTreeMap<NodeId, MemberReport>;
 
 pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, AdminError> {
+    if node.is_unformed() {
+        return Ok(without_cluster(node));
+    }
     let replica = replica(node)?;
     let (descriptions, presence) = futures::join!(describe_all(&replica), readiness::presence(&replica));
     let view = replica.store.view();
@@ -91,7 +94,34 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         removed: removed_names(system),
         may_fail: there.checked_sub(voters.len() / 2 + 1).map(|more| more as u32),
         recoveries: recoveries(system),
+        warnings: warnings(node),
     })
+}
+
+fn warnings(node: &NodeShared) -> Vec<String> {
+    let down = node.lifecycle.why_down().map(|why| format!("the services of this node are down: {why}"));
+    down.into_iter().chain(node.formation.warnings()).collect()
+}
+
+fn without_cluster(node: &NodeShared) -> ClusterStatus {
+    let why = node.why_no_replica() + "; if you are sure that there is no cluster, `cluster form` makes one";
+    ClusterStatus {
+        cluster: node.config.cluster_name.clone(),
+        node: node.name.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        leader: None,
+        term: 0,
+        committed: 0,
+        position: ClusterPosition::new(&SystemState::default(), None),
+        schema_version: 0,
+        ready: false,
+        not_ready: Some(NotReadyStatus { why, need: 0, have: 0, missing: Vec::new(), tables: Vec::new() }),
+        nodes: Vec::new(),
+        removed: Vec::new(),
+        may_fail: None,
+        recoveries: Vec::new(),
+        warnings: Vec::new(),
+    }
 }
 
 /// Why a member has no vote, or cannot rejoin.
@@ -109,6 +139,9 @@ fn note(
              again by itself, else `store-admin recover` at a stopped member continues without it"
                 .to_owned(),
         );
+    }
+    if member.draining && answers {
+        return Some("it is drained; `store-admin node undrain` there ends that".to_owned());
     }
     if votes {
         return None;

@@ -14,8 +14,9 @@ use super::watch_request::{
     WatchedKind, WatchedMember,
 };
 use crate::events::{
-    ChangeKind, ClusterPosition, Feed, MemberEvent, SelectedChange, Selector, SubscribeError, check_followed,
+    ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
 };
+use crate::members::event::MemberEventKind;
 use crate::node::shared::NodeShared;
 use crate::runtime;
 
@@ -167,7 +168,6 @@ fn watched(given: &SelectedChange, position: ClusterPosition) -> Result<WatchedC
 }
 
 fn kind(change: &Change) -> (WatchedKind, Option<WatchedMember>) {
-    let member = |name, node, start, address| Some(WatchedMember { name, node, start, address });
     match ChangeKind::of(change) {
         ChangeKind::Put => (WatchedKind::Put, None),
         ChangeKind::Delete => (WatchedKind::Delete, None),
@@ -177,22 +177,20 @@ fn kind(change: &Change) -> (WatchedKind, Option<WatchedMember>) {
         ChangeKind::Dropped => (WatchedKind::Dropped, None),
         ChangeKind::CopyLoaded => (WatchedKind::CopyLoaded, None),
         ChangeKind::CopyGivenUp => (WatchedKind::CopyGivenUp, None),
-        ChangeKind::Member(MemberEvent::Founded) => (WatchedKind::Founded, None),
-        ChangeKind::Member(MemberEvent::Admitted { name, node, address }) => {
-            (WatchedKind::Admitted, member(name, node, None, Some(address)))
-        }
-        ChangeKind::Member(MemberEvent::Started { name, node, start, address }) => {
-            (WatchedKind::Started, member(name, node, Some(start), Some(address)))
-        }
-        ChangeKind::Member(MemberEvent::Removed { name, node }) => {
-            (WatchedKind::Removed, member(name, node, None, None))
-        }
-        ChangeKind::Member(MemberEvent::MayVote { name, node, may_vote }) => {
-            let kind = if may_vote { WatchedKind::Promoted } else { WatchedKind::Demoted };
-            (kind, member(name, node, None, None))
-        }
-        ChangeKind::Member(MemberEvent::Purged { name, node }) => {
-            (WatchedKind::Purged, member(name, node, None, None))
+        ChangeKind::Founded => (WatchedKind::Founded, None),
+        ChangeKind::Member(event) => {
+            let (kind, removal) = match event.kind {
+                MemberEventKind::Admitted => (WatchedKind::Admitted, None),
+                MemberEventKind::Started => (WatchedKind::Started, None),
+                MemberEventKind::Status => (WatchedKind::Status, None),
+                MemberEventKind::Draining => (WatchedKind::Draining, None),
+                MemberEventKind::Labels => (WatchedKind::Labels, None),
+                MemberEventKind::MayVote if event.member.may_vote => (WatchedKind::Promoted, None),
+                MemberEventKind::MayVote => (WatchedKind::Demoted, None),
+                MemberEventKind::Purged => (WatchedKind::Purged, None),
+                MemberEventKind::Removed(reason) => (WatchedKind::Removed, Some(reason)),
+            };
+            (kind, Some(WatchedMember { member: event.member, removal }))
         }
     }
 }

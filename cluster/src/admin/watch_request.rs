@@ -2,10 +2,12 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{NodeName, TableName};
+use tabularaft_schema::TableName;
+use tabularaft_store::RemovalReason;
 
 use super::table_ref::TableRef;
 use crate::events::ClusterPosition;
+use crate::members::snapshot::MemberInfo;
 
 /// The longest that a node waits for a change before it answers without one, in milliseconds.
 pub const WATCH_WAIT_MAX_MS: u32 = 30_000;
@@ -137,17 +139,19 @@ pub enum WatchedKind {
     Demoted,
     /// The leader had no contact with a member for `owner_grace_ms`, and records that it owns were deleted.
     Purged,
+    /// A member's status has changed.
+    Status,
+    /// A member began or ended to drain.
+    Draining,
+    /// A member's roles or zone have changed.
+    Labels,
 }
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WatchedMember {
-    /// Its name.
-    pub name: NodeName,
-    /// Its id.
-    pub node: u64,
-    /// The number of the incarnation that it began.
-    pub start: Option<u64>,
-    /// Where its peers reach it, unless it was removed.
-    pub address: Option<String>,
+    /// The member after the change.
+    pub member: MemberInfo,
+    /// Why it was removed, if it was.
+    pub removal: Option<RemovalReason>,
 }

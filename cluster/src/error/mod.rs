@@ -3,9 +3,11 @@
 mod node;
 mod table;
 
-pub use node::{JoinError, LeaveError, Mismatch, NotReady, StartError};
+pub use node::{JoinError, MembershipError, Mismatch, NotReady, StartError};
 pub use table::{FailedWrite, FlushError, ReadError, TableError, TooLarge, WriteError};
 
+use crate::events::SubscribeError;
+use crate::node::reason::StopCause;
 use crate::transaction::TransactionError;
 
 /// Any error of this crate, for callers that do not distinguish them.
@@ -33,9 +35,15 @@ pub enum Error {
     /// See [`JoinError`].
     #[error(transparent)]
     Join(#[from] JoinError),
-    /// See [`LeaveError`].
+    /// See [`MembershipError`].
     #[error(transparent)]
-    Leave(#[from] LeaveError),
+    Membership(#[from] MembershipError),
+    /// See [`SubscribeError`].
+    #[error(transparent)]
+    Subscribe(#[from] SubscribeError),
+    /// See [`StopCause`].
+    #[error(transparent)]
+    Stopped(#[from] StopCause),
     /// See [`NotReady`].
     #[error(transparent)]
     NotReady(#[from] NotReady),

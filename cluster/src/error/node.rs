@@ -153,6 +153,9 @@ pub enum JoinError {
     /// The node was stopped.
     #[error("this node was stopped")]
     Stopped,
+    /// This node, or the peer, has the discovery strategy `singleton`.
+    #[error("{0} is a singleton, which forms no cluster with others; change its discovery strategy")]
+    Singleton(String),
 }
 
 impl JoinError {
@@ -191,18 +194,17 @@ fn counts(tables: &[(TableName, u64)]) -> String {
     tables.iter().map(|(name, records)| format!("{name} ({records} records)")).collect::<Vec<_>>().join(", ")
 }
 
-/// Why a node did not leave, or a member was not removed.
+/// Why a change of the members, or of this node among them, did not succeed.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
-pub enum LeaveError {
+pub enum MembershipError {
     /// The node is alone already.
     #[error("this node is in no cluster with other nodes")]
     NotInCluster,
     /// No member has this name.
     #[error("{0} is not a member of the cluster; `store-admin cluster status` lists them")]
     NoSuchMember(NodeName),
-    /// The leader refuses, and nothing has changed: the node is running, or the voters that answer would be no
-    /// majority.
+    /// It is refused for this reason, and nothing has changed.
     #[error("refused: {0}")]
     Refused(String),
     /// A prepare hook stopped the change.
@@ -219,6 +221,9 @@ pub enum LeaveError {
     /// Another membership change of this node is under way.
     #[error("another membership change of this node is under way")]
     Busy,
+    /// The cluster would lose its quorum without this node.
+    #[error("not safe to stop: {0}")]
+    NotSafeToStop(String),
 }
 
 /// Tables that were not ready in time, and what they wait for.

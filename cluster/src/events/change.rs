@@ -4,11 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{Key, NodeName, Record, RecordError, TableDef, TableName};
-use tabularaft_store::{Incarnation, LogIndex, MemberChange, TableEvent};
+use tabularaft_schema::{Key, Record, RecordError, TableDef, TableName};
+use tabularaft_store::{LogIndex, TableEvent};
 
 use super::feed::SelectedChange;
 use crate::error::ReadError;
+use crate::members::event::MemberEvent;
 
 /// One change. `R` is the record type, or [`AnyRecord`] in a subscription to all tables.
 #[derive(Debug, Clone, PartialEq)]
@@ -52,59 +53,10 @@ pub enum ChangeKind {
     CopyLoaded,
     /// This node has deleted its copy of the table. A subscription to it ends.
     CopyGivenUp,
-    /// The members of the cluster have changed.
-    Member(MemberEvent),
-}
-
-/// How the members of the cluster have changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum MemberEvent {
     /// The cluster was created.
     Founded,
-    /// A node became a member.
-    Admitted {
-        /// Its name.
-        name: NodeName,
-        /// Its id.
-        node: u64,
-        /// Where its peers reach it.
-        address: String,
-    },
-    /// A node began a new incarnation.
-    Started {
-        /// Its name.
-        name: NodeName,
-        /// Its id.
-        node: u64,
-        /// How often the node has started under this id.
-        start: u64,
-        /// Where its peers reach it.
-        address: String,
-    },
-    /// An operator has allowed a node to be a voter, or forbidden it.
-    MayVote {
-        /// Its name.
-        name: NodeName,
-        /// Its id.
-        node: u64,
-        /// Whether it may.
-        may_vote: bool,
-    },
-    /// The leader had no contact with a node for `owner_grace_ms`, and has deleted records that the node owns.
-    Purged {
-        /// Its name.
-        name: NodeName,
-        /// Its id.
-        node: u64,
-    },
-    /// A node was removed from the cluster.
-    Removed {
-        /// Its name.
-        name: NodeName,
-        /// Its id, which is never reused.
-        node: u64,
-    },
+    /// A member of the cluster has changed.
+    Member(Box<MemberEvent>),
 }
 
 /// A record of any table, with the definition by which it can be read.
@@ -196,24 +148,7 @@ impl ChangeKind {
                 TableEvent::CopyGivenUp => Self::CopyGivenUp,
                 _ => Self::Altered,
             },
-            Stored::Member { change, name } => Self::Member(MemberEvent::of(change, name.as_ref())),
-        }
-    }
-}
-
-impl MemberEvent {
-    fn of(change: &MemberChange, name: Option<&NodeName>) -> Self {
-        let Some(name) = name.cloned() else { return Self::Founded };
-        match change.clone() {
-            MemberChange::Admit { node, address, .. } => Self::Admitted { name, node, address },
-            MemberChange::Started { node, start, address } => {
-                let start = Incarnation { node, start }.starts();
-                Self::Started { name, node, start, address }
-            }
-            MemberChange::Remove { node } => Self::Removed { name, node },
-            MemberChange::MayVote { node, may_vote } => Self::MayVote { name, node, may_vote },
-            MemberChange::Purged { node, .. } => Self::Purged { name, node },
-            _ => Self::Founded,
+            Stored::Member(_) => MemberEvent::of(change).map(Box::new).map_or(Self::Founded, Self::Member),
         }
     }
 }

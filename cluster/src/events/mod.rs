@@ -22,10 +22,11 @@ mod subscription;
 mod table_events;
 
 pub(crate) use change::as_any;
-pub use change::{AnyRecord, Change, ChangeKind, MemberEvent};
+pub use change::{AnyRecord, Change, ChangeKind};
 pub use error::SubscribeError;
 pub(crate) use feed::{Feed, SelectedChange};
 pub use position::{ClusterPosition, InvalidPosition};
 pub(crate) use selector::Selector;
+pub(crate) use subscription::RESUME_TIMEOUT;
 pub use subscription::Subscription;
 pub(crate) use table_events::check_followed;

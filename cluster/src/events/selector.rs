@@ -34,8 +34,8 @@ impl Selector {
             Selector::Members => matches!(change, Change::Member { .. }),
             Selector::LossesOf(owner) => match change {
                 Change::Delete { old, .. } => old.owner() == Some(*owner),
-                Change::Member { change: MemberChange::Purged { node, start }, .. } => {
-                    (*node, *start) == (owner.node, owner.start)
+                Change::Member(changed) => {
+                    changed.change == MemberChange::Purged { node: owner.node, start: owner.start }
                 }
                 _ => false,
             },

@@ -1,4 +1,4 @@
-//! Subscriptions to all tables, or to the members.
+//! Subscriptions to all tables.
 
 use super::change::{AnyRecord, as_any};
 use super::error::SubscribeError;
@@ -44,22 +44,9 @@ impl Node {
     ///
     /// [`SubscribeError::Off`] without a history; [`SubscribeError::Read`] when the node is restarting.
     pub fn subscribe(&self) -> Result<(ReadView, Subscription<AnyRecord>), SubscribeError> {
-        self.follow(Selector::Store)
-    }
-
-    /// As [`Node::subscribe`], for the cluster's members only.
-    ///
-    /// # Errors
-    ///
-    /// As [`Node::subscribe`].
-    pub fn subscribe_members(&self) -> Result<(ReadView, Subscription<AnyRecord>), SubscribeError> {
-        self.follow(Selector::Members)
-    }
-
-    fn follow(&self, selector: Selector) -> Result<(ReadView, Subscription<AnyRecord>), SubscribeError> {
         let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
         let view = replica.store.view();
-        let feed = Feed::begin(&replica, selector, view.applied())?;
+        let feed = Feed::begin(&replica, Selector::Store, view.applied())?;
         Ok((ReadView::at(&self.inner, view), Subscription::new(feed, as_any)))
     }
 

@@ -12,7 +12,7 @@ use super::position::ClusterPosition;
 use crate::runtime;
 
 /// How long a node that is behind may take to reach the position at which a subscription resumes.
-const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Changes after a view, in the order of the log, each exactly once. Created by [`Table::subscribe`] and similar
 /// methods for one table, and by [`Node::subscribe`] for all.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
-use tabularaft_store::MemberChange;
+use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
 use super::leader_answer::{not_leader, refusal, write};
 use super::reachability::{is_alive, reach};
@@ -27,7 +27,7 @@ pub(crate) struct Applicant {
 }
 
 /// Gives a joining node an id. It replaces a dead member of the same name, which has lost its data, or it would not
-/// join again. What an operator has set for that name is kept: how the node holds each table, and whether it may
+/// join again. What an operator has set for that name is kept: its copy modes, its labels, and whether it may
 /// vote. The copy hooks of the joiner's program apply only to a new name.
 pub(crate) async fn admit(replica: &Arc<Replica>, applicant: Applicant) -> Answer {
     let Applicant { name, address, may_vote, copies } = applicant;
@@ -53,11 +53,18 @@ pub(crate) async fn admit(replica: &Arc<Replica>, applicant: Applicant) -> Answe
         if let Err(error) = take_vote(replica, raft, *former, false).await {
             return refusal(replica, error, &format!("the dead member {name} cannot be replaced: "));
         }
-        ops.push(Op::Member(MemberChange::Remove { node: *former }));
+        ops.push(Op::Member(MemberChange::Remove { node: *former, reason: RemovalReason::Replaced }));
     }
     let may_vote = may_vote && former.as_ref().is_none_or(|(_, member)| member.may_vote);
     let node = replica.store.view().system().free_node_id();
     ops.push(Op::Member(MemberChange::Admit { node, name: name.clone(), address, may_vote }));
+    if let Some((_, member)) = &former {
+        let labels = [
+            LabelOverride::Roles(member.roles_override.clone()),
+            LabelOverride::Zone(member.zone_override.clone()),
+        ];
+        ops.extend(labels.map(|label| Op::Member(MemberChange::Override { node, label })));
+    }
     let mut at = match write(replica, ops).await {
         Ok(at) => at,
         Err(why) => return Answer::Failed(why),

@@ -1,17 +1,33 @@
 //! The first step of a join: checks whether a node may become a member. Neither side changes its data.
 
+use std::collections::BTreeMap;
+
 use tabularaft_schema::Fingerprint;
 
 use crate::error::Mismatch;
 use crate::membership::reachability::{is_alive, reach};
+use crate::node::shared::NodeShared;
 use crate::replica::Replica;
-use crate::rpc::join_check::{CheckReply, CheckRequest};
+use crate::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
+use crate::rpc::message::Answer;
 
 /// How long a joiner's address is tried.
 const REACH_MS: u64 = 5_000;
 
 /// Checks a joiner against this node's cluster.
-pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> CheckReply {
+pub(crate) async fn check_joiner(node: &NodeShared, replica: &Replica, request: &CheckRequest) -> Answer {
+    let reply = if node.config.is_singleton() {
+        CheckReply::Singleton
+    } else if node.storage.identity().is_some_and(|identity| identity.founding) {
+        CheckReply::NotReady("it is still founding its cluster".to_owned())
+    } else {
+        reply(replica, request).await
+    };
+    let (settings, rejected) = (node.join_checks.values(), node.join_checks.rejected(&request.settings));
+    Answer::JoinCheck(Box::new(CheckAnswer { reply, settings, rejected }))
+}
+
+async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     let view = replica.store.view();
     let system = view.system();
     let Some(cluster) = system.cluster.as_ref() else {
@@ -30,11 +46,8 @@ pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> C
     if let Some((lost, _)) = namesake.filter(|(_, member)| member.address == request.address) {
         replica.crash_state.note_gone(lost);
     }
-    let mut differences = mismatches(&replica.config.shared(), &request.settings, true);
     let ours = Fingerprint::of_tables(view.schema().tables().map(|table| table.def.as_ref()));
-    let ours: Vec<(String, String)> =
-        ours.pairs().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-    differences.extend(mismatches(&ours, &request.tables, false));
+    let differences = mismatches(ours.pairs().collect(), &request.tables);
     if !differences.is_empty() {
         return CheckReply::Incompatible(differences);
     }
@@ -43,6 +56,9 @@ pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> C
         && is_alive(replica, id, &address).await
     {
         return CheckReply::NameTaken { by: address };
+    }
+    if replica.is_shutting_down() && !request.rejoins {
+        return CheckReply::NotReady("it is prepared for a shutdown; restart its nodes".to_owned());
     }
     let leader = if replica.proves_leadership().await {
         Some((replica.node(), replica.advertise.clone()))
@@ -58,17 +74,11 @@ pub(crate) async fn check_joiner(replica: &Replica, request: &CheckRequest) -> C
     CheckReply::Welcome { cluster_id: cluster.id, leader }
 }
 
-/// The keys whose values differ between `ours` and `theirs` (the joiner's), from the joiner's point of view. A
-/// table that only one side knows is no mismatch; a setting that only one side has is one.
-fn mismatches(ours: &[(String, String)], theirs: &[(String, String)], both_must_have: bool) -> Vec<Mismatch> {
-    let find = |side: &[(String, String)], key: &str| {
-        side.iter().find(|(k, _)| k == key).map(|(_, value)| value.clone())
-    };
-    let keys: std::collections::BTreeSet<&String> = ours.iter().chain(theirs).map(|(key, _)| key).collect();
-    let differing = keys.into_iter().filter_map(|key| {
-        let (our, their) = (find(ours, key), find(theirs, key));
-        let contradicts = our != their && (both_must_have || (our.is_some() && their.is_some()));
-        contradicts.then(|| Mismatch { key: key.clone(), ours: their, theirs: our })
+/// The tables that both sides know and define differently, from the joiner's point of view.
+fn mismatches(cluster: BTreeMap<&str, &str>, joiner: &[(String, String)]) -> Vec<Mismatch> {
+    let differing = joiner.iter().filter_map(|(key, value)| {
+        let theirs = cluster.get(key.as_str()).filter(|theirs| **theirs != value)?;
+        Some(Mismatch { key: key.clone(), ours: Some(value.clone()), theirs: Some(theirs.to_string()) })
     });
     differing.collect()
 }
@@ -77,21 +87,11 @@ fn mismatches(ours: &[(String, String)], theirs: &[(String, String)], both_must_
 mod tests {
     use super::*;
 
-    fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
-        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
-    }
-
     #[test]
-    fn every_differing_setting_is_named_with_both_values() {
-        let found = mismatches(&pairs(&[("a", "1"), ("b", "2")]), &pairs(&[("a", "1"), ("b", "3")]), true);
-        let expected =
-            Mismatch { key: "b".to_owned(), ours: Some("3".to_owned()), theirs: Some("2".to_owned()) };
-        assert_eq!(found, vec![expected]);
-    }
-
-    #[test]
-    fn a_table_that_only_one_side_declares_is_no_contradiction() {
-        assert!(mismatches(&pairs(&[("t", "1")]), &[], false).is_empty());
-        assert_eq!(mismatches(&pairs(&[("t", "1")]), &[], true).len(), 1);
+    fn a_table_that_differs_is_named_with_both_values_and_one_that_only_one_side_has_is_not() {
+        let joiner =
+            [("a", "1"), ("b", "3"), ("d", "1")].map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let found = mismatches(BTreeMap::from([("a", "1"), ("b", "2"), ("c", "1")]), &joiner);
+        assert_eq!(found, [Mismatch { key: "b".into(), ours: Some("3".into()), theirs: Some("2".into()) }]);
     }
 }

@@ -7,7 +7,7 @@ use tabularaft_store::{Identity, Removal, RetainedTables, Retired};
 
 use crate::error::StartError;
 use crate::mutex::Mutex;
-use crate::node::lifecycle::Reason;
+use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;

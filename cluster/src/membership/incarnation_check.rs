@@ -18,7 +18,7 @@ use std::sync::{Arc, Weak};
 
 use tabularaft_store::{Incarnation, Position};
 
-use super::discovery;
+use super::address_exchange;
 use super::removal_watch::{RoundRobin, other_members};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
@@ -135,7 +135,7 @@ impl Reconcile for IncarnationCheck {
         {
             let outdated = IncarnationStatus::Outdated { newest: replica.incarnation.start, term };
             node.accept_later(Arc::downgrade(replica), outdated);
-        } else if !discovery::is_connected(replica)
+        } else if !address_exchange::is_connected(replica)
             && !simulation::has(Mutation::CopiesTrusted)
             && let Some(address) = self.asked_next.next_of(other_members(replica))
         {
@@ -145,7 +145,7 @@ impl Reconcile for IncarnationCheck {
                 node.accept_later(Arc::downgrade(replica), found);
             }
         }
-        discovery::next_look(replica)
+        address_exchange::next_look(replica)
     }
 }
 

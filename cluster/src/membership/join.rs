@@ -7,24 +7,23 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::{CopyMode, NodeId, TableName};
-use tabularaft_store::{Incarnation, LogIndex, Retired};
+use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
 use super::export_tables::{self, LocalData};
 use super::former_state::{Former, on_disk};
+use super::join_request::{Welcome, check};
 use crate::copy::OpenedCopy;
 use crate::error::JoinError;
 use crate::membership::outcome::{Joined, RemoveOptions};
-use crate::node::lifecycle::{HookFailed, Lifecycle, Reason};
+use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
-use crate::rpc::client::Peers;
-use crate::rpc::error::PeerError;
-use crate::rpc::join_check::{CheckReply, CheckRequest, NotReached};
 use crate::rpc::leader::LeaderClient;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;
+use crate::shutdown::hooks::HookFailed;
 use crate::simulation::{self, Mutation};
-use crate::transport::ConnectError;
 
 /// How long the admission may take; another node may become the leader meanwhile.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,12 +33,6 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(300);
 const LAST_STEPS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a failed join waits until its new id is removed.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The cluster that this node would join.
-struct Welcome {
-    cluster_id: u128,
-    leader: String,
-}
 
 /// A join that has passed the check.
 struct Joining {
@@ -69,6 +62,9 @@ pub(crate) fn join<'a>(
         let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(JoinError::Busy) };
         if node.is_stopping() {
             return Err(JoinError::Stopped);
+        }
+        if node.config.is_singleton() {
+            return Err(JoinError::Singleton(node.name.to_string()));
         }
         node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
         let copies = declared_copies(node)?;
@@ -125,6 +121,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             if simulation::has(Mutation::PromotedBeforeAnnounced) {
                 let _ = commit_join(node, retired.as_ref()).await;
             }
+            node.formation.note_membership_change();
             node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
             node.lifecycle.rebooted(reason).await;
             Ok(Joined::Joined { exported })
@@ -134,7 +131,9 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             tracing::error!(why, "the join failed, the local data is restored");
             node.lifecycle.emit(Lifecycle::RolledBack { why });
             former.resume(node).await;
-            node.lifecycle.rebooted(reason).await;
+            if node.replica().is_some() {
+                node.lifecycle.rebooted(reason).await;
+            }
             Err(failed)
         }
     }
@@ -151,106 +150,6 @@ fn declared_copies(node: &NodeShared) -> Result<BTreeMap<TableName, Option<CopyM
         return Err(JoinError::Hook { hook: "copy".to_owned(), why });
     }
     Ok(copies)
-}
-
-/// Asks the peer whether this node may join. `None`: the peer is this node itself.
-async fn check(node: &Arc<NodeShared>, peer: &str, reason: Reason) -> Result<Option<Welcome>, JoinError> {
-    let own = node.replica().map(|replica| replica.store.view());
-    let members = own.as_ref().map_or(0, |view| view.system().members.len());
-    let cluster = own.as_ref().and_then(|view| view.system().cluster.clone());
-    let identity = node.storage.identity();
-    let removed = identity.as_ref().is_some_and(|identity| identity.removed.is_some());
-    let rejoins = removed || reason == Reason::Rejoin;
-    let request = CheckRequest {
-        name: node.name.clone(),
-        address: node.advertise.clone(),
-        member_of: identity.map(|identity| (identity.cluster_id, identity.node_id)),
-        rejoins,
-        settings: node.config.shared(),
-        tables: declared_tables()?,
-    };
-    match ask_for_check(node, peer, request).await? {
-        CheckReply::Yourself => Ok(None),
-        CheckReply::AlreadyMember { members } => {
-            let cluster = cluster.map(|cluster| cluster.name).unwrap_or_default();
-            Err(JoinError::AlreadyInCluster { cluster, members })
-        }
-        CheckReply::Incompatible(differences) => Err(JoinError::Incompatible { differences }),
-        CheckReply::NameTaken { by } => Err(JoinError::NameTaken { name: node.name.clone(), by }),
-        CheckReply::NotReady(why) => Err(JoinError::NotReady(why)),
-        CheckReply::Unreachable { why } => Err(JoinError::Unreachable {
-            peer: peer.to_owned(),
-            advertise: node.advertise.clone(),
-            why: why.to_string(),
-        }),
-        // If its own cluster welcomes this node, that cluster has removed it.
-        CheckReply::Welcome { cluster_id, .. }
-            if members > 1 && !rejoins && cluster.as_ref().is_none_or(|own| own.id != cluster_id) =>
-        {
-            let cluster = cluster.map(|cluster| cluster.name).unwrap_or_default();
-            Err(JoinError::AlreadyInCluster { cluster, members })
-        }
-        CheckReply::Welcome { cluster_id, leader } => Ok(Some(Welcome { cluster_id, leader })),
-    }
-}
-
-/// The peer's reply. The request is repeated until the deadline of an admission while the peer cannot resolve the
-/// name that this node advertises.
-async fn ask_for_check(
-    node: &NodeShared,
-    peer: &str,
-    request: CheckRequest,
-) -> Result<CheckReply, JoinError> {
-    let (call, deadline) = (Call::JoinCheck(Box::new(request)), runtime::now() + ADMISSION_TIMEOUT);
-    loop {
-        let peers = peers_before_admission(node, None);
-        let answer = peers.call_within(peer, &call, 10_000).await;
-        peers.close().await;
-        let reply = match answer {
-            Ok(Answer::JoinCheck(reply)) => *reply,
-            Ok(Answer::Failed(why)) => return Err(JoinError::NotReady(format!("{peer}: {why}"))),
-            Ok(other) => return Err(JoinError::NotReady(format!("{peer} answered {other:?}"))),
-            Err(error) => return Err(unreachable(peer, error)),
-        };
-        let is_unresolved = matches!(reply, CheckReply::Unreachable { why: NotReached::Unresolved(_) });
-        if !is_unresolved || runtime::now() >= deadline || node.is_stopping() {
-            return Ok(reply);
-        }
-        tracing::warn!(peer, advertise = node.advertise, "the peer cannot resolve the name of this node yet");
-    }
-}
-
-fn declared_tables() -> Result<Vec<(String, String)>, JoinError> {
-    let fingerprint = tabularaft_schema::fingerprint()
-        .map_err(|error| JoinError::Hook { hook: "boot".to_owned(), why: error.to_string() })?;
-    Ok(fingerprint.pairs().map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
-}
-
-/// Connections of a node that is not a member yet. A peer that does not belong to the given cluster refuses them.
-fn peers_before_admission(node: &NodeShared, cluster_id: Option<u128>) -> Peers {
-    Peers::new(node.transport.clone(), node.introduction(Incarnation::default(), cluster_id), None)
-}
-
-/// Whether the cluster knows this node under another id, which the node was given for a rejoin and was killed
-/// before it could use. `None`: the peer does not answer that.
-pub(crate) async fn has_other_id(node: &NodeShared, peer: &str) -> Option<bool> {
-    let peers = peers_before_admission(node, node.storage.identity().map(|identity| identity.cluster_id));
-    let call = Call::MemberId { name: node.name.clone(), address: node.advertise.clone() };
-    let answer = peers.call_within(peer, &call, 2_000).await;
-    peers.close().await;
-    match answer {
-        Ok(Answer::MemberId(id)) => Some(id.is_some()),
-        _ => None,
-    }
-}
-
-fn unreachable(peer: &str, error: PeerError) -> JoinError {
-    let peer = peer.to_owned();
-    match error {
-        PeerError::Connect(ConnectError::Refused { refusal, .. }) => JoinError::Refused { peer, refusal },
-        PeerError::Connect(source) => JoinError::NodeDown { peer, source },
-        other => JoinError::NotReady(format!("{peer}: {other}")),
-    }
 }
 
 /// The tables with records that a join would discard.
@@ -322,7 +221,9 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
     let step = "being added to the raft group";
     let added = async {
         let finish = Call::JoinFinish { node: replica.node() };
-        let added = replica.leader().call(&finish, &joining.members(), FINISH_TIMEOUT).await;
+        // The members that it began with may have left or moved since.
+        let members = [joining.members().to_vec(), super::removal_watch::other_members(replica)].concat();
+        let added = replica.leader().call(&finish, &members, FINISH_TIMEOUT).await;
         added.map(drop).map_err(|why| rolled_back(step, &why))
     };
     tokio::select! {
@@ -352,8 +253,12 @@ async fn announce_and_ask_for_vote(node: &NodeShared, replica: &Arc<Replica>, jo
 
 /// Removes the id that a failed join was given. If that fails too, the next join of the same name replaces the id.
 async fn withdraw(node: &NodeShared, joining: &Joining, id: NodeId) {
-    let leader = LeaderClient::of_joiner(peers_before_admission(node, Some(joining.welcome.cluster_id)));
-    let call = Call::Remove { node: id, options: RemoveOptions { live: true, force: false } };
+    let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
+    let call = Call::Remove {
+        node: id,
+        options: RemoveOptions { live: true, force: false },
+        reason: RemovalReason::JoinFailed,
+    };
     if let Err(why) = leader.call(&call, &joining.members(), WITHDRAWAL_TIMEOUT).await {
         tracing::info!(%why, node = id, "the id that the cluster gave this node is not removed yet");
     }
@@ -392,9 +297,9 @@ struct MemberId {
 }
 
 async fn admitted(node: &Arc<NodeShared>, joining: &Joining) -> Result<MemberId, JoinError> {
-    let leader = LeaderClient::of_joiner(peers_before_admission(node, Some(joining.welcome.cluster_id)));
+    let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
     let copies = joining.copies.clone().into_iter().collect();
-    let (name, address, may_vote) = (node.name.clone(), node.advertise.clone(), node.config.voter);
+    let (name, address, may_vote) = (node.name.clone(), node.advertise(), node.config.voter);
     let call = Call::JoinAdmit { name, address, may_vote, copies };
     let step = "being admitted";
     let admission = async {
@@ -420,7 +325,7 @@ async fn copied(
     let step = "copying the tables";
     let failed = |why: &dyn std::fmt::Display| rolled_back(step, why);
     let opened = on_disk(node, move |node| {
-        node.storage.assign_identity(cluster_id, id, &node.advertise)?;
+        node.storage.assign_identity(cluster_id, id, &node.advertise())?;
         node.storage.begin_incarnation()
     });
     let replica = node.open_replica(opened.await.map_err(|error| failed(&error))?);

@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_store::{MemberStatus, RemovalReason};
 
 use super::former_state::{Former, on_disk};
-use crate::error::{LeaveError, StartError};
+use crate::error::{MembershipError, StartError};
 use crate::membership::outcome::{RemoveOptions, Removed};
 use crate::membership::removal_watch::other_members;
-use crate::node::lifecycle::{HookFailed, Lifecycle, Reason};
+use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::rpc::leader::LeaderError;
 use crate::rpc::message::{Answer, Call};
+use crate::shutdown::hooks::HookFailed;
 
 /// How long a change of the members may take; another node may become the leader meanwhile.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,12 +25,12 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const GIVE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Leaves the cluster: the leader removes this node, which then founds a new, empty cluster of its own.
-pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), LeaveError>> {
+pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), MembershipError>> {
     Box::pin(async move {
-        let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(LeaveError::Busy) };
-        let replica = node.replica().filter(|_| !node.is_stopping()).ok_or(LeaveError::NotInCluster)?;
+        let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(MembershipError::Busy) };
+        let replica = node.replica().filter(|_| !node.is_stopping()).ok_or(MembershipError::NotInCluster)?;
         if replica.store.view().system().members.len() <= 1 {
-            return Err(LeaveError::NotInCluster);
+            return Err(MembershipError::NotInCluster);
         }
         let node = Arc::clone(node);
         let change: BoxFuture<'static, _> = Box::pin(async move {
@@ -35,14 +38,14 @@ pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), LeaveErr
             drop(cycle);
             left
         });
-        tokio::spawn(change).await.unwrap_or_else(|error| Err(LeaveError::NotDone(error.to_string())))
+        tokio::spawn(change).await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string())))
     })
 }
 
 /// Completes what it has begun, even if the caller no longer waits for it.
-async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), LeaveError> {
+async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), MembershipError> {
     let prepared = node.lifecycle.prepare(Reason::Leave).await;
-    prepared.map_err(|HookFailed { hook, why }| LeaveError::Hook { hook, why })?;
+    prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
     if let Err(error) = be_removed(node, &replica).await {
         node.lifecycle.rebooted(Reason::Leave).await;
         return Err(error);
@@ -66,20 +69,29 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), LeaveEr
             "its data could not be moved away: {error}; the cluster has taken this node out, which runs with the data \
              that it had: correct this and leave again"
         );
-        return Err(LeaveError::NotDone(why));
+        return Err(MembershipError::NotDone(why));
     }
-    let founded = bootstrap_with_retries(node).await;
+    let founded = bootstrap_with_retries(node, true).await;
+    node.formation.note_membership_change();
     node.lifecycle.rebooted(Reason::Leave).await;
-    if founded { Ok(()) } else { Err(LeaveError::NotDone("the node was stopped meanwhile".to_owned())) }
+    if founded { Ok(()) } else { Err(MembershipError::NotDone("the node was stopped meanwhile".to_owned())) }
 }
 
 /// Asks the leader to remove this node, unless that was done before.
-async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(), LeaveError> {
+pub(crate) async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(), MembershipError> {
     if node.storage.identity().is_some_and(|identity| identity.removed.is_some()) {
         return Ok(());
     }
+    match ask_own_leader(replica, &Call::BeginLeave(replica.incarnation), CHANGE_TIMEOUT).await {
+        Err(LeaderError::Removed) => return Ok(()),
+        begun => drop(begun?),
+    }
+    node.lifecycle.stop_services(Reason::Leave).await;
+    if let Err(error) = replica.set_own_status(MemberStatus::Exiting).await {
+        tracing::debug!(%error, "this node leaves without the status exiting");
+    }
     let options = RemoveOptions { live: true, force: false };
-    let call = Call::Remove { node: replica.node(), options };
+    let call = Call::Remove { node: replica.node(), options, reason: RemovalReason::Left };
     match ask_own_leader(replica, &call, CHANGE_TIMEOUT).await {
         // The leader may have died before it could answer.
         Ok(_) | Err(LeaderError::Removed) => Ok(()),
@@ -87,7 +99,8 @@ async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(), LeaveErr
     }
 }
 
-async fn bootstrap_with_retries(node: &Arc<NodeShared>) -> bool {
+/// See [`NodeShared::bootstrap`]. False: the node was stopped before it succeeded.
+pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, left: bool) -> bool {
     let bootstrap = || -> BoxFuture<'_, _> {
         Box::pin(async {
             if node.replica().is_some() {
@@ -99,7 +112,7 @@ async fn bootstrap_with_retries(node: &Arc<NodeShared>) -> bool {
                 })
                 .await?;
             }
-            node.bootstrap().await
+            node.bootstrap(left).await
         })
     };
     node.persist("founding a cluster of its own", bootstrap).await
@@ -110,13 +123,18 @@ pub(crate) fn remove_member<'a>(
     node: &'a Arc<NodeShared>,
     name: &'a NodeName,
     options: RemoveOptions,
-) -> BoxFuture<'a, Result<Removed, LeaveError>> {
+) -> BoxFuture<'a, Result<Removed, MembershipError>> {
     Box::pin(async move {
         if *name == node.name {
             return Ok(Removed::Ignored);
         }
         let (replica, id) = member(node, name)?;
-        ask_own_leader(&replica, &Call::Remove { node: id, options }, CHANGE_TIMEOUT).await?;
+        ask_own_leader(
+            &replica,
+            &Call::Remove { node: id, options, reason: RemovalReason::Operator },
+            CHANGE_TIMEOUT,
+        )
+        .await?;
         Ok(Removed::Removed)
     })
 }
@@ -126,7 +144,7 @@ pub(crate) fn let_vote<'a>(
     node: &'a Arc<NodeShared>,
     name: &'a NodeName,
     may_vote: bool,
-) -> BoxFuture<'a, Result<(), LeaveError>> {
+) -> BoxFuture<'a, Result<(), MembershipError>> {
     Box::pin(async move {
         let (replica, id) = member(node, name)?;
         ask_own_leader(&replica, &Call::MayVote { node: id, may_vote }, CHANGE_TIMEOUT).await?;
@@ -147,10 +165,10 @@ pub(crate) async fn give_vote_back(replica: &Replica) {
     }
 }
 
-fn member(node: &NodeShared, name: &NodeName) -> Result<(Arc<Replica>, NodeId), LeaveError> {
-    let replica = node.replica().ok_or(LeaveError::NotInCluster)?;
+fn member(node: &NodeShared, name: &NodeName) -> Result<(Arc<Replica>, NodeId), MembershipError> {
+    let replica = node.replica().ok_or(MembershipError::NotInCluster)?;
     let id = replica.store.view().system().member_named(name).map(|(id, _)| id);
-    let id = id.ok_or_else(|| LeaveError::NoSuchMember(name.clone()))?;
+    let id = id.ok_or_else(|| MembershipError::NoSuchMember(name.clone()))?;
     Ok((replica, id))
 }
 
@@ -158,7 +176,7 @@ async fn ask_own_leader(replica: &Replica, call: &Call, timeout: Duration) -> Re
     replica.leader().call(call, &other_members(replica), timeout).await
 }
 
-impl From<LeaderError> for LeaveError {
+impl From<LeaderError> for MembershipError {
     fn from(error: LeaderError) -> Self {
         match error {
             LeaderError::Refused(why) => Self::Refused(why),

@@ -51,6 +51,14 @@ pub(super) async fn reach(
     reached.unwrap_or(Err(why))
 }
 
+/// Answers [`Call::Reach`].
+pub(crate) async fn answer_reach(replica: &Replica, name: &NodeName, address: &str) -> Answer {
+    match reach(replica, name, address, 3 * PROBE_MS).await {
+        Ok(()) => Answer::Done,
+        Err(why) => Answer::Failed(format!("{} does not reach {name} at {address}: {why}", replica.name)),
+    }
+}
+
 /// Whether the node answers a call. A connection alone proves nothing: it stays open for a while after a power
 /// loss.
 pub(super) async fn is_alive(replica: &Replica, node: NodeId, address: &str) -> bool {
@@ -66,7 +74,7 @@ pub(super) async fn is_alive_after_retries(replica: &Replica, node: NodeId, addr
 }
 
 /// What the node with this id reports about itself, if it answers at this address.
-pub(super) async fn presence_of(replica: &Replica, node: NodeId, address: &str) -> Option<Presence> {
+pub(crate) async fn presence_of(replica: &Replica, node: NodeId, address: &str) -> Option<Presence> {
     match asked_for_presence(replica, node, address).await? {
         Answer::Presence(presence) => Some(presence).filter(|presence| presence.node == node),
         _ => None,

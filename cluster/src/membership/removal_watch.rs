@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use tabularaft_store::LogIndex;
 
-use super::discovery;
+use super::address_exchange;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::replica::reconcile::{Next, Reconcile};
@@ -49,12 +49,12 @@ impl Reconcile for RemovalWatch {
                 accept_removal(&node, Arc::downgrade(replica), peers, at).await;
             }
         }
-        discovery::next_look(replica)
+        address_exchange::next_look(replica)
     }
 }
 
 /// Handles the report that the cluster has removed this node's id. If the cluster knows the node under another id,
-/// from a rejoin that the node did not survive, the node rejoins; otherwise it becomes a removed node. Both replace
+/// from a rejoin that the node did not survive, or autoheal applies, it rejoins; else it is removed. Both replace
 /// the replica, so they run in tasks of their own. They do nothing during another membership change of this node,
 /// so [`RemovalWatch`] repeats the report.
 pub(crate) async fn accept_removal(
@@ -64,7 +64,7 @@ pub(crate) async fn accept_removal(
     at: LogIndex,
 ) {
     for peer in peers {
-        match crate::membership::has_other_id(node, &peer).await {
+        match crate::membership::may_rejoin(node, &peer).await {
             // The report does not apply any more: the node runs another replica by now, perhaps under the other id.
             _ if !node.is_run_by(&notified) => return,
             Some(true) => return node.rejoin_later(peer),

@@ -14,7 +14,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, SchemaChange};
-use tabularaft_store::MemberChange;
+use tabularaft_store::{MemberChange, RemovalReason};
 
 use super::leader_answer::{not_leader, refusal, write};
 use super::reachability::is_alive_after_retries;
@@ -30,7 +30,12 @@ use crate::write::Op;
 const NOTIFY_MS: u64 = 1_000;
 
 /// Removes a member, dead or alive, and fences its id.
-pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId, options: RemoveOptions) -> Answer {
+pub(crate) async fn remove(
+    replica: &Arc<Replica>,
+    node: NodeId,
+    options: RemoveOptions,
+    reason: RemovalReason,
+) -> Answer {
     let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
     let view = replica.store.view();
     let member = view.system().members.get(&node).cloned();
@@ -59,7 +64,7 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId, options: Remove
         return not_leader(replica);
     }
     let removed = async {
-        fence(replica, raft, node, options.force).await?;
+        fence(replica, raft, node, options.force, reason).await?;
         dismiss(replica, raft, node, member.as_ref().map(|member| member.address.clone())).await
     };
     match removed.await {
@@ -73,13 +78,21 @@ pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId, options: Remove
 
 /// The first two steps, as far as they are not done: the node loses its vote and its membership, and stays in the
 /// Raft group until [`dismiss`]. The caller holds [`Replica::membership`].
-async fn fence(replica: &Replica, raft: &RaftHandle, node: NodeId, force: bool) -> Result<(), RaftError> {
+async fn fence(
+    replica: &Replica,
+    raft: &RaftHandle,
+    node: NodeId,
+    force: bool,
+    reason: RemovalReason,
+) -> Result<(), RaftError> {
     take_vote(replica, raft, node, force).await?;
     let view = replica.store.view();
     let Some(member) = view.system().members.get(&node).cloned() else { return Ok(()) };
     drop(view);
-    let ops =
-        vec![Op::Member(MemberChange::Remove { node }), Op::Schema(SchemaChange::ForgetNode(member.name))];
+    let ops = vec![
+        Op::Member(MemberChange::Remove { node, reason }),
+        Op::Schema(SchemaChange::ForgetNode(member.name)),
+    ];
     write(replica, ops).await.map(drop).map_err(RaftError::Failed)
 }
 
@@ -114,6 +127,9 @@ impl Reconcile for MemberChanges {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let Some(raft) = replica.raft().filter(|_| replica.leads_a_majority()) else { return Next::Soon };
+        if replica.is_shutting_down() {
+            return Next::OnChange;
+        }
         // If the lock is held, a change is under way, and its caller completes it.
         let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Next::Soon };
         match complete_now(replica, raft).await {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::{Member, MemberChange, View};
+use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
 use super::leader_answer::{not_leader, refusal, write};
 use super::reachability::presence_of;
@@ -116,6 +116,52 @@ pub(crate) async fn take_vote_of_stopping(replica: &Arc<Replica>, node: NodeId) 
         Ok(()) => Answer::Done,
         Err(error) => refusal(replica, error, ""),
     }
+}
+
+/// Takes the vote of a node that leaves, and marks it as leaving, so that it gets no new one.
+pub(crate) async fn begin_leave(replica: &Arc<Replica>, of: Incarnation) -> Answer {
+    let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
+    if of.node == replica.node() {
+        return transfer_leadership(replica, raft).await;
+    }
+    let _one_at_a_time = replica.membership.lock().await;
+    if let Err(error) = take_vote(replica, raft, of.node, false).await {
+        return refusal(
+            replica,
+            error,
+            &format!("{} stays a member: ", names(replica, &BTreeSet::from([of.node]))),
+        );
+    }
+    // An incarnation that is down, or not announced yet, leaves without this status.
+    if let Err(error) =
+        replica.change_members(vec![MemberChange::Status { of, status: MemberStatus::Leaving }]).await
+    {
+        tracing::debug!(%error, "a member is not marked as leaving");
+    }
+    Answer::Done
+}
+
+/// Gives one of the `stable` learners the vote of an `absent` voter, or of one in a crowded zone, by one joint change.
+pub(crate) async fn replace_voter(
+    replica: &Replica,
+    raft: &RaftHandle,
+    absent: &BTreeSet<NodeId>,
+    stable: &BTreeSet<NodeId>,
+) -> Result<(), RaftError> {
+    let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Ok(()) };
+    let (system, group) = (Arc::clone(replica.store.view().system()), raft.membership());
+    let is_willing = |member: &Member| member.may_vote && member.status.is_active() && !member.draining;
+    let mut learners = &group.learners & stable;
+    learners.retain(|node| system.members.get(node).is_some_and(is_willing));
+    let zone = |node| system.members.get(&node).and_then(Member::zone);
+    let replaced =
+        |learners: &_| super::voters::with_replacement(&group.voters, replica.node(), absent, learners, zone);
+    if group.is_changing || replaced(&learners).is_none() {
+        return Ok(());
+    }
+    let able = able(replica, raft).await;
+    let Some(voters) = replaced(&(&learners & &able)) else { return Ok(()) };
+    propose(replica, raft, voters, &able).await
 }
 
 /// Sets whether a member may vote, for an operator.
@@ -252,7 +298,7 @@ fn candidates(
     let candidate = |(node, member): (&NodeId, &Member)| Candidate {
         node: *node,
         // The leader hands over before it loses its vote.
-        may_vote: member.may_vote || *node == replica.node(),
+        may_vote: (member.may_vote && !member.status.is_leaving()) || *node == replica.node(),
         votes: membership.voters.contains(node),
         is_able: is_able(*node),
         leads: *node == replica.node(),
@@ -277,9 +323,7 @@ async fn able(replica: &Replica, raft: &RaftHandle) -> BTreeSet<NodeId> {
     });
     let asked = asked.map(|(node, member)| async {
         let answers = *node == replica.node()
-            || presence_of(replica, *node, &member.address)
-                .await
-                .is_some_and(|presence| !presence.crash_recovering && !presence.stopping);
+            || presence_of(replica, *node, &member.address).await.is_some_and(|presence| presence.can_vote());
         let is_fit = answers
             && (membership.voters.contains(node)
                 || raft.wait_for_log_on(*node, NEWEST_ENTRY_MS).await.is_ok());

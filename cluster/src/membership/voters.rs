@@ -43,6 +43,24 @@ pub(super) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<No
     ranked.into_iter().take(number).map(|candidate| candidate.node).collect()
 }
 
+/// The voters after the best exchange of a voter for one of the learners: of an absent voter, or else of one whose
+/// zone has at least two votes more than the learner's. `None`: no exchange is an improvement.
+pub(super) fn with_replacement<'z>(
+    voters: &BTreeSet<NodeId>,
+    leader: NodeId,
+    absent: &BTreeSet<NodeId>,
+    learners: &BTreeSet<NodeId>,
+    zone: impl Fn(NodeId) -> Option<&'z str>,
+) -> Option<BTreeSet<NodeId>> {
+    let votes_in_zone = |node| voters.difference(absent).filter(|voter| zone(**voter) == zone(node)).count();
+    let coming =
+        learners.iter().copied().min_by_key(|learner| (zone(*learner).is_none(), votes_in_zone(*learner)))?;
+    let others = voters.iter().copied().filter(|voter| *voter != leader);
+    let going = others.max_by_key(|voter| (absent.contains(voter), votes_in_zone(*voter)))?;
+    let spreads = zone(coming).is_some() && votes_in_zone(going) > votes_in_zone(coming) + 1;
+    (absent.contains(&going) || spreads).then(|| voters ^ &BTreeSet::from([going, coming]))
+}
+
 /// The successive sets of voters that lead from the old ones to the new ones: directly, or by way of the union of
 /// both, which may be the only way if a voter is dead.
 ///

@@ -1,6 +1,7 @@
 //! All background tasks of an incarnation, and when each of them runs.
 //!
-//! Not here: the tasks that belong to a part of the replica and hold its queue, such as the sequencer's.
+//! Not here: the tasks that belong to a part of the replica and hold its queue, such as the sequencer's. Discovery
+//! and downing outlive the incarnations, and the builder starts them.
 
 use std::sync::{Arc, Weak};
 
@@ -10,8 +11,10 @@ use tracing::Instrument as _;
 
 use crate::error::StartError;
 use crate::indexes::IndexCompletion;
+use crate::members::autopilot::Autopilot;
+use crate::members::own_status::OwnStatus;
+use crate::membership::address_exchange::AddressExchange;
 use crate::membership::admissions::Admissions;
-use crate::membership::discovery::Discovery;
 use crate::membership::diverged_copy;
 use crate::membership::incarnation_check::IncarnationCheck;
 use crate::membership::removal_watch::RemovalWatch;
@@ -44,7 +47,7 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 18] = [
+const TASKS: [(&str, When, Run); 21] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge, replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
@@ -61,7 +64,12 @@ const TASKS: [(&str, When, Run); 18] = [
     ("incarnation check", When::HeldBack, |node, replica| run(IncarnationCheck::of_held_back(node), replica)),
     ("diverged copy", When::Member, |node, replica| diverged_copy::watch(node, replica).boxed()),
     ("deleted records", When::Member, |node, replica| run(DeletedRecords::new(node), replica)),
-    ("discovery", When::Member, |node, replica| run(Discovery::new(&node), replica)),
+    ("addresses", When::Member, |node, replica| run(AddressExchange(node), replica)),
+    ("failure detector", When::Member, |node, replica| {
+        crate::failure_detector::prober::run(node, replica).boxed()
+    }),
+    ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
+    ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_failure::watch(node, replica).boxed()),
 ];
 

@@ -2,19 +2,30 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
+use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::NodeName;
 
+use super::reason::Reason;
+use crate::discovery::autocluster;
+use crate::discovery::autocluster::AppReady;
+use crate::downing::config::DowningStrategy;
+use crate::downing::resolver;
 use crate::error::{JoinError, StartError};
+use crate::membership::join_checks::JoinCheck;
 use crate::membership::{self, LocalData};
+use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::node::handle::Node;
-use crate::node::lifecycle::{LifecycleHub, Reason};
+use crate::node::lifecycle::LifecycleHub;
 use crate::node::shared::NodeShared;
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::node::{advertise, boot_tables};
 use crate::replica::Replica;
+use crate::runtime;
+use crate::shutdown::hooks::{ShutdownHook, ShutdownPlan};
 use crate::simulation::{self, Mutation};
 use crate::transport::{Secret, TransportConfig};
 
@@ -46,6 +57,12 @@ pub struct NodeBuilder {
     pub(super) lifecycle: LifecycleHub,
     pub(super) transport: TransportConfig,
     pub(super) seams: StorageSeams,
+    pub(super) discovery: Option<Arc<dyn Discovery>>,
+    pub(super) join_checks: Vec<JoinCheck>,
+    form: Option<Form>,
+    lease: Option<Arc<dyn Lease>>,
+    shutdown_hooks: Vec<ShutdownHook>,
+    app_ready: Mutex<Option<AppReady>>,
 }
 
 impl NodeBuilder {
@@ -63,6 +80,12 @@ impl NodeBuilder {
             lifecycle: LifecycleHub::new(),
             transport: TransportConfig::default(),
             seams: StorageSeams::default(),
+            discovery: None,
+            join_checks: Vec::new(),
+            form: None,
+            lease: None,
+            shutdown_hooks: Vec::new(),
+            app_ready: Mutex::default(),
         }
     }
 
@@ -131,7 +154,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Adds a hook that runs after the replica has started again.
+    /// Adds a hook that runs when the application's services may start again: after a membership change, a drain, or
+    /// being down. It does not run while the node still drains or is down.
     pub fn rebooted<F>(mut self, name: impl Into<String>, hook: F) -> Self
     where
         F: Fn(Reason) -> BoxFuture<'static, ()> + Send + Sync + 'static,
@@ -140,8 +164,47 @@ impl NodeBuilder {
         self
     }
 
+    /// Adds a hook for drain and shutdown.
+    pub fn shutdown_hook(mut self, hook: ShutdownHook) -> Self {
+        self.shutdown_hooks.push(hook);
+        self
+    }
+
+    /// Adds a setting that each join compares.
+    pub fn join_check(mut self, check: JoinCheck) -> Self {
+        self.join_checks.push(check);
+        self
+    }
+
+    /// The application's own discovery, in place of the strategy in [`NodeConfig::discovery`].
+    pub fn discovery(mut self, discovery: impl Discovery) -> Self {
+        self.discovery = Some(Arc::new(discovery));
+        self
+    }
+
+    /// When this node forms a cluster, in place of the rule in [`NodeConfig::discovery`].
+    pub fn form(mut self, form: Form) -> Self {
+        self.form = Some(form);
+        self
+    }
+
+    /// A new node begins its discovery when `ready` has resolved, or after `app_ready_ms` of the discovery settings.
+    pub fn discover_after(self, ready: impl Future<Output = ()> + Send + 'static) -> Self {
+        *self.app_ready.lock() = Some(Box::pin(ready));
+        self
+    }
+
+    /// The lease for [`DowningStrategy::LeaseMajority`], in place of one in etcd.
+    pub fn lease(mut self, lease: impl Lease) -> Self {
+        self.lease = Some(Arc::new(lease));
+        self
+    }
+
     /// Starts the node. A new node founds a cluster of one, unless it is to join another. A restarted node
     /// continues with its data, whether its peers are reachable or not: a start never waits for a majority.
+    ///
+    /// With a discovery, or `form = never`, a new node returns at once and has no tables until it is in a cluster:
+    /// see [`Node::when_up`].
     ///
     /// # Errors
     ///
@@ -161,8 +224,15 @@ impl NodeBuilder {
         Box::pin(self.open())
     }
 
-    async fn open(self) -> Result<Node, StartError> {
+    async fn open(mut self) -> Result<Node, StartError> {
+        self.config.discovery.form = self.form.or(self.config.discovery.form);
         self.config.validate()?;
+        self.lifecycle.shutdown =
+            ShutdownPlan::new(std::mem::take(&mut self.shutdown_hooks)).map_err(StartError::Configuration)?;
+        if self.lease.is_none() && self.config.downing.strategy == DowningStrategy::LeaseMajority {
+            let no_lease = |error| StartError::Configuration(format!("lease-majority needs etcd: {error}"));
+            self.lease = Some(self.config.discovery.open_lease().map_err(no_lease)?);
+        }
         let name: NodeName = self.name.parse()?;
         if let Some(address) = &self.advertise {
             advertise::check(address)?;
@@ -189,25 +259,40 @@ impl NodeBuilder {
             inner.shutdown().await;
             return Err(error);
         }
+        self.spawn_tasks(&inner);
         starting.0 = None;
         Ok(Node { inner })
+    }
+
+    /// Starts the tasks that outlive the incarnations.
+    fn spawn_tasks(self, inner: &Arc<NodeShared>) {
+        let (mut tasks, node) = (inner.tasks.lock(), || Arc::downgrade(inner));
+        tasks.spawn(resolver::run(node(), self.lease));
+        tasks.spawn(autocluster::run(node(), self.local_data, self.app_ready.lock().take()));
+        if let Some(ms) = self.config.discovery.give_up_ms {
+            tasks.spawn(autocluster::give_up(node(), runtime::ms(ms)));
+        }
     }
 
     async fn bring_up(&self, inner: &Arc<NodeShared>) -> Result<(), StartError> {
         let known = inner.storage.identity();
         match (&known, &self.join) {
+            (None, None) if !inner.formation.forms_at_start() => {
+                inner.formation.has_served.store(false, Ordering::Relaxed);
+                Ok(())
+            }
             (None, None) if !self.config.voter => Err(StartError::Configuration(
                 "a node that founds a cluster is its first voter; `voter = false` is for nodes that join"
                     .to_owned(),
             )),
             (None, None) => {
                 inner.storage.check_nothing_retired()?;
-                inner.bootstrap().await
+                inner.bootstrap(false).await
             }
             (None, Some(peer)) => self.join_now(inner, peer).await,
             // The process ended while it founded its cluster.
             (Some(identity), join) if identity.founding && !simulation::has(Mutation::FoundingGivenUp) => {
-                inner.bootstrap().await?;
+                inner.bootstrap(false).await?;
                 match join {
                     Some(peer) => self.join_now(inner, peer).await,
                     None => Ok(()),

@@ -1,8 +1,16 @@
 //! The settings of a node.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tabularaft_discovery::{DiscoveryConfig, Strategy};
+use tabularaft_store::Labels;
+
+use crate::downing::config::DowningConfig;
 use crate::error::StartError;
+use crate::failure_detector::config::FailureDetectorConfig;
+use crate::members::config::{MembershipConfig, check_labels, check_roles};
+use crate::text::in_range;
 
 /// Settings of a node, all with defaults. Times in milliseconds, sizes in bytes.
 ///
@@ -52,6 +60,21 @@ pub struct NodeConfig {
     pub transaction_records_max: u32,
     /// How many bytes of keys and records a transaction may hold. Default 4 MiB, range 1 KiB to 8 MiB.
     pub transaction_bytes_max: u32,
+    /// What the application uses this node for. At most 16. A role, a zone and a version have 1 to 64 bytes, without
+    /// spaces and commas. Default: none.
+    pub roles: BTreeSet<String>,
+    /// The failure domain of this node. The leader spreads the voters over the zones. Default: none.
+    pub zone: Option<String>,
+    /// The version of the application, for other members to see. Default: none.
+    pub app_version: Option<String>,
+    /// How this node finds the others, and when it forms a cluster.
+    pub discovery: DiscoveryConfig,
+    /// When members are up, and what the leader does about them.
+    pub membership: MembershipConfig,
+    /// When a member is unreachable.
+    pub failure_detector: FailureDetectorConfig,
+    /// Whose services go on during a partition.
+    pub downing: DowningConfig,
 }
 
 impl Default for NodeConfig {
@@ -72,6 +95,13 @@ impl Default for NodeConfig {
             transaction_attempts_max: 64,
             transaction_records_max: 50_000,
             transaction_bytes_max: 4 * 1024 * 1024,
+            roles: BTreeSet::new(),
+            zone: None,
+            app_version: None,
+            discovery: DiscoveryConfig::default(),
+            membership: MembershipConfig::default(),
+            failure_detector: FailureDetectorConfig::default(),
+            downing: DowningConfig::default(),
         }
     }
 }
@@ -86,48 +116,56 @@ impl NodeConfig {
     ///
     /// Names the setting, its value and what it must be.
     pub fn validate(&self) -> Result<(), StartError> {
-        let refuse = |message: String| Err(StartError::Configuration(message));
+        self.check().map_err(StartError::Configuration)
+    }
+
+    fn check(&self) -> Result<(), String> {
         if self.cluster_name.is_empty() || self.cluster_name.len() > 128 {
-            return refuse(format!(
-                "cluster_name has {} bytes, it must have 1 to 128",
-                self.cluster_name.len()
-            ));
+            return Err(format!("cluster_name has {} bytes, it must have 1 to 128", self.cluster_name.len()));
         }
         in_range("voters_max", self.voters_max, 1, 9)?;
         if self.heartbeat_ms == 0 || self.election_ms < self.heartbeat_ms.saturating_mul(3) {
-            return refuse(format!(
+            return Err(format!(
                 "election_ms is {}, it must be at least 3 × heartbeat_ms ({})",
                 self.election_ms, self.heartbeat_ms
             ));
         }
         in_range("record_bytes_max", self.record_bytes_max, 1, RECORD_BYTES_LIMIT)?;
         if self.transaction_attempts_max == 0 {
-            return refuse("transaction_attempts_max is 0, it must be at least 1".to_owned());
+            return Err("transaction_attempts_max is 0, it must be at least 1".to_owned());
         }
         in_range("transaction_records_max", self.transaction_records_max, 1, 1_000_000)?;
         in_range("transaction_bytes_max", self.transaction_bytes_max, 1024, RECORD_BYTES_LIMIT)?;
         if self.owner_grace_ms < self.election_ms {
-            return refuse(format!(
+            return Err(format!(
                 "owner_grace_ms is {}, it must be at least election_ms ({})",
                 self.owner_grace_ms, self.election_ms
             ));
         }
         in_range("history_bytes", self.history_bytes, 0, 16 * 1024 * 1024 * 1024)?;
         if self.checkpoint_bytes < 64 * 1024 {
-            return refuse(format!(
-                "checkpoint_bytes is {}, it must be at least 65536",
-                self.checkpoint_bytes
-            ));
+            return Err(format!("checkpoint_bytes is {}, it must be at least 65536", self.checkpoint_bytes));
         }
-        Ok(())
+        check_roles(&self.roles)?;
+        check_labels("zone", &self.zone)?;
+        check_labels("app_version", &self.app_version)?;
+        self.discovery.validate().map_err(|error| error.0)?;
+        self.membership.validate(self.election_ms)?;
+        self.failure_detector.validate()?;
+        self.downing.validate()
     }
 
-    /// The settings that all nodes of a cluster must share, as the configuration check at join compares them.
-    pub(crate) fn shared(&self) -> Vec<(String, String)> {
-        vec![
-            ("record_bytes_max".to_owned(), self.record_bytes_max.to_string()),
-            ("voters_max".to_owned(), self.voters_max.to_string()),
-        ]
+    pub(crate) fn labels(&self) -> Labels {
+        Labels { roles: self.roles.clone(), zone: self.zone.clone(), app_version: self.app_version.clone() }
+    }
+
+    pub(crate) fn is_singleton(&self) -> bool {
+        self.discovery.strategy == Strategy::Singleton
+    }
+
+    /// The default leaves a node its whole grace period: its next incarnation does not own the records of this one.
+    pub(crate) fn down_after_ms(&self) -> u64 {
+        self.membership.down_after_ms.unwrap_or(self.owner_grace_ms.saturating_mul(2).max(120_000))
     }
 
     pub(crate) fn write_timeout(&self) -> Duration {
@@ -135,16 +173,38 @@ impl NodeConfig {
     }
 }
 
-fn in_range<T: Ord + std::fmt::Display>(name: &str, value: T, min: T, max: T) -> Result<(), StartError> {
-    if value < min || value > max {
-        return Err(StartError::Configuration(format!("{name} is {value}, it must be {min} to {max}")));
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// AK-8, EK-49
+    #[test]
+    fn the_defaults_remove_and_stop_nothing_and_times_are_checked_at_their_limits() {
+        let NodeConfig { discovery, membership, downing, .. } = NodeConfig::default();
+        assert_eq!(
+            (discovery.strategy, discovery.give_up_ms, membership.autoclean_ms),
+            (Strategy::Manual, None, None)
+        );
+        assert_eq!(
+            (downing.on_down, downing.down_all_when_unstable_ms),
+            (crate::downing::config::OnDown::Rejoin, None)
+        );
+        for (table, key, good, bad) in [
+            ("membership", "autoclean_ms", 1_200, 1_199),
+            ("membership", "down_after_ms", 1_200, 1_199),
+            ("failure_detector", "interval_ms", 10, 9),
+            ("failure_detector", "acceptable_pause_ms", 3_600_000, 3_600_001),
+            ("failure_detector", "phi_threshold", 16, 17),
+        ] {
+            let with = |value: u64| {
+                serde_json::from_value::<NodeConfig>(serde_json::json!({ table: { key: value } }))
+                    .unwrap()
+                    .check()
+            };
+            with(good).unwrap();
+            assert!(with(bad).unwrap_err().contains(key));
+        }
+    }
 
     #[test]
     fn the_defaults_are_valid() {

@@ -9,11 +9,12 @@ use tabularaft_schema::{CopyMode, NodeName, Record, SchemaChange, TableDef, Tabl
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
-use crate::error::{JoinError, LeaveError, NotReady, ReadError, TableError, WriteError};
+use super::reason::Reason;
+use crate::error::{JoinError, MembershipError, NotReady, ReadError, TableError, WriteError};
 use crate::membership::outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::{self, LocalData};
 use crate::node::builder::NodeBuilder;
-use crate::node::lifecycle::{Lifecycle, Reason};
+use crate::node::lifecycle::Lifecycle;
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
 use crate::runtime;
@@ -174,6 +175,7 @@ impl Node {
     ///
     /// As [`Node::join`].
     pub async fn join_with(&self, peer: &str, local_data: LocalData) -> Result<Joined, JoinError> {
+        let _suspended = self.inner.formation.suspend().await;
         membership::join(&self.inner, peer, local_data, Reason::Join).await
     }
 
@@ -181,12 +183,12 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`LeaveError`].
+    /// See [`MembershipError`].
     ///
     /// # Cancel safety
     ///
     /// Once polled, it completes in the background, as [`Node::join`].
-    pub async fn leave(&self) -> Result<(), LeaveError> {
+    pub async fn leave(&self) -> Result<(), MembershipError> {
         membership::leave(&self.inner).await
     }
 
@@ -195,12 +197,12 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`LeaveError`].
+    /// See [`MembershipError`].
     ///
     /// # Cancel safety
     ///
     /// The removal may or may not happen after the future was dropped; the same call may be made again.
-    pub async fn remove(&self, name: &NodeName, options: RemoveOptions) -> Result<Removed, LeaveError> {
+    pub async fn remove(&self, name: &NodeName, options: RemoveOptions) -> Result<Removed, MembershipError> {
         membership::remove_member(&self.inner, name, options).await
     }
 
@@ -209,12 +211,12 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`LeaveError`].
+    /// See [`MembershipError`].
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn promote(&self, name: &NodeName) -> Result<(), LeaveError> {
+    pub async fn promote(&self, name: &NodeName) -> Result<(), MembershipError> {
         membership::let_vote(&self.inner, name, true).await
     }
 
@@ -222,12 +224,12 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`LeaveError`].
+    /// See [`MembershipError`].
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn demote(&self, name: &NodeName) -> Result<(), LeaveError> {
+    pub async fn demote(&self, name: &NodeName) -> Result<(), MembershipError> {
         membership::let_vote(&self.inner, name, false).await
     }
 

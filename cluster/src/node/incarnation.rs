@@ -8,6 +8,7 @@
 //! ```
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
@@ -42,7 +43,7 @@ impl NodeShared {
         Replica::open(ReplicaParts {
             name: self.name.clone(),
             incarnation: opened.incarnation,
-            advertise: self.advertise.clone(),
+            advertise: self.advertise(),
             config: self.config.clone(),
             store: opened.store,
             log: opened.log,
@@ -110,27 +111,32 @@ impl NodeShared {
     pub(crate) fn start_member_tasks(self: &Arc<Self>, replica: &Arc<Replica>) {
         // The replica holds the retained tables itself by now.
         self.storage.retain(None);
+        self.formation.has_served.store(true, Ordering::Relaxed);
         self.spawn_tasks(replica, &[When::Member]);
     }
 
     /// Founds a cluster of one, with the tables of the modules' boot hooks. An interrupted founding is completed:
-    /// each step may be repeated.
-    pub(crate) async fn bootstrap(self: &Arc<Self>) -> Result<(), StartError> {
-        let cluster_id = self.storage.begin_founding(FIRST_NODE, &self.advertise)?;
+    /// each step may be repeated. `left`: the node has just left another cluster.
+    pub(crate) async fn bootstrap(self: &Arc<Self>, left: bool) -> Result<(), StartError> {
+        let cluster_id = self.storage.begin_founding(FIRST_NODE, &self.advertise(), left)?;
         let replica = self.start_replica(None).await?;
         let failed =
             |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
         let Some(raft) = replica.raft() else { return Err(failed(&"raft did not start")) };
         if replica.last_position().is_none() {
-            let peer = Peer { name: self.name.clone(), address: self.advertise.clone() };
+            let peer = Peer { name: self.name.clone(), address: self.advertise() };
             raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
         }
         let founding = [
-            MemberChange::Found { cluster_id, cluster_name: self.config.cluster_name.clone() },
+            MemberChange::Found {
+                cluster_id,
+                cluster_name: self.config.cluster_name.clone(),
+                formed_at_unix_ms: runtime::unix_ms(),
+            },
             MemberChange::Admit {
                 node: FIRST_NODE,
                 name: self.name.clone(),
-                address: self.advertise.clone(),
+                address: self.advertise(),
                 may_vote: true,
             },
         ];

@@ -8,26 +8,13 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, watch};
 
+use super::reason::Reason;
 use crate::events::AnyRecord;
+use crate::mutex::Mutex;
 use crate::progress::Progress;
-use crate::runtime;
-use crate::text::duration_text;
-
-/// Why a node is about to stop its replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Reason {
-    /// It joins a cluster.
-    Join,
-    /// It leaves its cluster, or was removed from it.
-    Leave,
-    /// It rejoins its cluster under a new node id, as after a crash of its machine.
-    Rejoin,
-    /// The process ends.
-    Shutdown,
-}
+use crate::shutdown::hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};
 
 /// One step of a node's lifecycle, in the order in which the steps happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,6 +77,13 @@ pub enum Lifecycle {
         /// Where the other one is.
         at: String,
     },
+    /// The application's services on this node must end: see [`DowningConfig`](crate::DowningConfig). Its hooks run next.
+    Down {
+        /// One sentence.
+        why: String,
+    },
+    /// The node is no longer down.
+    Resumed,
 }
 
 /// Hooks that run before the replica stops: the first error stops the change, and nothing was touched.
@@ -107,17 +101,32 @@ pub(crate) struct LifecycleHub {
     pub(super) prepare: Vec<(String, PrepareHook)>,
     pub(super) reboot: Vec<(String, RebootHook)>,
     events: broadcast::Sender<Lifecycle>,
+    pub(crate) shutdown: ShutdownPlan,
+    services: Arc<Mutex<Services>>,
+    /// True while reboot hooks run.
+    pub(crate) is_rebooting: watch::Sender<bool>,
 }
 
-/// A prepare hook that objected or took too long.
-pub(crate) struct HookFailed {
-    pub(crate) hook: String,
-    pub(crate) why: String,
+/// The state of the application's services.
+#[derive(Default)]
+struct Services {
+    draining: bool,
+    /// Why the node is down.
+    down: Option<String>,
+    /// The first phases of the shutdown hooks have run, and the reboot hooks have not since.
+    are_stopped: bool,
 }
 
 impl LifecycleHub {
     pub(crate) fn new() -> Self {
-        Self { prepare: Vec::new(), reboot: Vec::new(), events: broadcast::channel(EVENTS_KEPT).0 }
+        Self {
+            prepare: Vec::new(),
+            reboot: Vec::new(),
+            events: broadcast::channel(EVENTS_KEPT).0,
+            shutdown: ShutdownPlan::default(),
+            services: Arc::default(),
+            is_rebooting: watch::Sender::new(false),
+        }
     }
 
     pub(crate) fn subscribe(&self) -> broadcast::Receiver<Lifecycle> {
@@ -127,6 +136,7 @@ impl LifecycleHub {
     pub(crate) fn emit(&self, event: Lifecycle) {
         match &event {
             Lifecycle::Copying { .. } => {}
+            Lifecycle::Down { why } => tracing::warn!(why, "this node is down"),
             Lifecycle::OwnedRecordsDeleted { records, all_named } => {
                 tracing::warn!(
                     records = records.len(),
@@ -143,22 +153,73 @@ impl LifecycleHub {
     pub(crate) async fn prepare(&self, reason: Reason) -> Result<(), HookFailed> {
         self.emit(Lifecycle::Preparing(reason));
         for (name, hook) in &self.prepare {
-            let outcome = runtime::within(HOOK_TIMEOUT, hook(reason)).await;
-            let why = match outcome {
-                Some(Ok(())) => continue,
-                Some(Err(why)) => why,
-                None => format!("it did not end within {}", duration_text(HOOK_TIMEOUT)),
-            };
-            return Err(HookFailed { hook: name.clone(), why });
+            let ended = run_hook(HOOK_TIMEOUT, async { hook(reason).await }).await.and_then(|ended| ended);
+            ended.map_err(|why| HookFailed { hook: name.clone(), why })?;
         }
         Ok(())
     }
 
+    /// Runs the prepare hooks for a change that they cannot stop.
+    pub(crate) async fn prepare_regardless(&self, reason: Reason) {
+        if let Err(HookFailed { hook, why }) = self.prepare(reason).await {
+            tracing::warn!(hook, why, ?reason, "a prepare hook objects to a change, which continues");
+        }
+    }
+
+    /// Runs the first three phases of the shutdown hooks, unless they have run.
+    pub(crate) async fn stop_services(&self, reason: Reason) -> Vec<HookFailed> {
+        if std::mem::replace(&mut self.services.lock().are_stopped, true) {
+            return Vec::new();
+        }
+        let failed = self.shutdown.run(..=ShutdownPhase::HandOver, reason).await;
+        // The reboot hooks follow later. A leave and a shutdown run the prepare hooks themselves.
+        if matches!(reason, Reason::Drain | Reason::Down) {
+            self.prepare_regardless(reason).await;
+        }
+        failed
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        self.services.lock().draining
+    }
+
+    /// Returns whether that is a change.
+    pub(crate) fn set_draining(&self, draining: bool) -> bool {
+        std::mem::replace(&mut self.services.lock().draining, draining) != draining
+    }
+
+    pub(crate) fn why_down(&self) -> Option<String> {
+        self.services.lock().down.clone()
+    }
+
+    pub(crate) fn is_down(&self) -> bool {
+        self.why_down().is_some()
+    }
+
+    pub(crate) async fn down(&self, why: String) {
+        self.services.lock().down = Some(why.clone());
+        self.emit(Lifecycle::Down { why });
+        self.stop_services(Reason::Down).await;
+    }
+
+    pub(crate) async fn resume(&self) {
+        self.services.lock().down = None;
+        self.emit(Lifecycle::Resumed);
+        self.rebooted(Reason::Down).await;
+    }
+
+    /// Runs the reboot hooks. They start the application's services, so they wait while the node drains or is down.
     pub(crate) async fn rebooted(&self, reason: Reason) {
+        if self.is_draining() || self.is_down() {
+            return;
+        }
+        self.services.lock().are_stopped = false;
         for (name, hook) in &self.reboot {
-            if runtime::within(HOOK_TIMEOUT, hook(reason)).await.is_none() {
-                tracing::warn!(hook = %name, "a reboot hook did not end in time");
+            self.is_rebooting.send_replace(true);
+            if let Err(why) = run_hook(HOOK_TIMEOUT, async { hook(reason).await }).await {
+                tracing::warn!(hook = %name, why, "a reboot hook has failed");
             }
         }
+        self.is_rebooting.send_replace(false);
     }
 }

@@ -1,5 +1,6 @@
 //! The listener of a node: which peers may connect, and what serves each connection.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
@@ -7,7 +8,10 @@ use tabularaft_schema::NodeName;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::copy::BulkSession;
+use crate::discovery::state::Formation;
 use crate::error::StartError;
+use crate::failure_detector::reachability::ReachabilityHub;
+use crate::membership::join_checks::JoinChecks;
 use crate::mutex::Mutex;
 use crate::node::advertise::to_advertise;
 use crate::node::builder::NodeBuilder;
@@ -29,8 +33,13 @@ impl NodeShared {
         name: NodeName,
         storage: NodeStorage,
     ) -> Result<Arc<Self>, StartError> {
+        let NodeBuilder { config, discovery, join, transport, .. } = builder;
+        let formation = Formation::new(&name, config, discovery.clone(), join.is_some())
+            .map_err(StartError::Configuration)?;
+        let join_checks = JoinChecks::new(config, transport.secret.as_deref(), &builder.join_checks)
+            .map_err(StartError::Configuration)?;
         let admission = Arc::new(PeerAdmission::default());
-        let transport = builder.transport.clone();
+        let transport = transport.clone();
         let listener =
             Listener::bind(&builder.listen, transport.clone(), admission.clone(), admission.clone()).await?;
         let listen_address = listener.local_addr();
@@ -40,7 +49,14 @@ impl NodeShared {
             config: builder.config.clone(),
             transport,
             listen_address,
-            advertise,
+            advertise: Mutex::new(advertise),
+            formation,
+            join_checks,
+            reachability: ReachabilityHub::new(),
+            downing_wake: Arc::default(),
+            holds_lease: AtomicBool::new(false),
+            stopped: watch::Sender::new(None),
+            tasks: Mutex::default(),
             hint: builder.join.clone(),
             storage,
             lifecycle: builder.lifecycle.clone(),
@@ -144,7 +160,7 @@ impl Service for PeerAdmission {
                 Box::new(RaftSession::open(faults, raft))
             }
             Lane::Bulk => Box::new(BulkSession::open(replica)),
-            Lane::Calls => Box::new(CallsSession::open(node, peer, faults)),
+            Lane::Calls | Lane::Probes => Box::new(CallsSession::open(node, peer, faults)),
         }
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod lifecycle;
 mod listen;
 pub(crate) mod not_member;
 pub(crate) mod readiness;
+pub(crate) mod reason;
 pub(crate) mod restart;
 pub(crate) mod shared;
 pub(crate) mod storage;

@@ -8,9 +8,10 @@ use futures::future::BoxFuture;
 use tabularaft_store::LogIndex;
 use tokio::sync::MutexGuard;
 
+use super::reason::Reason;
 use crate::error::JoinError;
 use crate::membership::{self, LocalData};
-use crate::node::lifecycle::{Lifecycle, Reason};
+use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::rpc::message::IncarnationStatus;
@@ -80,6 +81,7 @@ impl NodeShared {
         let Some(_cycle) = self.lock_membership(&notified).await else { return };
         self.storage.mark_removed(format!("removed from the cluster at log index {at}"));
         self.lifecycle.emit(Lifecycle::Removed { at });
+        self.formation.note_membership_change();
         self.run_again().await;
     }
 

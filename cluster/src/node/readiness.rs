@@ -37,7 +37,7 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
                 Some(replica) => {
                     (not_loaded(replica, tables), reason(node, replica).await, presence(replica).await)
                 }
-                None => (Vec::new(), Some("this node is restarting".to_owned()), VoterCount::default()),
+                None => (Vec::new(), Some(node.why_no_replica()), VoterCount::default()),
             };
             let why = why.unwrap_or_else(|| "tables are still being loaded".to_owned());
             let VoterCount { need, have, missing } = presence;
@@ -95,6 +95,9 @@ fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
         );
     }
     let Some(raft) = replica.raft() else {
+        if !replica.crash_state.began_after_crash() {
+            return Some("this node is starting, and does not vote yet".to_owned());
+        }
         return Some(
             "this machine crashed or its disk failed, and the node does not vote until it has reached its peers"
                 .to_owned(),

@@ -1,5 +1,4 @@
-//! Stops a node for good, and runs its replica again after a change of its membership. No failure leaves a running
-//! node without a replica.
+//! Runs a node's replica again after a change of its membership. No failure leaves a running node without one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 
 use crate::error::StartError;
-use crate::membership;
-use crate::node::lifecycle::{Lifecycle, Reason};
+use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;
@@ -18,42 +16,6 @@ const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_secs(10);
 
 impl NodeShared {
-    /// Stops the node for good, in a task of its own: dropping the caller's future does not leave it half stopped.
-    pub(crate) fn shutdown(self: &Arc<Self>) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            self.stopping.send_replace(true);
-            let node = Arc::clone(self);
-            let stop: BoxFuture<'static, ()> = Box::pin(async move { node.stop().await });
-            if let Err(error) = tokio::spawn(stop).await {
-                tracing::error!(%error, "the node did not stop in order");
-            }
-        })
-    }
-
-    async fn stop(&self) {
-        let _cycle = self.cycle.lock().await;
-        if self.replica().is_some() {
-            if let Err(failed) = self.lifecycle.prepare(Reason::Shutdown).await {
-                tracing::warn!(
-                    hook = failed.hook,
-                    why = failed.why,
-                    "a prepare hook objects to the shutdown, which continues"
-                );
-            }
-            if self.storage.is_diskless()
-                && let Some(replica) = self.replica()
-            {
-                membership::give_vote_back(&replica).await;
-            }
-            self.stop_replica().await;
-        }
-        let listener = self.listener.lock().take();
-        if let Some(listener) = listener {
-            listener.shutdown().await;
-        }
-        self.storage.close();
-    }
-
     /// Whether the node was stopped for good, or is about to be.
     pub(crate) fn is_stopping(&self) -> bool {
         *self.stopping.borrow()

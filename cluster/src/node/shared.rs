@@ -1,20 +1,28 @@
 //! What all handles on a node share.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
+use tabularaft_discovery::LocalNode;
 use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
-use tokio::sync::{Mutex as AsyncMutex, watch};
+use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+use tokio::task::JoinSet;
 
+use super::reason::StopCause;
+use crate::discovery::state::Formation;
+use crate::error::MembershipError;
+use crate::failure_detector::reachability::ReachabilityHub;
+use crate::membership::join_checks::JoinChecks;
 use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
 use crate::replica::Replica;
-use crate::rpc::client::Introduction;
+use crate::rpc::client::{Introduction, Peers};
 use crate::runtime;
 use crate::transaction::TypeCheckCache;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
@@ -28,7 +36,8 @@ pub(crate) struct NodeShared {
     pub(crate) config: NodeConfig,
     pub(crate) transport: TransportConfig,
     pub(crate) listen_address: SocketAddr,
-    pub(crate) advertise: String,
+    /// The address for the next incarnation, and so for the present one unless it is about to end.
+    pub(crate) advertise: Mutex<String>,
     /// An address at which a member may be, if one was configured.
     pub(crate) hint: Option<String>,
     pub(crate) storage: NodeStorage,
@@ -37,11 +46,21 @@ pub(crate) struct NodeShared {
     pub(crate) cycle: Arc<AsyncMutex<()>>,
     /// True from the moment at which the node is to stop for good.
     pub(crate) stopping: watch::Sender<bool>,
+    pub(crate) stopped: watch::Sender<Option<StopCause>>,
+    /// The tasks that outlive the incarnations.
+    pub(crate) tasks: Mutex<JoinSet<()>>,
+    pub(crate) formation: Formation,
+    pub(crate) join_checks: JoinChecks,
+    pub(crate) reachability: ReachabilityHub,
+    /// Notified when the reachability or the own status has changed.
+    pub(crate) downing_wake: Arc<Notify>,
+    /// Whether this node's side of the present partition has the lease of `lease-majority`.
+    pub(crate) holds_lease: AtomicBool,
     pub(super) rejoins: Mutex<Rejoins>,
     pub(crate) admin: crate::admin::AdminState,
     pub(crate) type_checks: TypeCheckCache,
     pub(crate) replica: ArcSwapOption<Replica>,
-    pub(super) listener: Mutex<Option<Listener>>,
+    pub(crate) listener: Mutex<Option<Listener>>,
 }
 
 /// The attempts of a node to rejoin under a new id.
@@ -81,9 +100,51 @@ impl NodeShared {
                 name: Some(self.name.clone()),
                 node_id: incarnation.node,
                 incarnation,
-                advertise: self.advertise.clone(),
+                advertise: self.advertise(),
             },
         }
+    }
+
+    /// Connections of a node that is not a member yet. A peer that does not belong to the given cluster refuses them.
+    pub(crate) fn peers_without_id(&self, cluster_id: Option<u128>) -> Peers {
+        Peers::new(self.transport.clone(), self.introduction(Incarnation::default(), cluster_id), None)
+    }
+
+    pub(crate) fn advertise(&self) -> String {
+        self.advertise.lock().clone()
+    }
+
+    /// This node, for a discovery or a lease.
+    pub(crate) fn local_node(&self) -> LocalNode {
+        LocalNode {
+            cluster_name: self.config.cluster_name.clone(),
+            name: self.name.to_string(),
+            address: self.advertise(),
+            key: crate::transport::derived_key(self.transport.secret.as_deref(), "discovery"),
+        }
+    }
+
+    /// Whether this node was removed, or has left and is still alone.
+    pub(crate) fn has_left(&self) -> bool {
+        self.storage.identity().is_some_and(|identity| identity.removed.is_some() || identity.left)
+    }
+
+    /// Whether this node waits for its first cluster.
+    pub(crate) fn is_unformed(&self) -> bool {
+        self.replica().is_none() && !self.formation.has_served.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn why_no_replica(&self) -> String {
+        if self.is_unformed() {
+            self.formation.why_no_cluster()
+        } else {
+            "this node is restarting; try again".to_owned()
+        }
+    }
+
+    /// The current replica, for a change of the members.
+    pub(crate) fn member_replica(&self) -> Result<Arc<Replica>, MembershipError> {
+        self.replica().ok_or_else(|| MembershipError::Refused(self.why_no_replica()))
     }
 
     pub(crate) fn set_replica(&self, replica: Option<Arc<Replica>>) {

@@ -14,10 +14,10 @@ use tabularaft_store::{
 };
 use tokio::sync::watch;
 
+use super::reason::Reason;
 use crate::error::StartError;
 use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
-use crate::node::lifecycle::Reason;
 use crate::replica::Replica;
 use crate::runtime;
 use crate::simulation::{self, Mutation};
@@ -138,6 +138,16 @@ impl NodeStorage {
         }
     }
 
+    /// Whether the node has never been in a cluster.
+    pub(crate) fn is_new(&self) -> bool {
+        self.identity().is_none() && self.check_nothing_retired().is_ok()
+    }
+
+    /// Notes that this incarnation has synced its log, and syncs every further entry.
+    pub(crate) fn note_all_synced(&self, incarnation: Incarnation) -> Result<(), IdentityError> {
+        self.try_change(|identity| identity.all_synced = identity.incarnation() == incarnation)
+    }
+
     /// Makes the identity of a node that joins a cluster.
     pub(crate) fn assign_identity(
         &self,
@@ -145,16 +155,23 @@ impl NodeStorage {
         node: NodeId,
         advertise: &str,
     ) -> Result<(), StartError> {
-        self.make_identity(cluster_id, node, advertise, false)
+        self.make_identity(cluster_id, node, advertise, |_| {})
     }
 
     /// Makes the identity of a node that founds a cluster, unless an earlier start did. Returns the cluster's id.
-    pub(crate) fn begin_founding(&self, node: NodeId, advertise: &str) -> Result<u128, StartError> {
+    pub(crate) fn begin_founding(
+        &self,
+        node: NodeId,
+        advertise: &str,
+        left: bool,
+    ) -> Result<u128, StartError> {
         if let Some(begun) = self.identity().filter(|identity| identity.founding) {
             return Ok(begun.cluster_id);
         }
         let cluster_id = runtime::random_u128();
-        self.make_identity(cluster_id, node, advertise, true)?;
+        self.make_identity(cluster_id, node, advertise, |identity| {
+            (identity.founding, identity.left) = (true, left)
+        })?;
         Ok(cluster_id)
     }
 
@@ -172,10 +189,10 @@ impl NodeStorage {
         cluster_id: u128,
         node: NodeId,
         advertise: &str,
-        founding: bool,
+        complete: impl FnOnce(&mut Identity),
     ) -> Result<(), StartError> {
         let mut identity = Identity::new(&self.config.cluster_name, cluster_id, self.name.clone(), node);
-        identity.founding = founding;
+        complete(&mut identity);
         identity.advertise = Some(advertise.to_owned());
         identity.boot_id.clone_from(&self.boot_id);
         if let Some(dir) = self.dir() {
@@ -191,6 +208,7 @@ impl NodeStorage {
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         let dir = self.dir();
         let machine_crashed = dir.is_some() && identity.start > 0 && identity.machine_crashed(&self.boot_id);
+        let lost_nothing = machine_crashed && identity.all_synced && !identity.crash_pending;
         match &dir {
             Some(dir) => identity.begin_incarnation(dir, &self.boot_id, runtime::nonce())?,
             None => count_start(identity),
@@ -226,7 +244,10 @@ impl NodeStorage {
             on_change: Some(Arc::new(move || changed.send_replace(()))),
             ..StoreOptions::new(self.name.clone())
         })?;
-        let may_have_forgotten = machine_crashed && !identity.founding;
+        if let Some(dir) = dir.filter(|_| lost_nothing) {
+            identity.clear_crash(&dir)?;
+        }
+        let may_have_forgotten = machine_crashed && !identity.founding && !lost_nothing;
         #[cfg(any(test, feature = "test-hooks"))]
         let may_have_forgotten = may_have_forgotten && !self.seams.forget_crashes;
         let incarnation = identity.incarnation();
@@ -313,6 +334,11 @@ impl NodeStorage {
         });
     }
 
+    /// Notes that other nodes have joined the cluster that this one founded when it left.
+    pub(crate) fn clear_left(&self) {
+        self.change(|identity| identity.left = false);
+    }
+
     pub(crate) fn mark_removed(&self, reason: String) {
         let removal = Removal { at_unix_ms: runtime::unix_ms(), reason };
         self.change(|identity| identity.removed = Some(removal));
@@ -349,7 +375,7 @@ impl NodeStorage {
         let retire = |dir: Arc<DataDir>| match reason {
             Reason::Rejoin => dir.retire_but_local_tables("rejoin"),
             Reason::Leave => dir.retire("leave"),
-            Reason::Join | Reason::Shutdown => dir.retire("join"),
+            _ => dir.retire("join"),
         };
         let retired = self.dir().map(retire).transpose()?;
         *self.identity.lock() = None;

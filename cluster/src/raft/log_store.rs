@@ -73,6 +73,11 @@ pub(crate) async fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> io::
     written(|done| log.save_vote(vote.into(), done)).await
 }
 
+/// Waits for [`RaftLog::sync_every_entry`].
+pub(crate) async fn sync_every_entry(log: &RaftLog) -> io::Result<()> {
+    written(|done| log.sync_every_entry(done)).await
+}
+
 pub(super) fn saved_vote(log: &RaftLog) -> io::Result<Option<Vote>> {
     log.vote().map(|bytes| codec::decode(&bytes)).transpose()
 }

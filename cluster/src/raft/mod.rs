@@ -30,7 +30,7 @@ pub(crate) use force_single_voter::force;
 pub(crate) use handle::{Proposal, ProposalOutcome, RaftError, RaftHandle};
 pub(crate) use hearing::Hearing;
 pub(crate) use leadership::Leadership;
-pub(crate) use log_store::vote_only_after;
+pub(crate) use log_store::{sync_every_entry, vote_only_after};
 pub(crate) use offline_apply::{StoredVoters, replay, voters_of};
 pub(crate) use server::RaftSession;
 pub(crate) use snapshot::Offering;

@@ -96,8 +96,21 @@ impl Link {
         self.network.peers.address_of(self.target).unwrap_or_else(|| self.address.clone())
     }
 
+    async fn moved_from(&self, address: &str) {
+        let mut learned = self.network.peers.learned();
+        while self.address() == address && learned.changed().await.is_ok() {}
+    }
+
     async fn connection(&self, lane: Lane) -> Rpc<Connection> {
-        let connected = self.network.peers.connect(&self.address(), lane, Some(self.target)).await;
+        let address = self.address();
+        let connected = tokio::select! {
+            // Both arms are cancel-safe. A dial to an address that is gone ends only by its timeout.
+            biased;
+            connected = self.network.peers.connect(&address, lane, Some(self.target)) => connected,
+            () = self.moved_from(&address) => {
+                return Err(RPCError::Unreachable(Unreachable::from_string("the peer has moved")));
+            }
+        };
         let connection = connected.map_err(|error| unreachable(&error))?;
         if !self.network.peers.is_current(connection.peer()) {
             // Neither its vote nor its acknowledgement counts.

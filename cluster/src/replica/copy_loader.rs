@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use tabularaft_schema::{CopyMode, TableDef, TableId};
-use tabularaft_store::{CopyState, LogIndex};
+use tabularaft_schema::{CopyMode, NodeId, TableDef, TableId};
+use tabularaft_store::{CopyState, LogIndex, MemberStatus};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
@@ -102,18 +102,30 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
     wanted
 }
 
-/// What the other members report that they hold, with their addresses; and whether all of them answered.
+/// What the other members report that they hold, with their addresses; and whether all of them answered
+/// that have not [stopped](has_stopped).
 async fn descriptions(replica: &Replica) -> (Vec<(String, Description)>, bool) {
     let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
     let asked = others.map(|member| async move {
         match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
-            Ok(Answer::Describe(description)) => Some((member.address, *description)),
-            _ => None,
+            Ok(Answer::Describe(description)) => Ok((member.address, *description)),
+            _ => Err(member.id),
         }
     });
     let answers: Vec<_> = futures::future::join_all(asked).await;
-    let all = answers.iter().all(Option::is_some);
+    let all = answers.iter().filter_map(|answer| answer.as_ref().err()).all(|id| has_stopped(replica, *id));
     (answers.into_iter().flatten().collect(), all)
+}
+
+/// Whether the log says that this member stops, and it has not answered this leader. It gets no grace period.
+fn has_stopped(replica: &Replica, id: NodeId) -> bool {
+    let stops = match replica.store.view().system().members.get(&id).map(|member| member.status) {
+        Some(MemberStatus::ReadyForShutdown) => true,
+        // If it did not stop cleanly, it has been away for longer than the grace period.
+        Some(MemberStatus::Down) => replica.config.down_after_ms() >= replica.config.ram_grace_ms,
+        _ => false,
+    };
+    stops && replica.raft().is_some_and(|raft| raft.acknowledged_by(id).is_none())
 }
 
 async fn load(

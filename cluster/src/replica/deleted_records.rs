@@ -66,7 +66,9 @@ fn look(feed: &mut Feed) -> Result<Vec<Lifecycle>, SubscribeError> {
     let (mut events, mut records, mut is_named) = (Vec::new(), Vec::new(), false);
     while let Some(given) = feed.try_next()? {
         match &given.change {
-            Change::Member { change: MemberChange::Purged { .. }, .. } => is_named = true,
+            Change::Member(changed) if matches!(changed.change, MemberChange::Purged { .. }) => {
+                is_named = true
+            }
             // An application deleted the record itself: the entry does not contain the leader's `Purged`.
             _ if !is_named => {}
             change => {

@@ -13,6 +13,7 @@ use super::progress::{Loading, Rewriting};
 use crate::copy::Digests;
 use crate::copy::view_leases::ViewLeases;
 use crate::error::{StartError, WriteError};
+use crate::failure_detector::matrix::Matrix;
 use crate::membership::crash_state::CrashState;
 use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
@@ -85,6 +86,8 @@ pub(crate) struct Replica {
     /// Held by the leader while it changes the members: nodes join and leave one at a time.
     pub(crate) membership: tokio::sync::Mutex<()>,
     pub(crate) crash_state: CrashState,
+    /// The reports of the failure detectors.
+    pub(crate) matrix: watch::Sender<Matrix>,
     /// Why this node is no longer a member of its cluster, if so.
     removal: OnceLock<String>,
 }
@@ -146,6 +149,7 @@ impl Replica {
             tasks: Mutex::new(tasks),
             membership: tokio::sync::Mutex::new(()),
             crash_state: CrashState::default(),
+            matrix: watch::Sender::default(),
             removal: OnceLock::new(),
         })
     }
@@ -343,10 +347,13 @@ impl Replica {
     /// A leader that stops transfers leadership to the voter with the most up-to-date log, so that no node has to
     /// detect its absence first.
     async fn hand_over(&self, raft: &RaftHandle) {
-        if !self.is_leading() {
-            return;
+        if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading()) {
+            self.hand_over_to(raft, next).await;
         }
-        let Some(next) = raft.most_up_to_date(&raft.membership().voters) else { return };
+    }
+
+    /// Asks this voter to take over, and waits a moment until another node leads.
+    pub(crate) async fn hand_over_to(&self, raft: &RaftHandle, next: NodeId) {
         if let Err(error) = raft.hand_over_to(next).await {
             tracing::debug!(%error, "leadership was not handed over");
             return;

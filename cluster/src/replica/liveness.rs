@@ -11,7 +11,7 @@ const OWN_ABSENCE: Duration = Duration::from_secs(5);
 
 /// A pure core: the times of last contact go in, unreachable members come out.
 #[derive(Debug, Default)]
-pub(super) struct Liveness {
+pub(crate) struct Liveness {
     watch: Option<Watch>,
 }
 
@@ -25,14 +25,14 @@ struct Watch {
 
 impl Liveness {
     /// This node does not lead, or no majority follows it: it knows nothing about the others.
-    pub(super) fn not_leading(&mut self) {
+    pub(crate) fn not_leading(&mut self) {
         self.watch = None;
     }
 
     /// This node leads in `term`, and last heard from the other members at these times (`None`: never in this
     /// term). Returns the members that it has not heard from for `grace`; none until it has led and checked for
     /// that long itself.
-    pub(super) fn observe(
+    pub(crate) fn observe(
         &mut self,
         now: Instant,
         term: u64,

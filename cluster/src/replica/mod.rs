@@ -1,4 +1,5 @@
-//! One incarnation of a node's store, log and Raft, with the tasks that run meanwhile.
+//! One incarnation of a node's store, log and Raft, with its tasks: failover, loading copies, time to live, owned
+//! records, purging the log.
 
 mod cluster_time;
 pub(crate) mod commit_index;
@@ -8,7 +9,7 @@ pub(crate) mod description;
 pub(crate) mod disk_failure;
 pub(crate) mod failover;
 mod handle;
-mod liveness;
+pub(crate) mod liveness;
 pub(crate) mod log_purge;
 pub(crate) mod migration;
 pub(crate) mod owner_cleanup;

@@ -2,8 +2,8 @@
 //! records of earlier ones.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::{NodeId, TableId};
@@ -17,51 +17,6 @@ use crate::rpc::fault_log::{FaultLog, Report};
 use crate::runtime;
 use crate::simulation;
 use crate::write::{Op, Request, conditional_deletions};
-
-const RETRY_MS: u64 = 200;
-
-impl Replica {
-    /// Announces that this incarnation has begun. For a joining node it also means that it is a permanent member,
-    /// and may become a voter.
-    pub(crate) fn announce(self: &Arc<Self>) {
-        self.spawn(announce(Arc::downgrade(self)));
-    }
-
-    /// Waits until this node has applied the entry that announces this incarnation.
-    pub(crate) async fn announced(&self, within: Duration) {
-        let Incarnation { node, start } = self.incarnation;
-        let is_known =
-            |view: &View| view.system().members.get(&node).is_some_and(|member| member.start == start);
-        self.wait_until(within, is_known).await;
-    }
-}
-
-/// Writes this incarnation into the system state, so that peers know its address, and records of earlier
-/// incarnations can be deleted.
-async fn announce(replica: Weak<Replica>) {
-    loop {
-        let Some(replica) = replica.upgrade() else { return };
-        let incarnation = replica.incarnation;
-        let view = replica.store.view();
-        let known = view.system().members.get(&incarnation.node);
-        if known
-            .is_some_and(|member| member.start == incarnation.start && member.address == replica.advertise)
-        {
-            return;
-        }
-        let admitted = known.is_some();
-        drop(view);
-        if admitted {
-            let Incarnation { node, start } = incarnation;
-            let change = MemberChange::Started { node, start, address: replica.advertise.clone() };
-            if let Err(error) = replica.write_for_task(Request::one(Op::Member(change))).await {
-                tracing::debug!(%error, "this incarnation is not announced yet");
-            }
-        }
-        drop(replica);
-        runtime::sleep(runtime::ms(RETRY_MS)).await;
-    }
-}
 
 /// While this node leads: deletes the records of ended incarnations, and those of members that stay down.
 #[derive(Default)]

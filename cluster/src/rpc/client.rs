@@ -161,6 +161,11 @@ impl Peers {
         let is_removed = || store.view().system().removed.contains_key(&reported.node);
         if self.book.is_news(reported) && !is_removed() && self.book.learn(reported) {
             tracing::info!(node = reported.node, address = reported.address, "a node is at this address");
+            // The writes of a node that has just restarted wait until the leader has dialed it again.
+            let logged = store.view().system().members.get(&reported.node).map(|member| member.start);
+            if logged.is_some_and(|start| start < reported.start) {
+                self.pool.end_backoff(&reported.address);
+            }
         }
     }
 

@@ -1,5 +1,7 @@
 //! The messages of the first step of a join; `membership::compatibility` answers them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 
@@ -14,13 +16,22 @@ pub(crate) struct CheckRequest {
     pub(crate) member_of: Option<(u128, NodeId)>,
     /// The joiner gives up that id for a new one.
     pub(crate) rejoins: bool,
-    /// Settings that every node of a cluster shares.
-    pub(crate) settings: Vec<(String, String)>,
+    /// The values of its join checks.
+    pub(crate) settings: BTreeMap<String, String>,
     /// The tables that the joiner's modules declare.
     pub(crate) tables: Vec<(String, String)>,
 }
 
-/// The peer's answer. Wire format: add, never change or reuse a variant.
+/// The peer's answer. Wire format: add at the end only.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct CheckAnswer {
+    pub(crate) reply: CheckReply,
+    /// The values of its join checks, and the keys for which it rejects the joiner's.
+    pub(crate) settings: BTreeMap<String, String>,
+    pub(crate) rejected: BTreeSet<String>,
+}
+
+/// What the peer says, settings aside. Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum CheckReply {
     /// It may join; this is the cluster it would join.
@@ -44,6 +55,7 @@ pub(crate) enum CheckReply {
     Unreachable {
         why: NotReached,
     },
+    Singleton,
 }
 
 /// Why a joiner was not reached. Wire format.

@@ -5,14 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{CopyMode, NodeId, NodeName, TableId, TableName};
-use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, TableDigest};
+use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, RemovalReason, TableDigest};
 
+use super::join_check::CheckAnswer;
+use crate::discovery::message::NodeProbe;
+use crate::failure_detector::matrix::Matrix;
 use crate::membership::outcome::RemoveOptions;
 use crate::progress::Progress;
 use crate::rpc::address_book::NodeAddress;
 use crate::rpc::confirmed;
 use crate::rpc::error::PeerError;
-use crate::rpc::join_check::{CheckReply, CheckRequest};
+use crate::rpc::join_check::CheckRequest;
 use crate::transport::Order;
 use crate::write::{Committed, LockAnswer, LockId, RecordKey, Rejection, Request};
 
@@ -39,7 +42,7 @@ pub(crate) enum Call {
     /// Removes the vote of the sender, which is stopping and has no disk to restart from. Forwarded to the leader.
     TakeVote { node: NodeId },
     /// Removes a member from the cluster. Forwarded to the leader.
-    Remove { node: NodeId, options: RemoveOptions },
+    Remove { node: NodeId, options: RemoveOptions, reason: RemovalReason },
     /// Sent by a node that may have lost acknowledged entries, before it votes again.
     Presence,
     /// What this node holds, for status and for choosing a source to copy from.
@@ -60,14 +63,24 @@ pub(crate) enum Call {
     Lock { group: u32, keys: Vec<RecordKey> },
     /// Releases the lock.
     Unlock { group: u32, lock: LockId },
-    /// The id of the member that has this name at this address.
-    MemberId { name: NodeName, address: String },
+    /// Whether a node whose id was removed joins again by itself.
+    MayRejoin { name: NodeName, address: String, autoheal: bool },
     /// Whether this node also finds that the process of another node is gone.
     IsGone { node: NodeId },
     /// Addresses of nodes, including the sender's; the answer contains those that the receiver knows.
     Addresses(Vec<NodeAddress>),
     /// Asks what is known about the sender's incarnation, whose log should reach up to `last`.
     CheckIncarnation { incarnation: Incarnation, last: Option<Position> },
+    /// Asks a node that a discovery has listed whether it is in a cluster.
+    FindCluster(Box<NodeProbe>),
+    /// A probe of the failure detector.
+    Probe(Matrix),
+    /// Takes the vote of the sender, and marks it as leaving. Forwarded to the leader.
+    BeginLeave(Incarnation),
+    /// The leader of this term hands over to `to`, or to any voter. Forwarded to the leader.
+    TransferLeader { term: u64, to: Option<NodeId> },
+    /// Whether the node of this name answers at this address.
+    Reach { name: NodeName, address: String },
 }
 
 /// Version of the bytes of a call.
@@ -102,7 +115,7 @@ pub(crate) enum Answer {
     /// were not decided, or are not known to be: they are sent to the leader again, under the same ids.
     Write(Vec<RequestOutcome>),
     ReadIndex(LogIndex),
-    JoinCheck(Box<CheckReply>),
+    JoinCheck(Box<CheckAnswer>),
     /// The node's id, and an index at which every member knows it.
     Admitted {
         node: NodeId,
@@ -124,7 +137,7 @@ pub(crate) enum Answer {
     /// Of [`Call::Indexes`]; nothing while the table is being loaded, or is not held.
     Indexes(Vec<IndexReport>),
     Lock(LockAnswer),
-    MemberId(Option<NodeId>),
+    MayRejoin(bool),
     /// Of [`Call::IsGone`]: whether the node's process is gone, and the last log position of the answering node,
     /// since it votes for no node with a less up-to-date log.
     IsGone {
@@ -133,6 +146,8 @@ pub(crate) enum Answer {
     },
     Addresses(Vec<NodeAddress>),
     Incarnation(IncarnationStatus),
+    FindCluster(Box<NodeProbe>),
+    Probe(Matrix),
 }
 
 /// Requests of one incarnation, in order.
@@ -209,6 +224,12 @@ pub(crate) struct Presence {
     pub(crate) last: Option<Position>,
     /// The voters, as far as this node knows them.
     pub(crate) electorate: Electorate,
+}
+
+impl Presence {
+    pub(crate) fn can_vote(&self) -> bool {
+        !self.crash_recovering && !self.stopping
+    }
 }
 
 /// The voters, as far as one node knows them.

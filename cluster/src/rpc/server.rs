@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::LogIndex;
+use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::membership::removal_watch::{accept_removal, other_members};
@@ -15,7 +15,6 @@ use crate::replica::description::describe;
 use crate::replica::read_index::read_index;
 use crate::rpc::address_book::{ADDRESSES_MAX, NodeAddress};
 use crate::rpc::fault_log::PeerFaults;
-use crate::rpc::join_check::CheckReply;
 use crate::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
 use crate::transport::{Peer, Reply, Role, Session};
 use crate::write::{Work, lock_local};
@@ -93,28 +92,19 @@ async fn forward(
 }
 
 async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) -> Answer {
-    let Some(replica) = node.replica_for(cluster_id) else {
-        return match call {
-            // These calls are for the leader: the caller continues with the next node.
-            Call::JoinAdmit { .. }
-            | Call::JoinFinish { .. }
-            | Call::JoinVote { .. }
-            | Call::MayVote { .. }
-            | Call::TakeVote { .. }
-            | Call::Remove { .. } => Answer::NotLeader { leader: None },
-            _ => Answer::Failed("this node is restarting; try again".to_owned()),
-        };
-    };
+    let Some(replica) = node.replica_for(cluster_id) else { return answer_without_replica(node, &call) };
     match call {
         Call::ReadIndex { group: GROUP } => match replica.raft() {
             Some(raft) => read_index(raft).await,
             None => Answer::NotLeader { leader: None },
         },
-        Call::JoinCheck(_) if node.storage.identity().is_some_and(|identity| identity.founding) => {
-            Answer::JoinCheck(Box::new(CheckReply::NotReady("it is still founding its cluster".to_owned())))
-        }
-        Call::JoinCheck(request) => {
-            Answer::JoinCheck(Box::new(membership::check_joiner(&replica, &request).await))
+        Call::JoinCheck(request) => membership::check_joiner(node, &replica, &request).await,
+        Call::FindCluster(theirs) => crate::discovery::probe::answer(node, &theirs),
+        Call::Probe(matrix) => crate::failure_detector::prober::answer(&replica, matrix),
+        Call::BeginLeave(of) => membership::begin_leave(&replica, of).await,
+        Call::TransferLeader { term, to } => crate::members::leadership::answer(&replica, term, to).await,
+        Call::Reach { name, address } => {
+            membership::reachability::answer_reach(&replica, &name, &address).await
         }
         Call::JoinAdmit { name, address, may_vote, copies } => {
             membership::admit(&replica, membership::Applicant { name, address, may_vote, copies }).await
@@ -123,7 +113,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::JoinVote { node } => membership::consider(&replica, node).await,
         Call::MayVote { node, may_vote } => membership::set_may_vote(&replica, node, may_vote).await,
         Call::TakeVote { node } => membership::take_vote_of_stopping(&replica, node).await,
-        Call::Remove { node, options } => membership::remove(&replica, node, options).await,
+        Call::Remove { node, options, reason } => membership::remove(&replica, node, options, reason).await,
         Call::Presence => Answer::Presence(presence(&replica, node.is_stopping()).await),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::tables::compare::own_digests(&replica, token, of).await,
@@ -134,7 +124,9 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::Checkpoint => checkpoint(replica).await,
         Call::Indexes { table } => Answer::Indexes(crate::indexes::reports(&replica, table)),
         Call::Removed { node: removed, at } => note_removal(node, &replica, removed, at),
-        Call::MemberId { name, address } => Answer::MemberId(member_id(&replica, &name, &address)),
+        Call::MayRejoin { name, address, autoheal } => {
+            Answer::MayRejoin(may_rejoin(&replica, &name, &address, autoheal))
+        }
         Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, keys).await),
         Call::Unlock { group: GROUP, lock } => {
             let _ = replica.work.send(Work::Unlock(lock)).await;
@@ -156,6 +148,22 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
     }
 }
 
+fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
+    match call {
+        Call::FindCluster(theirs) => crate::discovery::probe::answer(node, theirs),
+        // These calls are for the leader: the caller continues with the next node.
+        Call::JoinAdmit { .. }
+        | Call::JoinFinish { .. }
+        | Call::JoinVote { .. }
+        | Call::MayVote { .. }
+        | Call::TakeVote { .. }
+        | Call::BeginLeave(_)
+        | Call::TransferLeader { .. }
+        | Call::Remove { .. } => Answer::NotLeader { leader: None },
+        _ => Answer::Failed(node.why_no_replica()),
+    }
+}
+
 fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId, at: LogIndex) -> Answer {
     // A node that is excluded from Raft since its machine crashed finds out by itself.
     if replica.node() == removed && replica.raft().is_some() {
@@ -165,11 +173,16 @@ fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId,
     Answer::Done
 }
 
-fn member_id(replica: &Replica, name: &NodeName, address: &str) -> Option<NodeId> {
+fn may_rejoin(replica: &Replica, name: &NodeName, address: &str, autoheal: bool) -> bool {
     let view = replica.store.view();
-    let (id, member) = view.system().member_named(name)?;
-    // A member that has not started yet may do so at another address.
-    (member.address == address || member.start == 0).then_some(id)
+    if let Some((_, member)) = view.system().member_named(name) {
+        // A member that has not started yet may do so at another address.
+        return member.address == address || member.start == 0;
+    }
+    let mut removed = view.system().removed.values().filter(|removed| removed.name == *name);
+    let last = removed
+        .rfind(|removed| !matches!(removed.reason, RemovalReason::JoinFailed | RemovalReason::Replaced));
+    autoheal && last.is_some_and(|removed| removed.reason == RemovalReason::Autoclean)
 }
 
 /// Exchanges addresses: afterwards each side knows those of both.

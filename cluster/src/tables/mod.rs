@@ -1,4 +1,5 @@
-//! What is done to whole tables: copies, changes of their definitions, transforms, verification.
+//! What is done to whole tables: copies, changes of their definitions, transforms, verification; and the
+//! functions that are registered for their records.
 
 pub(crate) mod alter;
 pub(crate) mod compare;

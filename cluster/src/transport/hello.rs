@@ -85,6 +85,8 @@ pub(crate) enum Lane {
     Calls,
     /// Heartbeats and votes, which must not wait behind log entries.
     Heartbeats,
+    /// The probes of the failure detector.
+    Probes,
 }
 
 impl fmt::Display for Lane {
@@ -94,6 +96,7 @@ impl fmt::Display for Lane {
             Self::Bulk => "bulk",
             Self::Calls => "calls",
             Self::Heartbeats => "heartbeats",
+            Self::Probes => "probes",
         })
     }
 }

@@ -80,5 +80,6 @@ pub(crate) use outbox::Order;
 pub(crate) use pool::{Greeting, Observer, Pool};
 pub use refusal::Refusal;
 pub(crate) use reply::Reply;
+pub(crate) use secret::derived_key;
 pub use secret::{Secret, SecretError};
 pub(crate) use service::{Service, Session};

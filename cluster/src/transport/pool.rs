@@ -129,6 +129,12 @@ impl Pool {
         }
     }
 
+    /// Forgets the failed attempts at this address, so that the next caller dials at once.
+    pub(crate) fn end_backoff(&self, addr: &str) {
+        let mut slots = self.shared.slots.lock();
+        slots.by_key.retain(|(of, _), slot| of != addr || !matches!(slot.state, State::Failed { .. }));
+    }
+
     /// Closes all connections, also those in use, and cancels all attempts. New ones may be made.
     ///
     /// # Cancel safety

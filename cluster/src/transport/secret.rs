@@ -145,6 +145,13 @@ impl Secret {
     }
 }
 
+/// A keyed hash of `purpose`, which reveals nothing of the secret. Without a secret the key is all zeros.
+pub(crate) fn derived_key(secret: Option<&Secret>, purpose: &str) -> [u8; 32] {
+    use blake2::digest::Mac;
+    let key = secret.map_or(&[0; SECRET_BYTES], Secret::bytes);
+    blake2::Blake2sMac256::new(key.into()).chain_update(purpose).finalize().into_bytes().into()
+}
+
 impl Drop for Secret {
     fn drop(&mut self) {
         self.bytes.zeroize();

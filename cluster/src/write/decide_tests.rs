@@ -140,7 +140,7 @@ fn one_request_replaces_a_member_by_another_one_of_its_name() {
     };
     let taken = Request::transaction(Vec::new(), vec![admit(2), admit(3)], None);
     assert!(matches!(leader.decide(&taken), Err(Rejection::Member(why)) if why.contains("already called")));
-    let remove = Op::Member(MemberChange::Remove { node: 2 });
+    let remove = Op::Member(MemberChange::Remove { node: 2, reason: tabularaft_store::RemovalReason::Left });
     let replaced = Request::transaction(Vec::new(), vec![admit(2), remove, admit(3)], None);
     assert!(leader.decide(&replaced).is_ok());
 }

@@ -305,8 +305,8 @@ impl State {
         match self.cluster.system.apply(change, at) {
             Ok(next) => {
                 self.cluster.last_version = self.cluster.last_version.max(next.versions_begin());
+                self.recorder.member(change, &self.cluster.system, &next);
                 self.cluster.system = Arc::new(next);
-                self.recorder.member(change, &self.cluster.system);
             }
             Err(error) => {
                 tracing::warn!(%error, index = at.0, "a change of members in the log does not apply");

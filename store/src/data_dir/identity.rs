@@ -48,6 +48,10 @@ pub struct Identity {
     pub outdated: Option<u64>,
     /// Set while the node creates its cluster: its next start continues with that.
     pub founding: bool,
+    /// The node founded this cluster when it left another one. Its discovery does not offer it to new nodes.
+    pub left: bool,
+    /// The last incarnation synced all that it acknowledged, so a crash of the machine has lost none of that.
+    pub all_synced: bool,
     /// Set when the node has learned that the cluster removed it.
     pub removed: Option<Removal>,
     /// The address that this node advertises to other nodes, if it was given one.
@@ -131,6 +135,8 @@ impl Identity {
             crash_pending: false,
             outdated: None,
             founding: false,
+            left: false,
+            all_synced: false,
             removed: None,
             advertise: None,
             peers: Vec::new(),
@@ -225,6 +231,7 @@ impl Identity {
             identity.start = identity.incarnation().next(nonce).start;
             identity.boot_id = current_boot_id.to_owned();
             identity.clean_shutdown = false;
+            identity.all_synced = false;
         })
     }
 

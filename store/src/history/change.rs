@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{NodeName, TableDef, TableId};
+use tabularaft_schema::{TableDef, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
 use crate::entry::position::Position;
+use crate::replicated::member::{Member, MemberStatus};
 use crate::replicated::membership::MemberChange;
 use crate::table::bag_key::key_of_storage_key;
 use crate::table::row::Row;
@@ -65,12 +66,18 @@ pub enum Change {
         event: TableEvent,
     },
     /// A member of the cluster joined, started or left.
-    Member {
-        /// The change.
-        change: MemberChange,
-        /// The member's name, unless the change is about none.
-        name: Option<NodeName>,
-    },
+    Member(Box<ChangedMember>),
+}
+
+/// A change of the members, with its result.
+#[derive(Debug, Clone)]
+pub struct ChangedMember {
+    /// The change.
+    pub change: MemberChange,
+    /// The member after it, unless the change is about none.
+    pub member: Option<Member>,
+    /// Its status before, unless it is new.
+    pub previous: Option<MemberStatus>,
 }
 
 /// What happened to a table as a whole.
@@ -118,7 +125,7 @@ impl Change {
     pub fn storage_key(&self) -> Option<&Bytes> {
         match self {
             Change::Put { key, .. } | Change::Delete { key, .. } => Some(key),
-            Change::Clear { .. } | Change::Table { .. } | Change::Member { .. } => None,
+            Change::Clear { .. } | Change::Table { .. } | Change::Member(_) => None,
         }
     }
 
@@ -155,7 +162,8 @@ impl Change {
             Change::Put { old, .. } => old.as_ref().map_or(0, Row::heap_bytes),
             // A deletion of several records under one key of a bag allocates their storage keys.
             Change::Delete { key, old, .. } => key.len() + old.heap_bytes(),
-            Change::Clear { .. } | Change::Table { .. } | Change::Member { .. } => 0,
+            Change::Clear { .. } | Change::Table { .. } => 0,
+            Change::Member(_) => size_of::<ChangedMember>(),
         };
         size_of::<Self>() + old
     }
@@ -166,7 +174,7 @@ impl Change {
             | Change::Delete { table, def, .. }
             | Change::Clear { table, def }
             | Change::Table { table, def, .. } => Some((*table, def)),
-            Change::Member { .. } => None,
+            Change::Member(_) => None,
         }
     }
 }

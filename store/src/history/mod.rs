@@ -8,7 +8,7 @@ mod change;
 mod recorder;
 mod ring;
 
-pub use change::{Change, HistoryEntry, NewRow, TableEvent};
+pub use change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 pub use ring::{History, HistoryError, HistoryPage};
 
 pub(crate) use recorder::Recorder;

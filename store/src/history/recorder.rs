@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use tabularaft_schema::{Schema, TableDef, TableId};
 
-use super::change::{Change, HistoryEntry, NewRow, TableEvent};
+use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 use crate::entry::effect::Effect;
 use crate::entry::position::Position;
+use crate::replicated::member::{Member, MemberStatus};
 use crate::replicated::membership::{MemberChange, SystemState};
 use crate::table::row::Row;
 
@@ -65,21 +66,17 @@ impl Recorder {
         self.entry.push(change);
     }
 
-    /// The members have changed to those of `after`.
-    pub(crate) fn member(&mut self, change: &MemberChange, after: &SystemState) {
-        if !self.on {
+    /// The members have changed from those of `before` to those of `after`.
+    pub(crate) fn member(&mut self, change: &MemberChange, before: &SystemState, after: &SystemState) {
+        let is_repeated = before == after && !matches!(change, MemberChange::Purged { .. });
+        if !self.on || is_repeated {
             return;
         }
-        let name = match change {
-            // Written offline, before there is any subscription.
-            MemberChange::Found { .. } | MemberChange::Recover { .. } => None,
-            MemberChange::Admit { name, .. } => Some(name.clone()),
-            MemberChange::Started { node, .. }
-            | MemberChange::MayVote { node, .. }
-            | MemberChange::Purged { node, .. } => after.members.get(node).map(|member| member.name.clone()),
-            MemberChange::Remove { node } => after.removed.get(node).map(|removed| removed.name.clone()),
-        };
-        self.entry.push(Change::Member { change: change.clone(), name });
+        let member_in = |system: &SystemState| system.members.get(&change.member()?).cloned();
+        let removed = || Some(Member { status: MemberStatus::Removed, ..member_in(before)? });
+        let (member, previous) =
+            (member_in(after).or_else(removed), member_in(before).map(|member| member.status));
+        self.entry.push(Change::Member(Box::new(ChangedMember { change: change.clone(), member, previous })));
     }
 
     /// The schema has changed. `held_before` are the tables that this node held.

@@ -116,6 +116,15 @@ impl RaftLog {
         self.submit(Change::Vote(vote), done)
     }
 
+    /// As [`sync`](Self::sync), and every later entry is synced too, whatever durability it asks for.
+    ///
+    /// # Errors
+    /// As [`sync`](Self::sync).
+    pub fn sync_every_entry(&self, done: OnDone) -> Result<(), LogError> {
+        self.lock().syncs_every_entry = true;
+        self.sync(done)
+    }
+
     /// The last vote handed to [`save_vote`](Self::save_vote), synced or not.
     #[must_use]
     pub fn vote(&self) -> Option<Bytes> {

@@ -100,6 +100,7 @@ pub(super) struct State {
     pub(super) vote: Option<Bytes>,
     pub(super) committed: Option<Position>,
     pub(super) phase: Phase,
+    pub(super) syncs_every_entry: bool,
     /// The error that stopped the log.
     pub(super) failure: Option<Arc<LogError>>,
     /// Called once, when there is a failure.
@@ -309,7 +310,7 @@ impl State {
         self.operations += 1;
         self.apply(&change, number);
         self.queue_bytes += queue_bytes;
-        let needs_sync = change.needs_sync();
+        let needs_sync = change.needs_sync() || self.syncs_every_entry;
         self.queue.push_back(Operation { number, change, needs_sync, done, queue_bytes });
         Ok(())
     }
@@ -325,6 +326,7 @@ impl State {
     fn is_written_at_once(&self, change: &Change, queue_bytes: usize) -> bool {
         matches!(change, Change::Append(entries) if !entries.is_empty())
             && !change.needs_sync()
+            && !self.syncs_every_entry
             && self.queue.is_empty()
             && self.writing.is_none()
             && self.phase == Phase::Open

@@ -110,7 +110,7 @@ mod tests {
     fn what_the_cluster_went_through_comes_back() {
         let mut state = ClusterState { last_batch: (3, 8), ..ClusterState::default() };
         let changes = [
-            MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned() },
+            MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 },
             MemberChange::Admit {
                 node: 1,
                 name: "a@h".parse().unwrap(),
@@ -139,7 +139,7 @@ mod tests {
             let system = Arc::clone(&state.system);
             state.windows.retain(|incarnation| system.may_write(incarnation));
         };
-        let found = MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned() };
+        let found = MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 };
         apply(&mut state, found, 0);
         for node in 1..=100 {
             let name = format!("a{node}@h").parse().unwrap();
@@ -147,14 +147,23 @@ mod tests {
             let admit = MemberChange::Admit { node, name, address: address.clone(), may_vote: true };
             apply(&mut state, admit, node);
             for start in 1..=3 {
-                let started = MemberChange::Started { node, start: start << 32, address: address.clone() };
+                let started = MemberChange::Started {
+                    node,
+                    start: start << 32,
+                    address: address.clone(),
+                    labels: Box::default(),
+                };
                 apply(&mut state, started, node);
                 let decided =
                     Decided { request: request(node, start), completed_below: 0, results: Vec::new() };
                 state.record(&decided, LogIndex(node));
             }
             if node > 1 {
-                apply(&mut state, MemberChange::Remove { node }, node * 1_000);
+                apply(
+                    &mut state,
+                    MemberChange::Remove { node, reason: crate::replicated::member::RemovalReason::Left },
+                    node * 1_000,
+                );
             }
         }
         let bytes = state.seal().len();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 
+use super::member::{LabelOverride, Labels, Member, MemberStatus, RemovalReason};
 use crate::data_dir::incarnation::{Incarnation, starts};
 use crate::entry::position::LogIndex;
 use crate::replicated::quorum_recovery::Recovery;
@@ -25,6 +26,8 @@ pub enum MemberChange {
         cluster_id: u128,
         /// What the operator calls the cluster.
         cluster_name: String,
+        /// When, in milliseconds since 1970.
+        formed_at_unix_ms: u64,
     },
     /// A node becomes a member of the cluster.
     Admit {
@@ -45,11 +48,15 @@ pub enum MemberChange {
         start: u64,
         /// Where its peers reach it from now on.
         address: String,
+        /// Its configured labels.
+        labels: Box<Labels>,
     },
     /// A node was removed. Its id is never used again.
     Remove {
         /// Which node.
         node: NodeId,
+        /// Why.
+        reason: RemovalReason,
     },
     /// The majority is lost for good, and the cluster continues with one member, under another id: see
     /// [`Recovery`].
@@ -76,6 +83,43 @@ pub enum MemberChange {
         /// The number of its incarnation.
         start: u64,
     },
+    /// The status of an incarnation changes, as [`MemberStatus::can_become`] allows.
+    Status {
+        /// The newest incarnation of a member.
+        of: Incarnation,
+        /// Its status from now on.
+        status: MemberStatus,
+    },
+    /// An incarnation begins or ends to drain.
+    Draining {
+        /// The newest incarnation of a member.
+        of: Incarnation,
+        /// Whether it drains from now on.
+        draining: bool,
+    },
+    /// An operator sets a label.
+    Override {
+        /// Which node.
+        node: NodeId,
+        /// The label.
+        label: LabelOverride,
+    },
+}
+
+impl MemberChange {
+    /// The one member that it changes; `None` if it is about the whole cluster.
+    pub fn member(&self) -> Option<NodeId> {
+        match self {
+            Self::Found { .. } | Self::Recover { .. } => None,
+            Self::Status { of, .. } | Self::Draining { of, .. } => Some(of.node),
+            Self::Admit { node, .. }
+            | Self::Started { node, .. }
+            | Self::Remove { node, .. }
+            | Self::MayVote { node, .. }
+            | Self::Purged { node, .. }
+            | Self::Override { node, .. } => Some(*node),
+        }
+    }
 }
 
 /// The identity of the cluster.
@@ -85,21 +129,8 @@ pub struct Cluster {
     pub id: u128,
     /// What the operator calls it.
     pub name: String,
-}
-
-/// A node that belongs to the cluster, running or not.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
-    /// Its name.
-    pub name: NodeName,
-    /// Where its peers reach it, as of its newest incarnation.
-    pub address: String,
-    /// The number of its newest incarnation; 0 until it has started once.
-    pub start: u64,
-    /// The log index at which it was admitted.
-    pub admitted_at: LogIndex,
-    /// Whether it may be a voter. Whether it is one is recorded in the membership of the Raft group.
-    pub may_vote: bool,
+    /// When it was formed, in milliseconds since 1970, by the clock of its first node.
+    pub formed_at_unix_ms: u64,
 }
 
 /// A node that no longer belongs to the cluster.
@@ -111,6 +142,8 @@ pub struct RemovedMember {
     pub at: LogIndex,
     /// The number of its last incarnation.
     pub last_start: u64,
+    /// Why it was removed.
+    pub reason: RemovalReason,
 }
 
 /// The cluster and its members at one log index.
@@ -181,6 +214,16 @@ pub enum MemberError {
         /// The newest incarnation.
         newest: u64,
     },
+    /// The status cannot change in this way.
+    #[error("member {name} is {from:?}, and cannot become {to:?}")]
+    Transition {
+        /// Its name.
+        name: NodeName,
+        /// Its status.
+        from: MemberStatus,
+        /// The status that was asked for.
+        to: MemberStatus,
+    },
 }
 
 impl SystemState {
@@ -188,14 +231,22 @@ impl SystemState {
     pub fn apply(&self, change: &MemberChange, at: LogIndex) -> Result<SystemState, MemberError> {
         let mut next = self.clone();
         match change {
-            MemberChange::Found { cluster_id, cluster_name } => {
-                next.create_cluster(*cluster_id, cluster_name)?
+            MemberChange::Found { cluster_id, cluster_name, formed_at_unix_ms } => {
+                next.create_cluster(*cluster_id, cluster_name, *formed_at_unix_ms)?
             }
             MemberChange::Admit { node, name, address, may_vote } => {
                 next.admit(*node, name, address, *may_vote, at)?;
             }
-            MemberChange::Started { node, start, address } => next.started(*node, *start, address)?,
-            MemberChange::Remove { node } => next.remove(*node, at)?,
+            MemberChange::Started { node, start, address, labels } => {
+                next.started(*node, *start, address, labels)?
+            }
+            MemberChange::Remove { node, reason } => next.remove(*node, *reason, at)?,
+            MemberChange::Status { of, status } => next.set_status(*of, *status)?,
+            MemberChange::Draining { of, draining } => next.incarnation_mut(*of)?.draining = *draining,
+            MemberChange::Override { node, label } => match label.clone() {
+                LabelOverride::Roles(roles) => next.member_mut(*node)?.roles_override = roles,
+                LabelOverride::Zone(zone) => next.member_mut(*node)?.zone_override = zone,
+            },
             MemberChange::Recover { node, cluster_id, at_unix_ms } => {
                 next.recover(*node, *cluster_id, *at_unix_ms, at)?;
             }
@@ -215,12 +266,12 @@ impl SystemState {
         self.next_node_id.max(1)
     }
 
-    fn create_cluster(&mut self, id: u128, name: &str) -> Result<(), MemberError> {
+    fn create_cluster(&mut self, id: u128, name: &str, formed_at_unix_ms: u64) -> Result<(), MemberError> {
         match &self.cluster {
             Some(cluster) if cluster.id == id && cluster.name == name => Ok(()),
             Some(cluster) => Err(MemberError::AlreadyFounded { name: cluster.name.clone() }),
             None => {
-                self.cluster = Some(Cluster { id, name: name.to_owned() });
+                self.cluster = Some(Cluster { id, name: name.to_owned(), formed_at_unix_ms });
                 Ok(())
             }
         }
@@ -250,20 +301,62 @@ impl SystemState {
             return Err(MemberError::IdTaken { node, next: self.free_node_id() });
         }
         let (name, address) = (name.clone(), address.to_owned());
-        let member = Member { name, address, start: 0, admitted_at: at, may_vote };
+        let member = Member {
+            name,
+            address,
+            start: 0,
+            admitted_at: at,
+            may_vote,
+            status: MemberStatus::Joining,
+            draining: false,
+            labels: Labels::default(),
+            roles_override: None,
+            zone_override: None,
+        };
         self.members.insert(node, member);
         self.next_node_id = node.saturating_add(1);
         Ok(())
     }
 
-    fn started(&mut self, node: NodeId, start: u64, address: &str) -> Result<(), MemberError> {
+    fn started(
+        &mut self,
+        node: NodeId,
+        start: u64,
+        address: &str,
+        labels: &Labels,
+    ) -> Result<(), MemberError> {
         let member = self.member_mut(node)?;
         if !(Incarnation { node, start }).is_current(member.start) {
             return Err(MemberError::IncarnationIsOver { node, start, newest: member.start });
         }
+        if member.start != start {
+            (member.status, member.draining) = (MemberStatus::WeaklyUp, false);
+        }
+        member.labels = labels.clone();
         member.start = start;
         member.address = address.to_owned();
         Ok(())
+    }
+
+    fn set_status(&mut self, of: Incarnation, to: MemberStatus) -> Result<(), MemberError> {
+        let Member { name, status, .. } = self.incarnation_mut(of)?;
+        // A removal is a change of its own.
+        if *status != to && (!status.can_become(to) || to == MemberStatus::Removed) {
+            return Err(MemberError::Transition { name: name.clone(), from: *status, to });
+        }
+        *status = to;
+        Ok(())
+    }
+
+    fn incarnation_mut(
+        &mut self,
+        Incarnation { node, start }: Incarnation,
+    ) -> Result<&mut Member, MemberError> {
+        let member = self.member_mut(node)?;
+        if member.start != start {
+            return Err(MemberError::IncarnationIsOver { node, start, newest: member.start });
+        }
+        Ok(member)
     }
 
     fn member_mut(&mut self, node: NodeId) -> Result<&mut Member, MemberError> {
@@ -271,12 +364,17 @@ impl SystemState {
         self.members.get_mut(&node).ok_or(MemberError::Unknown { node })
     }
 
-    pub(crate) fn remove(&mut self, node: NodeId, at: LogIndex) -> Result<(), MemberError> {
+    pub(crate) fn remove(
+        &mut self,
+        node: NodeId,
+        reason: RemovalReason,
+        at: LogIndex,
+    ) -> Result<(), MemberError> {
         if self.removal(node).is_some() {
             return Ok(());
         }
         let member = self.members.remove(&node).ok_or(MemberError::Unknown { node })?;
-        self.removed.insert(node, RemovedMember { name: member.name, at, last_start: member.start });
+        self.removed.insert(node, RemovedMember { name: member.name, at, last_start: member.start, reason });
         while self.removed.len() > REMOVED_KEPT
             && let Some(oldest) = self.removed.iter().min_by_key(|(id, removed)| (removed.at, **id))
         {

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster_state;
 pub(crate) mod dedup_window;
+pub(crate) mod member;
 pub(crate) mod membership;
 pub(crate) mod quorum_recovery;
 pub(crate) mod version_clock;

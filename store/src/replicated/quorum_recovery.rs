@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 
+use super::member::RemovalReason;
 use crate::entry::position::LogIndex;
 use crate::replicated::membership::{Cluster, MemberError, SystemState};
 
@@ -40,9 +41,9 @@ impl SystemState {
         at: LogIndex,
     ) -> Result<(), MemberError> {
         let by = self.members.get(&node).ok_or(MemberError::Unknown { node })?.name.clone();
-        let (former_id, name) = match &self.cluster {
+        let former = match &self.cluster {
             Some(cluster) if cluster.id == cluster_id => return Ok(()),
-            Some(cluster) => (cluster.id, cluster.name.clone()),
+            Some(cluster) => cluster.clone(),
             None => return Err(MemberError::NotFounded),
         };
         let others: Vec<NodeId> = self.members.keys().copied().filter(|id| *id != node).collect();
@@ -50,10 +51,10 @@ impl SystemState {
             self.members.iter().filter(|(id, _)| **id != node).map(|(_, member)| member.name.clone());
         let without = without.collect();
         for id in others {
-            self.remove(id, at)?;
+            self.remove(id, RemovalReason::Recovery, at)?;
         }
-        self.cluster = Some(Cluster { id: cluster_id, name });
-        self.recoveries.push(Recovery { former_id, cluster_id, at, at_unix_ms, by, without });
+        self.cluster = Some(Cluster { id: cluster_id, ..former });
+        self.recoveries.push(Recovery { former_id: former.id, cluster_id, at, at_unix_ms, by, without });
         Ok(())
     }
 
@@ -81,7 +82,7 @@ mod tests {
 
     fn founded() -> SystemState {
         let changes = [
-            MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned() },
+            MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 },
             MemberChange::Admit { node: 1, name: name("a@h"), address: "h:1".to_owned(), may_vote: true },
             MemberChange::Admit { node: 2, name: name("b@h"), address: "h:2".to_owned(), may_vote: true },
             MemberChange::Admit { node: 3, name: name("c@h"), address: "h:3".to_owned(), may_vote: true },

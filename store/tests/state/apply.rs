@@ -157,10 +157,22 @@ fn members_come_and_go_through_the_log_and_a_removed_id_never_comes_back() {
         let (name, address) = (self::node(name), "host:1".into());
         Effect::Member(MemberChange::Admit { node, name, address, may_vote: true })
     };
-    log.append(vec![Effect::Member(MemberChange::Found { cluster_id: 7, cluster_name: "c".into() })]);
+    log.append(vec![Effect::Member(MemberChange::Found {
+        cluster_id: 7,
+        cluster_name: "c".into(),
+        formed_at_unix_ms: 5,
+    })]);
     log.append(vec![admit(1, "a@x"), admit(2, "b@x")]);
-    log.append(vec![Effect::Member(MemberChange::Started { node: 2, start: 1, address: "host:2".into() })]);
-    log.append(vec![Effect::Member(MemberChange::Remove { node: 2 })]);
+    log.append(vec![Effect::Member(MemberChange::Started {
+        node: 2,
+        start: 1,
+        address: "host:2".into(),
+        labels: Box::default(),
+    })]);
+    log.append(vec![Effect::Member(MemberChange::Remove {
+        node: 2,
+        reason: tabularaft_store::RemovalReason::Left,
+    })]);
     log.append(vec![admit(2, "b@x"), admit(3, "b@x")]);
     log.feed(&store);
 

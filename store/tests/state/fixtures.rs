@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableId, TableKind};
 use tabularaft_store::{
-    Batch, Decided, Effect, Incarnation, Link, LogIndex, MemberChange, OpResult, RequestId, Seen,
+    Batch, Decided, Effect, Incarnation, LabelOverride, Link, LogIndex, MemberChange, MemberStatus, OpResult,
+    RequestId, Seen,
 };
 
 use crate::harness::*;
@@ -31,11 +32,14 @@ fn batch() -> Batch {
     ];
     let (name, address) = (node("a@b"), "host:7100".to_owned());
     let members = [
-        MemberChange::Found { cluster_id: 1 << 100, cluster_name: "cluster".into() },
+        MemberChange::Found { cluster_id: 1 << 100, cluster_name: "cluster".into(), formed_at_unix_ms: 5 },
         MemberChange::Admit { node: 2, name, address: address.clone(), may_vote: true },
-        MemberChange::Started { node: 2, start: 3, address },
+        MemberChange::Started { node: 2, start: 3, address, labels: Box::default() },
         MemberChange::MayVote { node: 2, may_vote: false },
-        MemberChange::Remove { node: 2 },
+        MemberChange::Status { of: Incarnation { node: 2, start: 3 }, status: MemberStatus::Up },
+        MemberChange::Draining { of: Incarnation { node: 2, start: 3 }, draining: true },
+        MemberChange::Override { node: 2, label: LabelOverride::Zone(Some("a".into())) },
+        MemberChange::Remove { node: 2, reason: tabularaft_store::RemovalReason::Left },
     ];
     let mut effects = vec![
         Effect::Put {
@@ -80,7 +84,7 @@ fn log() -> Log {
     let request = RequestId { incarnation: INCARNATION, sequence: 5 };
     let decided = Decided { request, completed_below: 2, results: vec![OpResult::Version(1000)] };
     log.append_decided(vec![decided], vec![owned]);
-    let found = MemberChange::Found { cluster_id: 7, cluster_name: "cluster".into() };
+    let found = MemberChange::Found { cluster_id: 7, cluster_name: "cluster".into(), formed_at_unix_ms: 5 };
     let (name, address) = (node("a@b"), "host:7100".into());
     let admit = MemberChange::Admit { node: 2, name, address, may_vote: true };
     log.append(vec![Effect::Member(found), Effect::Member(admit)]);

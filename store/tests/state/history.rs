@@ -298,12 +298,19 @@ fn tables_and_members_that_come_change_and_go_are_in_the_history() {
     log.schema(tabularaft_schema::SchemaChange::RenameTable { from: table_name("t"), to: table_name("v") });
     let admit = MemberChange::Admit { node: 1, name: node("n@h"), address: "h:1".into(), may_vote: true };
     log.append(vec![Effect::Member(admit.clone())]);
-    log.append(vec![Effect::Member(MemberChange::Remove { node: 9 })]);
+    log.append(vec![Effect::Member(MemberChange::Remove {
+        node: 9,
+        reason: tabularaft_store::RemovalReason::Left,
+    })]);
     log.feed(&store);
     let entries = read(&store, None);
     let told = entries.iter().flat_map(|entry| &entry.changes).map(|change| match change {
         Change::Table { table, event, def } => (*table, Some(*event), def.name.to_string()),
-        other => (TableId(0), None, format!("{other:?}")),
+        Change::Member(changed) => {
+            let name = changed.member.as_ref().map(|member| &member.name);
+            (TableId(0), None, format!("{:?}", (&changed.change, name)))
+        }
+        other => panic!("{other:?}"),
     });
     let told: Vec<_> = told.collect();
     let expected = [
@@ -312,7 +319,7 @@ fn tables_and_members_that_come_change_and_go_are_in_the_history() {
         (dropped, Some(TableEvent::Created), "u".to_owned()),
         (dropped, Some(TableEvent::Dropped), "u".to_owned()),
         (id, Some(TableEvent::Altered), "v".to_owned()),
-        (TableId(0), None, format!("{:?}", Change::Member { change: admit, name: Some(node("n@h")) })),
+        (TableId(0), None, format!("{:?}", (admit, Some(node("n@h"))))),
     ];
     assert_eq!(told, expected, "what did not apply is no change");
 }

@@ -13,11 +13,11 @@ pub const SEEDS_MAX: u64 = 300;
 /// what a seed does, so the seed is only where a quick search begins. `None`: only the whole search looks for it,
 /// since few seeds find it, or a run that does is long.
 pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
-    (Mutation::VoteNotSaved, Some(4)),
+    (Mutation::VoteNotSaved, Some(1)),
     (Mutation::AcknowledgedBeforeSync, Some(4)),
     (Mutation::FenceOff, None),
     (Mutation::RequestsForgotten, Some(0)),
-    (Mutation::LostEntryNotWaitedFor, Some(5)),
+    (Mutation::LostEntryNotWaitedFor, Some(29)),
     (Mutation::WallClockTrusted, Some(0)),
     (Mutation::CopyUnchecked, None),
     (Mutation::PromotedBeforeAnnounced, None),
@@ -25,7 +25,7 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::CopiesTrusted, None),
     (Mutation::FoundingGivenUp, Some(0)),
     (Mutation::EntriesClosedByRequests, Some(0)),
-    (Mutation::MemoryDropped, Some(7)),
+    (Mutation::MemoryDropped, Some(1)),
 ];
 
 /// The bug with this name in the code.

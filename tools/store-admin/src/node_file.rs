@@ -21,7 +21,9 @@ pub(crate) fn parse(text: &str) -> Result<NodeConfig, String> {
         let place = error.span().map(|span| line_of(text, span.start));
         place.map_or_else(|| error.message().into(), |line| format!("line {line}: {}", error.message()))
     })?;
-    config.validate().map_err(|error| error.to_string())?;
+    // Flags may complete the discovery settings; the start checks those.
+    let checked = NodeConfig { discovery: Default::default(), ..config.clone() }.validate();
+    checked.map_err(|error| format!("is not valid: {error}"))?;
     Ok(config)
 }
 

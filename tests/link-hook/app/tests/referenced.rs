@@ -15,6 +15,7 @@ fn a_module_of_a_crate_that_is_only_named_is_found() {
     require_modules(&["router"]).unwrap();
 }
 
+/// EK-21
 #[test]
 fn its_hooks_declare_its_tables_and_copies() {
     let tables = boot_modules().unwrap();

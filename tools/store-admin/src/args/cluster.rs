@@ -21,6 +21,28 @@ pub(crate) enum ClusterCommand {
     Promote(MemberArgs),
     /// Takes the vote of a member; it stays, and a learner that is fit takes its place as a voter
     Demote(MemberArgs),
+    /// Prints the members with their status, zone, roles and version
+    Members {
+        /// Print one JSON document
+        #[arg(long)]
+        json: bool,
+    },
+    /// Prints whose probes each member gets answers to, and which members the node does not reach
+    Reachability {
+        /// Print one JSON document
+        #[arg(long)]
+        json: bool,
+    },
+    /// The node at --node, which waits for a cluster, forms one now; two clusters never merge
+    Form,
+    /// Hands the leadership to another voter
+    TransferLeader {
+        /// The next leader; by default the best other voter
+        #[arg(value_name = "NAME@HOST")]
+        name: Option<NodeName>,
+    },
+    /// Prepares the stop of all nodes; afterwards any majority starts at once, even after a loss of power
+    PrepareShutdown,
 }
 
 #[derive(Debug, Args)]

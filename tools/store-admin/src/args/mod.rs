@@ -4,6 +4,7 @@ mod backup;
 mod cluster;
 mod copies;
 mod demo;
+mod discovery;
 mod index;
 mod node;
 mod records;
@@ -22,6 +23,7 @@ pub(crate) use backup::{BackupArgs, BackupInfoArgs, ImportArgs, RestoreArgs};
 pub(crate) use cluster::{ClusterCommand, JoinArgs, LocalDataChoice, MemberArgs, RemoveArgs, StatusArgs};
 pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
+pub(crate) use discovery::DiscoveryCommand;
 pub(crate) use index::{AddIndexArgs, IndexCommand};
 pub(crate) use node::{NodeCommand, RunArgs};
 pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, LoadArgs, PutArgs, ScanArgs};
@@ -74,7 +76,7 @@ pub(crate) enum Command {
     /// Shows the store at work on this machine: three nodes, tables, a copy, a crash, and all copies equal in
     /// the end
     Demo(DemoArgs),
-    /// Runs a node
+    /// Runs a node, labels it, and prepares its stop
     #[command(subcommand)]
     Node(NodeCommand),
     /// Makes cluster secrets
@@ -83,6 +85,9 @@ pub(crate) enum Command {
     /// Shows and changes who belongs to the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Shows and steers how a node finds its cluster
+    #[command(subcommand)]
+    Discovery(DiscoveryCommand),
     /// Shows and changes tables
     #[command(subcommand)]
     Table(TableCommand),

@@ -12,7 +12,41 @@ use super::values::{address, listen_address};
 pub(crate) enum NodeCommand {
     /// Runs a node until SIGTERM or SIGINT; prints one line `ready name=… listen=… incarnation=…` when it
     /// serves
-    Run(RunArgs),
+    Run(Box<RunArgs>),
+    /// Sets the application's roles of the node at --node; for its vote see `cluster promote` and `demote`
+    #[command(group(clap::ArgGroup::new("new").required(true).args(["roles", "none", "reset"])))]
+    SetRole {
+        /// All its roles
+        #[arg(value_name = "ROLE", value_delimiter = ',')]
+        roles: Vec<String>,
+        /// No role
+        #[arg(long)]
+        none: bool,
+        /// The roles of its settings
+        #[arg(long)]
+        reset: bool,
+    },
+    /// Sets the zone of the node at --node
+    #[command(group(clap::ArgGroup::new("new").required(true).args(["zone", "reset"])))]
+    SetZone {
+        /// Its failure domain
+        zone: Option<String>,
+        /// The zone of its settings
+        #[arg(long)]
+        reset: bool,
+    },
+    /// The node at --node advertises another address, as a new incarnation with the same id and data
+    SetAddress {
+        /// Where the members reach it
+        #[arg(value_name = "HOST:PORT", value_parser = address)]
+        address: String,
+    },
+    /// The node at --node takes no new work and hands over its leadership, until `undrain` or its next start
+    Drain,
+    /// Ends the drain
+    Undrain,
+    /// Waits, at most for --timeout, until the cluster keeps its quorum without the node at --node
+    AwaitSafeToStop,
 }
 
 #[derive(Debug, Args)]
@@ -36,6 +70,14 @@ pub(crate) struct RunArgs {
     /// Join the cluster of this member, and wait for it; a node that is a member already looks for the others there
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(crate) join: Option<String>,
+    /// How to find the others: `static:HOST:PORT,…`, `dns:NAME[:PORT]`, `dns-srv:NAME`, `etcd:URL,…`,
+    /// `kubernetes:[NAMESPACE/]SERVICE`, `multicast[:GROUP:PORT]`, `file:PATH`, `command:LINE`, `singleton`, `manual`
+    #[arg(long, value_name = "KIND[:ARG]")]
+    pub(crate) discovery: Option<String>,
+    /// When a new node forms a cluster: `alone` (the default without a discovery), `never` (the default with one),
+    /// `first-seed`, `ordinal`, `expect(N)`
+    #[arg(long, value_name = "RULE", conflicts_with = "join")]
+    pub(crate) form: Option<tabularaft::discovery::Form>,
     /// What happens to the node's own records when it joins
     #[arg(long, value_enum, default_value_t = LocalDataChoice::Refuse)]
     pub(crate) on_local_data: LocalDataChoice,

@@ -1,4 +1,4 @@
-//! `cluster status|join|leave|remove`
+//! `cluster …`
 
 use tabularaft::RemoveOptions;
 
@@ -6,7 +6,9 @@ use crate::args::{ClusterCommand, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, 
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
+use tabularaft::admin::protocol::ControlRequest;
 
+use super::node::control;
 use super::with_bar;
 
 pub(super) async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
@@ -17,6 +19,32 @@ pub(super) async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome
         ClusterCommand::Remove(args) => remove(global, &args).await,
         ClusterCommand::Promote(args) => let_vote(global, &args, true).await,
         ClusterCommand::Demote(args) => let_vote(global, &args, false).await,
+        ClusterCommand::Members { json } => {
+            let members = connect(global).await?.membership().await?;
+            if json { output::print_json(&members) } else { output::print(&output::members_text(&members)) }
+        }
+        ClusterCommand::Reachability { json } => {
+            let matrix = connect(global).await?.reachability().await?;
+            if json {
+                output::print_json(&matrix)
+            } else {
+                output::print(&output::reachability_text(&matrix))
+            }
+        }
+        ClusterCommand::Form => control(global, ControlRequest::FormCluster, "has formed a cluster").await,
+        ClusterCommand::TransferLeader { name } => {
+            let client = connect(global).await?;
+            client.control(ControlRequest::TransferLeader(name)).await?;
+            let leader = client.status().await?.leader;
+            output::print(&format!(
+                "{} leads\n",
+                leader.as_ref().map_or("another node", |name| name.as_str())
+            ))
+        }
+        ClusterCommand::PrepareShutdown => {
+            control(global, ControlRequest::PrepareShutdown, "and all other members may stop, in any order")
+                .await
+        }
     }
 }
 
@@ -52,7 +80,11 @@ async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {
 async fn leave(global: &GlobalArgs) -> Outcome {
     let client = connect(global).await?;
     with_bar("leave", global, async |progress| client.leave(progress).await).await?;
-    output::print(&format!("the node at {} left its cluster and serves alone\n", global.node))
+    output::print(&format!("the node at {} left its cluster and serves alone\n", global.node))?;
+    if client.discovery_status().await?.phase == tabularaft::discovery::DiscoveryPhase::Off {
+        return Ok(());
+    }
+    output::print("its discovery is paused; `store-admin discovery resume` lets it join again\n")
 }
 
 async fn remove(global: &GlobalArgs, args: &RemoveArgs) -> Outcome {

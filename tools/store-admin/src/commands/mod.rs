@@ -8,6 +8,7 @@ mod dump;
 mod in_flight;
 mod index;
 mod load;
+mod node;
 mod node_run;
 mod records;
 mod recover;
@@ -20,7 +21,7 @@ mod watch;
 
 use tabularaft::admin::protocol::OperationStatus;
 
-use crate::args::{Cli, Command, GlobalArgs, NodeCommand, SecretCommand};
+use crate::args::{Cli, Command, GlobalArgs, SecretCommand};
 use crate::failure::{Failure, Outcome};
 use crate::output::Bar;
 
@@ -29,7 +30,8 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
     let global = cli.global;
     match cli.command {
         Command::Demo(args) => demo::run(&args).await,
-        Command::Node(NodeCommand::Run(args)) => node_run::run(&global, args).await,
+        Command::Node(command) => node::run(&global, command).await,
+        Command::Discovery(command) => node::discovery(&global, command).await,
         Command::Secret(SecretCommand::New { file }) => secret::new(&file),
         Command::Cluster(command) => cluster::run(&global, command).await,
         Command::Table(command) => table::run(&global, command).await,

@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::io::{self, IsTerminal};
-use std::path::Path;
 use std::time::Duration;
 
 use tabularaft::{Node, NodeBuilder, NodeConfig, NotReady, StartError};
@@ -19,8 +18,6 @@ use crate::session::read_secret;
 
 /// How often a node that is not ready checks what it waits for.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
-/// The pause between two checks of a node that restarts.
-const RESTART_PAUSE: Duration = Duration::from_millis(50);
 /// The pause between two attempts to join.
 const JOIN_PAUSE_MIN: Duration = Duration::from_millis(200);
 const JOIN_PAUSE_MAX: Duration = Duration::from_secs(2);
@@ -40,8 +37,9 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
         signal = signals.next() => return Err(Failure::new(format_args!("{signal} before the node served"))),
     };
     let signal = tokio::select! {
-        // Both arms may be dropped at any point: the other one only reports the node's state.
+        // All arms may be dropped at any point: they only wait, or report the node's state.
         signal = signals.next() => signal,
+        cause = node.when_stopped() => return Err(Failure::new(cause)),
         never = tell_readiness(&node) => match never {},
     };
     tracing::info!(signal, "stopping");
@@ -86,7 +84,7 @@ async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
 fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
-        .config(config(args.config.as_deref())?)
+        .config(config(args)?)
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
@@ -104,8 +102,13 @@ fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
     Ok(builder)
 }
 
-fn config(path: Option<&Path>) -> Outcome<NodeConfig> {
-    path.map_or_else(|| Ok(NodeConfig::default()), node_file::read)
+fn config(args: &RunArgs) -> Outcome<NodeConfig> {
+    let mut config = args.config.as_deref().map_or_else(|| Ok(NodeConfig::default()), node_file::read)?;
+    if let Some(flag) = &args.discovery {
+        config.discovery.set_strategy(flag).map_err(Failure::usage)?;
+    }
+    config.discovery.form = args.form.or(config.discovery.form);
+    Ok(config)
 }
 
 /// Prints once that the node is ready; until then, prints what it waits for whenever that changes. The node serves
@@ -114,19 +117,21 @@ async fn tell_readiness(node: &Node) -> Infallible {
     let mut told = String::new();
     loop {
         let readiness = node.wait_for_tables(&[], LOOK_AGAIN).await;
-        let Some(who) = who(node) else {
-            // A node that restarts, for example after its removal, briefly has no incarnation.
-            tokio::time::sleep(RESTART_PAUSE).await;
-            continue;
+        let who = format!("name={} listen={}", node.name(), node.listen_address());
+        let line = match (readiness, node.incarnation()) {
+            (Ok(()), Some(incarnation)) => {
+                say(&format!("ready {who} incarnation={incarnation}\n"));
+                return std::future::pending().await;
+            }
+            (Ok(()), None) => continue,
+            (Err(not_ready), Some(incarnation)) => {
+                format!("waiting for {} {who} incarnation={incarnation}\n", waits_for(&not_ready))
+            }
+            (Err(not_ready), None) => format!("waiting for a cluster: {} {who}\n", not_ready.why),
         };
-        let Err(not_ready) = readiness else {
-            say(&format!("ready {who}\n"));
-            return std::future::pending().await;
-        };
-        let waits_for = waits_for(&not_ready);
-        if waits_for != told {
-            say(&format!("waiting for {waits_for} {who}\n"));
-            told = waits_for;
+        if line != told {
+            say(&line);
+            told = line;
         }
     }
 }
@@ -141,11 +146,6 @@ fn waits_for(not_ready: &NotReady) -> String {
         (_, [_, ..]) => format!("the tables {}: {}", tables.join(", "), not_ready.why),
         _ => format!("a leader: {}", not_ready.why),
     }
-}
-
-fn who(node: &Node) -> Option<String> {
-    let incarnation = node.incarnation()?;
-    Some(format!("name={} listen={} incarnation={incarnation}", node.name(), node.listen_address()))
 }
 
 /// The process that started the node may not read its stdout; the node keeps serving its clients.

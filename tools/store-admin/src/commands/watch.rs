@@ -150,11 +150,17 @@ fn line(change: &WatchedChange) -> Outcome<Map<String, Value>> {
         put("new", record(change.new.as_deref())?);
         put("version", change.version.into());
     }
-    if let Some(member) = &change.member {
+    if let Some(tabularaft::admin::protocol::WatchedMember { member, removal }) = &change.member {
         put("name", member.name.to_string().into());
-        put("node", member.node.into());
-        put("incarnation", json!(member.start));
+        put("node", member.id.into());
+        put("incarnation", json!(member.incarnation));
         put("address", json!(member.address));
+        put("status", json!(member.status));
+        put("draining", json!(member.draining));
+        put("roles", json!(member.roles));
+        put("zone", json!(member.zone));
+        put("app_version", json!(member.app_version));
+        put("reason", json!(removal));
     }
     Ok(line)
 }

@@ -8,8 +8,8 @@ pub(crate) struct Columns {
 
 impl Columns {
     /// An empty table with this heading.
-    pub(crate) fn new<const N: usize>(heading: [&str; N]) -> Self {
-        Self { rows: vec![heading.map(String::from).to_vec()], right: Vec::new() }
+    pub(crate) fn new<'a>(heading: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { rows: vec![heading.into_iter().map(String::from).collect()], right: Vec::new() }
     }
 
     /// Aligns these columns, counted from 0, to the right: numbers.
@@ -19,8 +19,8 @@ impl Columns {
     }
 
     /// Adds a row.
-    pub(crate) fn row<const N: usize>(&mut self, cells: [String; N]) {
-        self.rows.push(cells.into());
+    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+        self.rows.push(cells.into_iter().collect());
     }
 
     /// True when there is nothing under the heading.

@@ -2,6 +2,7 @@
 
 mod backup;
 mod columns;
+mod members;
 mod progress;
 mod size;
 mod status;
@@ -16,6 +17,7 @@ use crate::failure::{Failure, Outcome};
 
 pub(crate) use backup::{backup_text, restore_text};
 pub(crate) use columns::Columns;
+pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
 pub(crate) use size::{bytes, count, duration, records, tables};
 pub(crate) use status::{reason_not_ready, status_text, word};

@@ -10,6 +10,9 @@ use super::{Columns, bytes, count};
 /// The status as lines and aligned columns.
 pub(crate) fn status_text(status: &ClusterStatus) -> String {
     let mut text = head(status);
+    if status.nodes.is_empty() {
+        return text;
+    }
     text.push('\n');
     text.push_str(&nodes(status).text());
     for node in &status.nodes {
@@ -40,7 +43,12 @@ fn head(status: &ClusterStatus) -> String {
     lines.row(["leader".into(), leader]);
     lines.row(["ready".into(), ready]);
     let votes = status.nodes.iter().filter(|node| node.role == NodeRole::Voter).count();
-    lines.row(["voters".into(), voters(votes, status.may_fail)]);
+    if !status.nodes.is_empty() {
+        lines.row(["voters".into(), voters(votes, status.may_fail)]);
+    }
+    for warning in &status.warnings {
+        lines.row(["warning".into(), warning.clone()]);
+    }
     if !status.removed.is_empty() {
         lines.row(["removed".into(), list(&status.removed)]);
     }
@@ -186,6 +194,7 @@ mod tests {
             nodes: vec![node("n1@h", NodeState::Running, Some(42)), node("n2@h", NodeState::Stopped, None)],
             removed: Vec::new(),
             recoveries: Vec::new(),
+            warnings: Vec::new(),
             may_fail: Some(0),
         }
     }
@@ -268,6 +277,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             "removed",
             "may_fail",
             "recoveries",
+            "warnings",
         ];
         assert_eq!(names, wanted);
         assert_eq!(json["nodes"][1]["state"], "stopped");

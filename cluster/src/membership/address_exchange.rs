@@ -22,23 +22,20 @@ const ANSWER_MS: u64 = 1_000;
 /// Pause between two checks of a node that is [connected](is_connected).
 const RECHECK_MS: u64 = 3_000;
 
-pub(crate) struct Discovery {
-    /// An address at which a member may be, besides those that this node knows.
-    hint: Option<String>,
-}
+pub(crate) struct AddressExchange(pub(crate) Weak<NodeShared>);
 
-impl Discovery {
-    pub(crate) fn new(node: &Weak<NodeShared>) -> Self {
-        Self { hint: node.upgrade().and_then(|node| node.hint.clone()) }
-    }
-}
-
-impl Reconcile for Discovery {
+impl Reconcile for AddressExchange {
     const PAUSE_MS: u64 = 300;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let Some(node) = self.0.upgrade().filter(|_| !is_connected(replica)) else {
+            return next_look(replica);
+        };
+        node.formation.look_for_members();
+        let hint = node.hint.clone();
+        drop(node);
         // A newly learned node may know further nodes.
-        while !is_connected(replica) && ask(replica, self.hint.as_ref()).await {}
+        while !is_connected(replica) && ask(replica, hint.as_ref()).await {}
         next_look(replica)
     }
 }

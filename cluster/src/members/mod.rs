@@ -1,0 +1,11 @@
+//! The members as the log records them: their status and labels, subscriptions, and the tasks that change them.
+
+mod api;
+pub(crate) mod autopilot;
+pub(crate) mod config;
+pub(crate) mod event;
+pub(crate) mod leadership;
+pub(crate) mod own_status;
+pub(crate) mod ring;
+pub(crate) mod snapshot;
+pub(crate) mod subscription;

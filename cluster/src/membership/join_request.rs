@@ -1,0 +1,146 @@
+//! What a node asks a member before it joins. Nothing is touched on either side.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::error::{JoinError, Mismatch};
+use crate::node::reason::Reason;
+use crate::node::shared::NodeShared;
+use crate::rpc::error::PeerError;
+use crate::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest, NotReached};
+use crate::rpc::message::{Answer, Call};
+use crate::runtime;
+use crate::transport::ConnectError;
+
+/// How long the peer may take to resolve the name that this node advertises.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The cluster that this node would join.
+pub(super) struct Welcome {
+    pub(super) cluster_id: u128,
+    pub(super) leader: String,
+}
+
+/// Asks the peer whether this node may join. `None`: the peer is this node itself.
+pub(super) async fn check(
+    node: &Arc<NodeShared>,
+    peer: &str,
+    reason: Reason,
+) -> Result<Option<Welcome>, JoinError> {
+    let own = node.replica().map(|replica| replica.store.view());
+    let members = own.as_ref().map_or(0, |view| view.system().members.len());
+    let cluster = own.as_ref().and_then(|view| view.system().cluster.clone());
+    let identity = node.storage.identity();
+    let removed = identity.as_ref().is_some_and(|identity| identity.removed.is_some());
+    let rejoins = removed || reason == Reason::Rejoin;
+    let request = CheckRequest {
+        name: node.name.clone(),
+        address: node.advertise(),
+        member_of: identity.map(|identity| (identity.cluster_id, identity.node_id)),
+        rejoins,
+        settings: node.join_checks.values(),
+        tables: declared_tables()?,
+    };
+    match ask_for_check(node, peer, request).await? {
+        CheckReply::Yourself => Ok(None),
+        CheckReply::Singleton => Err(JoinError::Singleton(peer.to_owned())),
+        CheckReply::AlreadyMember { members } => {
+            let cluster = cluster.map(|cluster| cluster.name).unwrap_or_default();
+            Err(JoinError::AlreadyInCluster { cluster, members })
+        }
+        CheckReply::Incompatible(differences) => Err(JoinError::Incompatible { differences }),
+        CheckReply::NameTaken { by } => Err(JoinError::NameTaken { name: node.name.clone(), by }),
+        CheckReply::NotReady(why) => Err(JoinError::NotReady(why)),
+        CheckReply::Unreachable { why } => Err(JoinError::Unreachable {
+            peer: peer.to_owned(),
+            advertise: node.advertise(),
+            why: why.to_string(),
+        }),
+        // If its own cluster welcomes this node, that cluster has removed it.
+        CheckReply::Welcome { cluster_id, .. }
+            if members > 1 && !rejoins && cluster.as_ref().is_none_or(|own| own.id != cluster_id) =>
+        {
+            let cluster = cluster.map(|cluster| cluster.name).unwrap_or_default();
+            Err(JoinError::AlreadyInCluster { cluster, members })
+        }
+        CheckReply::Welcome { cluster_id, leader } => Ok(Some(Welcome { cluster_id, leader })),
+    }
+}
+
+/// The peer's reply. The request is repeated for some time while the peer cannot resolve the
+/// name that this node advertises.
+async fn ask_for_check(
+    node: &NodeShared,
+    peer: &str,
+    request: CheckRequest,
+) -> Result<CheckReply, JoinError> {
+    let (call, deadline) = (Call::JoinCheck(Box::new(request)), runtime::now() + RESOLVE_TIMEOUT);
+    loop {
+        let peers = node.peers_without_id(None);
+        let answer = peers.call_within(peer, &call, 10_000).await;
+        peers.close().await;
+        let reply = match answer {
+            Ok(Answer::JoinCheck(answer)) => with_settings(node, *answer),
+            Ok(Answer::Failed(why)) => return Err(JoinError::NotReady(format!("{peer}: {why}"))),
+            Ok(other) => return Err(JoinError::NotReady(format!("{peer} answered {other:?}"))),
+            Err(error) => return Err(unreachable(peer, error)),
+        };
+        let is_unresolved = matches!(reply, CheckReply::Unreachable { why: NotReached::Unresolved(_) });
+        if !is_unresolved || runtime::now() >= deadline || node.is_stopping() {
+            return Ok(reply);
+        }
+        tracing::warn!(
+            peer,
+            advertise = node.advertise(),
+            "the peer cannot resolve the name of this node yet"
+        );
+    }
+}
+
+/// Adds the settings that differ to the peer's reply.
+fn with_settings(node: &NodeShared, answer: CheckAnswer) -> CheckReply {
+    let mut differences = node.join_checks.differences(&answer.settings, &answer.rejected);
+    if !node.config.membership.enforce_join_checks {
+        for Mismatch { key, ours, theirs } in differences.drain(..) {
+            tracing::warn!(key, ours, theirs, "a setting differs from that of the cluster");
+        }
+    }
+    match answer.reply {
+        reply @ (CheckReply::Yourself | CheckReply::AlreadyMember { .. } | CheckReply::Singleton) => reply,
+        CheckReply::Incompatible(tables) => CheckReply::Incompatible([differences, tables].concat()),
+        reply if differences.is_empty() => reply,
+        _ => CheckReply::Incompatible(differences),
+    }
+}
+
+fn declared_tables() -> Result<Vec<(String, String)>, JoinError> {
+    let fingerprint = tabularaft_schema::fingerprint()
+        .map_err(|error| JoinError::Hook { hook: "boot".to_owned(), why: error.to_string() })?;
+    Ok(fingerprint.pairs().map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
+}
+
+/// Whether the cluster knows this node under another id, which the node was given for a rejoin and was killed
+/// before it could use; or whether autoheal applies. `None`: the peer does not answer that.
+pub(crate) async fn may_rejoin(node: &NodeShared, peer: &str) -> Option<bool> {
+    let peers = node.peers_without_id(node.storage.identity().map(|identity| identity.cluster_id));
+    let call = Call::MayRejoin {
+        name: node.name.clone(),
+        address: node.advertise(),
+        autoheal: node.config.membership.autoheal,
+    };
+    let answer = peers.call_within(peer, &call, 2_000).await;
+    peers.close().await;
+    match answer {
+        Ok(Answer::MayRejoin(may)) => Some(may),
+        _ => None,
+    }
+}
+
+fn unreachable(peer: &str, error: PeerError) -> JoinError {
+    let peer = peer.to_owned();
+    match error {
+        PeerError::Connect(ConnectError::Refused { refusal, .. }) => JoinError::Refused { peer, refusal },
+        PeerError::Connect(source) => JoinError::NodeDown { peer, source },
+        other => JoinError::NotReady(format!("{peer}: {other}")),
+    }
+}

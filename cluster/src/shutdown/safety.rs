@@ -1,0 +1,66 @@
+//! Whether the cluster keeps its quorum and its tables without this node.
+
+use std::sync::Arc;
+
+use tabularaft_schema::NodeId;
+use tabularaft_store::{LogIndex, Member, MemberStatus};
+
+use crate::membership::reachability::presence_of;
+use crate::node::shared::NodeShared;
+use crate::replica::Replica;
+use crate::rpc::message::{Answer, Call};
+
+const ANSWER_MS: u64 = 1_000;
+
+/// # Errors
+///
+/// What the node waits for.
+pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
+    let is_member = node.storage.identity().is_some_and(|identity| identity.removed.is_none());
+    let Some(replica) = node.replica().filter(|_| is_member) else {
+        return if is_member { Err("this node is restarting".to_owned()) } else { Ok(()) };
+    };
+    let system = Arc::clone(replica.store.view().system());
+    let mut active = system.members.values().filter(|member| member.status.is_active());
+    if replica.is_shutting_down() && active.all(|member| member.status == MemberStatus::ReadyForShutdown) {
+        return Ok(());
+    }
+    // After a linearizable read, of two nodes that were drained together at least one sees the other's drain.
+    let index = replica.catch_up().await.ok_or("this node has no contact with a quorum")?;
+    let system = Arc::clone(replica.store.view().system());
+    for voters in replica.electorate().sets {
+        let others: Vec<_> = system
+            .members
+            .iter()
+            .filter(|(id, _)| **id != replica.node() && voters.contains_key(id))
+            .collect();
+        let asked: Vec<_> =
+            others.iter().map(|(id, member)| why_unfit(&replica, **id, member, index)).collect();
+        let unfit: Vec<String> = futures::future::join_all(asked).await.into_iter().flatten().collect();
+        let (have, need) = (others.len() - unfit.len(), voters.len() / 2 + 1);
+        if have < need {
+            let why = match others.len() < need {
+                true => "add nodes, or stop all after `store-admin cluster prepare-shutdown`".to_owned(),
+                false => unfit.join(", "),
+            };
+            return Err(format!("without this node {have} of the {need} voters needed are left: {why}"));
+        }
+    }
+    Ok(())
+}
+
+/// Why the quorum cannot count on this voter.
+async fn why_unfit(replica: &Replica, id: NodeId, member: &Member, index: LogIndex) -> Option<String> {
+    let presence = presence_of(replica, id, &member.address).await;
+    let why = match presence {
+        None => "does not answer",
+        Some(_) if member.draining => "drains",
+        Some(presence) if !presence.can_vote() => "cannot vote",
+        Some(presence) if presence.last.is_none_or(|last| last.index < index.0) => "is behind",
+        Some(_) => match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
+            Ok(Answer::Describe(held)) if held.tables.iter().all(|table| !table.loading) => return None,
+            _ => "loads tables",
+        },
+    };
+    Some(format!("{} {why}", member.name))
+}

@@ -1,0 +1,89 @@
+//! Stops a node for good. ARCHITECTURE.md has the order of the steps.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft_store::MemberStatus;
+use tokio::task::JoinHandle;
+
+use super::hooks::ShutdownPhase;
+use crate::membership;
+use crate::node::reason::{Reason, StopCause};
+use crate::node::shared::NodeShared;
+use crate::replica::Replica;
+use crate::runtime;
+
+/// How long a stopping node waits until its status is in the log. The quorum may have stopped before it.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl NodeShared {
+    pub(crate) async fn shutdown(self: &Arc<Self>) {
+        if let Err(error) = self.begin_shutdown(StopCause::Shutdown).await {
+            tracing::error!(%error, "the node did not stop in order");
+        }
+    }
+
+    /// Stops the node in a task of its own: dropping the caller's future does not leave it half stopped.
+    pub(crate) fn begin_shutdown(self: &Arc<Self>, cause: StopCause) -> JoinHandle<()> {
+        self.stopping.send_replace(true);
+        let node = Arc::clone(self);
+        tokio::spawn(async move {
+            let _cycle = node.cycle.lock().await;
+            if node.stopped.borrow().is_none() {
+                node.stop().await;
+                node.stopped.send_replace(Some(cause));
+            }
+        })
+    }
+
+    async fn stop(&self) {
+        let (reason, hooks) = (Reason::Shutdown, &self.lifecycle.shutdown);
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        tasks.shutdown().await;
+        self.lifecycle.stop_services(reason).await;
+        hooks.run(ShutdownPhase::Leave..=ShutdownPhase::Leave, reason).await;
+        if let Some(replica) = self.replica() {
+            self.lifecycle.prepare_regardless(reason).await;
+            self.leave_or_stay(&replica).await;
+        }
+        self.formation.withdraw(&self.local_node()).await;
+        hooks.run(ShutdownPhase::Flush..=ShutdownPhase::Flush, reason).await;
+        if self.replica().is_some() {
+            self.stop_replica().await;
+        }
+        let listener = self.listener.lock().take();
+        if let Some(listener) = listener {
+            listener.shutdown().await;
+        }
+        self.storage.close();
+        hooks.run(ShutdownPhase::Close.., reason).await;
+    }
+
+    async fn leave_or_stay(&self, replica: &Replica) {
+        let has_peers = replica.store.view().system().members.len() > 1;
+        let reports =
+            has_peers && !replica.is_shutting_down() && membership::address_exchange::is_connected(replica);
+        if reports && self.config.membership.leave_on_shutdown {
+            match membership::be_removed(self, replica).await {
+                Ok(()) => {
+                    return self
+                        .storage
+                        .mark_removed("removed from the cluster, which it has left".to_owned());
+                }
+                Err(error) => tracing::warn!(%error, "this node stops, and may still be a member"),
+            }
+        }
+        if self.storage.is_diskless() {
+            membership::give_vote_back(replica).await;
+        }
+        if reports {
+            runtime::within(STATUS_TIMEOUT, replica.set_own_status(MemberStatus::Down)).await;
+        }
+        // Later the node receives no messages, so it would neither vote for its successor nor learn of it.
+        if replica.is_leading() {
+            runtime::within(HAND_OVER_TIMEOUT, crate::members::leadership::hand_over(replica, |_, _| true))
+                .await;
+        }
+    }
+}
