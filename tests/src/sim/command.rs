@@ -1,5 +1,6 @@
 //! The command line of the simulation: seeds, duration and output.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,17 +9,19 @@ use std::time::{Duration, Instant};
 use tabularaft::simulation::Mutation;
 
 use super::event_counts::EventCounts;
+use super::fleet::trials::{TRIALS, Trial};
 use super::log_output;
 use super::mutations::{MUTATIONS, SEEDS_MAX, hunt, mutation_named};
 use super::run::{Failure, Plan, Report};
 
 const USAGE: &str = "\
-usage: cargo xtask sim [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--history FILE] [--trace] [--log FILTER]
+usage: cargo xtask sim [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--trial NAME] [--history FILE] [--trace] [--log FILTER]
   --seed N        runs one seed again, exactly as before
   --seeds A..B    runs the seeds from A up to, but without, B (default 0..20)
   --minutes M     runs one seed after the other for so long, from a seed that the clock gives
   --mutations     puts one known bug after the other back, or only the one named, and looks whether it is found
                   within 300 seeds, counted from the first of --seeds
+  --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, lossy-hour, lossy-day
   --history FILE  writes what clients asked and were told, as JSON lines
   --trace         says what was done to the cluster, also when nothing was found
   --log FILTER    prints what the nodes log, with the simulated time: `tabularaft=debug`
@@ -34,6 +37,8 @@ struct Wish {
     log: Option<String>,
     /// The bugs to put back; none for an ordinary run.
     mutations: Vec<Mutation>,
+    /// Its place in [`TRIALS`].
+    trial: Option<usize>,
 }
 
 /// Runs the program with these arguments.
@@ -45,9 +50,10 @@ pub fn command(arguments: Vec<String>) -> ExitCode {
     if let Some(filter) = &wish.log {
         log_output::print_log(filter);
     }
-    let ran = match wish.mutations.is_empty() {
-        true => run(&wish),
-        false => find_mutations(&wish.mutations, wish.seeds.start),
+    let ran = match wish.trial.and_then(|at| TRIALS.get(at)) {
+        Some(trial) => run_trial(&wish, *trial),
+        None if wish.mutations.is_empty() => run(&wish),
+        None => find_mutations(&wish.mutations, wish.seeds.start),
     };
     match ran {
         Ok(said) => {
@@ -62,8 +68,15 @@ pub fn command(arguments: Vec<String>) -> ExitCode {
 }
 
 fn parse(arguments: &[String]) -> Option<Wish> {
-    let mut wish =
-        Wish { seeds: 0..20, limit: None, history: None, trace: false, log: None, mutations: Vec::new() };
+    let mut wish = Wish {
+        seeds: 0..20,
+        limit: None,
+        history: None,
+        trace: false,
+        log: None,
+        mutations: Vec::new(),
+        trial: None,
+    };
     let mut words = arguments.iter().map(String::as_str).peekable();
     while let Some(word) = words.next() {
         match word {
@@ -82,6 +95,10 @@ fn parse(arguments: &[String]) -> Option<Wish> {
                 wish.seeds = first..u64::MAX;
             }
             "--history" => wish.history = Some(words.next()?.into()),
+            "--trial" => {
+                let name = words.next()?;
+                wish.trial = Some(TRIALS.iter().position(|(known, _)| *known == name)?);
+            }
             "--trace" => wish.trace = true,
             "--log" => wish.log = Some(words.next()?.to_owned()),
             "--mutations" => {
@@ -103,7 +120,7 @@ fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> 
         match hunt(bug, first_seed..first_seed + SEEDS_MAX) {
             Some(failure) => {
                 let seeds = failure.seed - first_seed + 1;
-                println!("{bug:?}: found by the {seeds}th seed: {failure}");
+                println!("{bug:?}: found after {seeds} of {SEEDS_MAX} seeds: {failure}");
             }
             None => missed.push(format!("{bug:?}")),
         }
@@ -137,6 +154,36 @@ fn run(wish: &Wish) -> Result<String, String> {
         }
     }
     Ok(format!("{passed} in {:.1} s", began.elapsed().as_secs_f64()))
+}
+
+/// Runs all seeds, and prints each failure.
+fn run_trial(wish: &Wish, (name, trial): (&str, Trial)) -> Result<String, String> {
+    let (began, mut figures) = (Instant::now(), BTreeMap::<_, Vec<(u64, u64)>>::new());
+    let (mut seeds, mut failed) = (0, 0);
+    for seed in wish.seeds.clone().take_while(|_| wish.limit.is_none_or(|limit| began.elapsed() < limit)) {
+        seeds += 1;
+        match super::panics::without_panic(|| trial(seed)) {
+            Ok(measured) => measured
+                .into_iter()
+                .for_each(|(what, figure)| figures.entry(what).or_default().push((figure, seed))),
+            Err(why) => {
+                failed += 1;
+                println!(
+                    "FAILED {why}\nagain: cargo xtask sim --trial {name} --seed {seed} --log tabularaft=info"
+                );
+            }
+        }
+    }
+    for (what, mut all) in figures {
+        all.sort_unstable();
+        if let Some(((median, _), (most, seed))) = all.get(all.len() / 2).zip(all.last()) {
+            println!("{what}: in {} runs, median {median}, at most {most} (seed {seed})", all.len());
+        }
+    }
+    match failed {
+        0 => Ok(format!("passed: {seeds} seeds in {:.1} s", began.elapsed().as_secs_f64())),
+        _ => Err(format!("failed: {failed} of {seeds} seeds")),
+    }
 }
 
 fn describe(failure: &Failure) -> String {

@@ -12,6 +12,7 @@
 //! | `marks.rs`, `log_output.rs` | counts of the rare paths that nodes took; their log |
 //! | `mutations.rs` | bugs put back on purpose |
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
+//! | `fleet/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
 //! | `command.rs`, `history.rs` | the command line, and the histories that it writes |
 
 pub(crate) mod client_log;
@@ -23,6 +24,7 @@ pub(crate) mod execute;
 mod fault;
 mod faults;
 mod final_reads;
+mod fleet;
 mod fleet_state;
 pub(crate) mod history;
 mod large;
@@ -30,6 +32,7 @@ mod log_output;
 mod marks;
 mod mutations;
 pub(crate) mod oracle;
+mod panics;
 mod ram_copies;
 mod run;
 mod watchdog;

@@ -1,8 +1,6 @@
 //! One run of one seed: a cluster forms, clients use it while faults happen, everything heals, and then all is checked.
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::sync::Once;
 use std::sync::atomic::Ordering;
 
 use tabularaft::NodeConfig;
@@ -20,6 +18,7 @@ use super::fleet_state::FleetState;
 use super::history::History;
 use super::network::Host;
 use super::oracle::{self, Holdings};
+use super::panics::{PANICS, note_panics};
 use super::random::Random;
 use super::watchdog::{Watchdog, leases_are_gone};
 
@@ -418,20 +417,4 @@ fn config(random: &mut Random, keeps_log: bool) -> NodeConfig {
         log_keep_bytes: if random.once_in(2) { 0 } else { 64 * 1024 },
         ..NodeConfig::default()
     }
-}
-
-thread_local! {
-    static PANICS: Cell<u64> = const { Cell::new(0) };
-}
-
-/// A panic in a task of a node would otherwise go unseen.
-fn note_panics() {
-    static NOTED: Once = Once::new();
-    NOTED.call_once(|| {
-        let before = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |panic| {
-            PANICS.set(PANICS.get() + 1);
-            before(panic);
-        }));
-    });
 }

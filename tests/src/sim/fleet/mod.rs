@@ -1,0 +1,17 @@
+//! Simulated nodes that find each other by a discovery: formation, membership, failure detection, downing, drain.
+
+mod harness;
+mod observer;
+mod registry;
+pub(super) mod trials;
+
+#[cfg(test)]
+mod downing_tests;
+#[cfg(test)]
+mod drain_tests;
+#[cfg(test)]
+mod formation_tests;
+#[cfg(test)]
+mod member_tests;
+#[cfg(test)]
+mod script;

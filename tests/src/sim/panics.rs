@@ -1,0 +1,27 @@
+//! Counts the panics on the thread of a simulation.
+
+use std::cell::Cell;
+use std::sync::Once;
+
+thread_local! {
+    pub(super) static PANICS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// A panic in a task of a node would otherwise go unseen.
+pub(super) fn note_panics() {
+    static NOTED: Once = Once::new();
+    NOTED.call_once(|| {
+        let before = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            PANICS.set(PANICS.get() + 1);
+            before(panic);
+        }));
+    });
+}
+
+/// Fails if a task panics during the run.
+pub(super) fn without_panic<T>(run: impl FnOnce() -> Result<T, String>) -> Result<T, String> {
+    note_panics();
+    let (before, outcome) = (PANICS.get(), run());
+    if PANICS.get() == before { outcome } else { Err("a task has panicked".to_owned()) }
+}
