@@ -3,7 +3,7 @@
 //! [`TestCluster`] runs several nodes in this process and injects faults into their links and disks. The writers
 //! of [`workload`] write meanwhile and know afterwards which records must exist; the clients of
 //! [`list_append_clients`] record a [`history`] for the [`checker`]; [`Callers`] run the [`classics`]. [`binary`]
-//! is for tests of real processes, and [`chaos`] injects faults into these.
+//! is for tests of real processes, [`fleet`] lets these find each other, and [`chaos`] injects faults into them.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 pub mod binary;
@@ -13,6 +13,7 @@ pub mod checker;
 pub mod classics;
 mod cluster;
 mod cluster_builder;
+pub mod fleet;
 pub mod history;
 pub mod list_append_clients;
 mod log_output;

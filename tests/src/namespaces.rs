@@ -64,6 +64,18 @@ impl Machines {
         Ipv4Addr::new(10, 77, 0, number.saturating_add(1))
     }
 
+    /// Replaces the address of a machine by another one of the same /24 network. [`Machines::cut`] knows only the
+    /// first address.
+    ///
+    /// # Errors
+    ///
+    /// When `ip` fails.
+    pub fn set_address(&self, number: u8, address: Ipv4Addr) -> io::Result<()> {
+        let machine = self.namespace(number)?;
+        ip(&["-n", machine, "-4", "addr", "flush", "dev", "eth0"])?;
+        ip(&["-n", machine, "addr", "add", &format!("{address}/24"), "dev", "eth0"])
+    }
+
     /// The name of a machine's namespace.
     ///
     /// # Errors

@@ -67,9 +67,7 @@ impl NodeProcess {
     ///
     /// When the command fails.
     pub fn done(&self, args: &[&str]) -> String {
-        let output = self.admin(args);
-        assert!(output.status.success(), "{args:?} on {}: {output:?}", self.address);
-        String::from_utf8(output.stdout).expect("the output is text")
+        expect_done(self.admin(args), &format!("{args:?} on {}", self.address))
     }
 
     /// As [`NodeProcess::admin`], and expects exit code 1 and the one line that says why.
@@ -78,12 +76,22 @@ impl NodeProcess {
     ///
     /// When the command does not fail in this way.
     pub fn refused(&self, args: &[&str]) -> String {
-        let output = self.admin(args);
-        let why = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(1), "{args:?} on {}: {output:?}", self.address);
-        assert!(why.starts_with("error: ") && why.trim_end().lines().count() == 1, "{args:?}: {why:?}");
-        why
+        expect_refused(&self.admin(args), &format!("{args:?} on {}", self.address))
     }
+}
+
+/// The stdout of a command that must have succeeded.
+pub(crate) fn expect_done(output: Output, command: &str) -> String {
+    assert!(output.status.success(), "{command}: {output:?}");
+    String::from_utf8(output.stdout).expect("the output is text")
+}
+
+/// The one error line of a command that must have exited with 1.
+pub(crate) fn expect_refused(output: &Output, command: &str) -> String {
+    let why = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(1), "{command}: {output:?}");
+    assert!(why.starts_with("error: ") && why.trim_end().lines().count() == 1, "{command}: {why:?}");
+    why
 }
 
 /// A node process that has not printed its ready line.

@@ -23,6 +23,7 @@ usage: cargo xtask COMMAND
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
   chaos   [--minutes M] [--seed N] [--history DIR]: real node processes, killed, paused, cut off under load; all checked
+  form    [form|rolling|hang|starve] [--runs N]: real node processes form a cluster, restart, hang or starve; with figures
   sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--history FILE] [--trace] [--log FILTER]
 ";
 
@@ -37,6 +38,7 @@ fn main() -> ExitCode {
         ["flips", rest @ ..] => flips::run(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["chaos", words @ ..] => trials::run("chaos", words),
+        ["form", words @ ..] => trials::form(words),
         ["sim", words @ ..] => trials::run("simulate", words),
         _ => {
             eprint!("{USAGE}");

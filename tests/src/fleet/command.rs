@@ -1,0 +1,138 @@
+//! The command line of the trials, their output and their limits.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use super::cluster::{leader_of, start_cluster};
+use super::detection::{self, HangReport, StarveReport};
+use super::formation::{self, Freeze};
+use super::rolling;
+
+const USAGE: &str = "\
+usage: cargo xtask form [form|rolling|hang|starve] [--runs N] [--nodes 3..10] [--seconds S] [--frozen-runs N]
+Real store-admin processes at default settings. Run it on an idle machine.
+  form     20 runs of 10 nodes with expect(N) and a random discovery, and 5 with one node frozen for 20 s: one cluster
+  rolling  3 rolling restarts of 5 nodes under load: no failed write, no gap of writes over 500 ms
+  hang     10 times one of 5 nodes hangs for 5 s: unreachable to all within 3 s, back as the same incarnation
+  starve   2 times one of 5 nodes has 5 % of a processor for 60 s, by cgroup and by signals: it suspects nobody
+";
+
+const GAP_MAX: Duration = Duration::from_millis(500);
+const DETECTION_MAX: Duration = Duration::from_secs(3);
+
+/// Prints figures, and returns whether they are within the limit.
+type Trial = fn(&Plan) -> bool;
+
+struct Plan {
+    runs: usize,
+    frozen_runs: usize,
+    nodes: usize,
+    /// How long a node is frozen, hung or starved.
+    length: Duration,
+}
+
+/// Runs the program with these arguments.
+pub fn command(arguments: &[String]) -> ExitCode {
+    let Some((trial, plan)) = parse(arguments) else {
+        eprint!("{USAGE}");
+        return ExitCode::from(2);
+    };
+    if trial(&plan) {
+        println!("passed");
+        return ExitCode::SUCCESS;
+    }
+    eprintln!("FAILED: a figure is over its limit");
+    ExitCode::FAILURE
+}
+
+fn parse(arguments: &[String]) -> Option<(Trial, Plan)> {
+    let mut words = arguments.iter().map(String::as_str).peekable();
+    let (trial, runs, nodes, seconds): (Trial, _, _, _) = match words.next_if(|word| !word.starts_with('-')) {
+        None | Some("form") => (form, 20, 10, 20),
+        Some("rolling") => (roll, 3, 5, 0),
+        Some("hang") => (hang, 10, 5, 5),
+        Some("starve") => (starve, 2, 5, 60),
+        Some(_) => return None,
+    };
+    let mut plan = Plan { runs, frozen_runs: 5, nodes, length: Duration::from_secs(seconds) };
+    while let Some(flag) = words.next() {
+        let number: u16 = words.next()?.parse().ok()?;
+        match flag {
+            "--runs" => plan.runs = number.into(),
+            "--frozen-runs" => plan.frozen_runs = number.into(),
+            "--nodes" if (3..=10).contains(&number) => plan.nodes = number.into(),
+            "--seconds" => plan.length = Duration::from_secs(number.into()),
+            _ => return None,
+        }
+    }
+    Some((trial, plan))
+}
+
+fn form(plan: &Plan) -> bool {
+    let plain = (0..plan.runs).map(|_| {
+        let took = formation::run(plan.nodes, None);
+        println!("one cluster of {}, {took:.2?} after the last start", plan.nodes);
+        took
+    });
+    summarize("time to form", plain);
+    let frozen = (0..plan.frozen_runs).map(|run| {
+        let node = if run % 2 == 0 { 0 } else { rand::random_range(1..plan.nodes) };
+        let took = formation::run(plan.nodes, Some(Freeze { node, length: plan.length }));
+        println!(
+            "one cluster of {}, {took:.2?} after node {node} was frozen for {:?}",
+            plan.nodes, plan.length
+        );
+        took
+    });
+    summarize("time to form after the freeze", frozen);
+    true
+}
+
+fn roll(plan: &Plan) -> bool {
+    let gaps = (0..plan.runs).map(|_| {
+        let rolling::Report { writes, longest_gap, slowest_write } = rolling::run(plan.nodes);
+        println!("{writes} writes, none failed or lost; longest gap {longest_gap:.0?}, slowest write {slowest_write:.0?}");
+        longest_gap.max(slowest_write)
+    });
+    summarize(&format!("longest gap of any client (limit {GAP_MAX:?})"), gaps) <= GAP_MAX
+}
+
+fn hang(plan: &Plan) -> bool {
+    let nodes = start_cluster(plan.nodes, "");
+    let times = ["leader", "follower"].into_iter().cycle().take(plan.runs).map(|role| {
+        let leader = leader_of(&nodes);
+        let node = nodes.iter().find(|node| role == "follower" && node.name != leader.name).unwrap_or(leader);
+        // The hang may begin anywhere between two probes.
+        std::thread::sleep(Duration::from_millis(rand::random_range(0..1_000)));
+        let HangReport { unreachable_after, reachable_after } = detection::hang(&nodes, node, plan.length);
+        println!(
+            "{role}: unreachable to all after {unreachable_after:.2?}, back after {reachable_after:.0?}"
+        );
+        unreachable_after
+    });
+    summarize(&format!("time to detect (limit {DETECTION_MAX:?})"), times) <= DETECTION_MAX
+}
+
+fn starve(plan: &Plan) -> bool {
+    let suspicions = (0..plan.runs).map(|run| {
+        let StarveReport { by_cgroup, samples, suspecting, unreachable, writes } =
+            detection::starve(&start_cluster(plan.nodes, ""), plan.length, run % 2 == 0);
+        println!(
+            "starved by {} during {writes} writes: of {samples} samples it suspected a member in {suspecting} \
+             (limit 0), and was unreachable in {unreachable}",
+            if by_cgroup { "cgroup" } else { "signals" }
+        );
+        suspecting
+    });
+    suspicions.sum::<usize>() == 0
+}
+
+/// Prints the range and the median, and returns the maximum.
+fn summarize(what: &str, times: impl Iterator<Item = Duration>) -> Duration {
+    let mut times: Vec<Duration> = times.collect();
+    times.sort();
+    if let (Some(min), Some(median), Some(max)) = (times.first(), times.get(times.len() / 2), times.last()) {
+        println!("{what}, {} runs: min {min:.2?}, median {median:.2?}, max {max:.2?}", times.len());
+    }
+    times.pop().unwrap_or_default()
+}
