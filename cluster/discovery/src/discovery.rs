@@ -39,6 +39,9 @@ pub trait Lease: Send + Sync + 'static {
     /// Takes or renews the lease of the node's cluster for `holder`; all nodes of one side give the same holder.
     /// False: another holder has it. It MUST last for 40 s after the last successful call, and then end.
     fn acquire<'a>(&'a self, node: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, bool>;
+
+    /// Ends the lease if `holder` has it. The partition is over, and the next one may have other sides.
+    fn release<'a>(&'a self, node: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, ()>;
 }
 
 /// The node that calls.

@@ -41,7 +41,7 @@ pub struct ClusterStatus {
     pub may_fail: Option<u32>,
     /// The recoveries from a lost majority, oldest first.
     pub recoveries: Vec<RecoveryStatus>,
-    /// What needs an operator: another cluster of this name, or that this node is down.
+    /// What needs an operator: another cluster of this name, or that this node is down or prepared for a shutdown.
     pub warnings: Vec<String>,
 }
 

@@ -100,11 +100,17 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
 
 fn warnings(node: &NodeShared) -> Vec<String> {
     let down = node.lifecycle.why_down().map(|why| format!("the services of this node are down: {why}"));
-    down.into_iter().chain(node.formation.warnings()).collect()
+    let is_prepared = node.replica().is_some_and(|replica| replica.is_shutting_down());
+    let prepared = is_prepared
+        .then(|| "this node is prepared for a shutdown of the cluster until it restarts".to_owned());
+    down.into_iter().chain(prepared).chain(node.formation.warnings()).collect()
 }
 
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
-    let why = node.why_no_replica() + "; if you are sure that there is no cluster, `cluster form` makes one";
+    let mut why = node.why_no_replica();
+    if !node.formation.has_met_cluster() {
+        why += "; if you are sure that there is no cluster, `cluster form` makes one";
+    }
     ClusterStatus {
         cluster: node.config.cluster_name.clone(),
         node: node.name.clone(),

@@ -27,6 +27,7 @@ pub(super) struct Known {
     pub(super) lower_candidate: Option<NodeName>,
     /// Whether its last round found it listed first.
     pub(super) is_first_seed: bool,
+    pub(super) has_met_cluster: bool,
 }
 
 impl Round {

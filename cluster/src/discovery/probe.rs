@@ -37,6 +37,7 @@ pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
     let first = runtime::random_u64() as usize % unique.len().max(1);
     let mut addresses: BTreeSet<String> =
         unique.iter().cycle().skip(first).take(LISTED_MAX).map(|address| shortened(address)).collect();
+    addresses.extend(node.hint.clone());
     addresses.extend(node.formation.known.lock().nodes.values().cloned());
     node.formation.status.send_modify(|status| status.probes += addresses.len() as u64);
     node.formation.known.lock().lower_candidate = None;
@@ -129,7 +130,8 @@ fn note(node: &NodeShared, theirs: &NodeProbe) -> bool {
         note_as_member(node, &replica, theirs);
         return false;
     }
-    let Known { nodes: known, lower_candidate, .. } = &mut *node.formation.known.lock();
+    let Known { nodes: known, lower_candidate, has_met_cluster, .. } = &mut *node.formation.known.lock();
+    *has_met_cluster |= matches!(theirs.state, ProbedState::Member { .. });
     if theirs.state == (ProbedState::NoCluster { is_candidate: true })
         && theirs.name < node.name
         && lower_candidate.as_ref().is_none_or(|lower| theirs.name < *lower)

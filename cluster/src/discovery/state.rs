@@ -93,6 +93,15 @@ impl Formation {
         })
     }
 
+    pub(crate) fn has_discovery(&self) -> bool {
+        self.discovery.is_some()
+    }
+
+    /// Whether a probe has ever met a member of a cluster.
+    pub(crate) fn has_met_cluster(&self) -> bool {
+        self.known.lock().has_met_cluster
+    }
+
     /// Whether a new node forms its cluster as part of its start.
     pub(crate) fn forms_at_start(&self) -> bool {
         self.discovery.is_none() && self.form == Form::Alone
@@ -144,6 +153,7 @@ impl Formation {
         let why = match (status.phase, &status.waiting_for) {
             (DiscoveryPhase::Off, _) => "it has no discovery",
             (DiscoveryPhase::Paused, _) => "its discovery is paused",
+            (DiscoveryPhase::Joining, None) => "it joins the cluster that it has found",
             (_, Some(why)) => why,
             (_, None) => "its discovery has just begun",
         };

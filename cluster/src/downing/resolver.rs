@@ -103,7 +103,7 @@ impl Resolver {
         let names = crate::text::joined(&unreachable, ", ");
         let stable_for = match self.stability.observe(config, runtime::now(), unreachable) {
             Partition::None => {
-                (self.lease_asked_at, self.lease_held_at, self.lease_holder) = (None, None, None);
+                self.release_lease(node).await;
                 return Verdict::Whole;
             }
             Partition::Changing if self.lease_held_at.is_some() && !self.holds_lease(node, members).await => {
@@ -121,14 +121,26 @@ impl Resolver {
             Decision::AskLease { is_majority: false } if stable_for < MINORITY_DELAY => {
                 return Verdict::Undecided;
             }
+            // The winners release the lease once they have marked this side as down.
+            Decision::AskLease { is_majority: false } if node.lifecycle.is_down() => false,
             Decision::AskLease { .. } => self.holds_lease(node, members).await,
         };
         match keeps {
             true => Verdict::Keep,
             false => Verdict::Down(format!(
-                "this node does not reach {names}, and its side loses by {}",
+                "this node did not reach {names}, and its side lost by {}",
                 config.strategy
             )),
+        }
+    }
+
+    async fn release_lease(&mut self, node: &NodeShared) {
+        self.lease_asked_at = None;
+        if let (Some(lease), Some(holder), Some(_)) =
+            (&self.lease, self.lease_holder.take(), self.lease_held_at.take())
+        {
+            // If this fails, the lease expires.
+            runtime::within(LEASE_INTERVAL, lease.release(&node.local_node(), holder.as_str())).await;
         }
     }
 
@@ -170,7 +182,9 @@ fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
     let participant = |(id, member): (&NodeId, &Member)| Participant {
         name: member.name.clone(),
         votes: voters.contains_key(id),
-        is_active: member.status.is_active(),
+        // One that was ready for a shutdown is expected to be gone.
+        is_active: member.status.is_active()
+            && !(member.status.is_shutting_down() && unreachable.contains(id)),
         has_role: node.config.downing.role.as_ref().is_some_and(|role| member.roles().contains(role)),
         is_reachable: !unreachable.contains(id),
     };
@@ -207,6 +221,8 @@ impl Step {
         match self {
             Self::Down(why) => {
                 simulation::mark!("node that downed itself");
+                let stays = node.config.downing.on_down == OnDown::Stay;
+                let why = why + if stays { "; it stays down until its process restarts" } else { "" };
                 node.lifecycle.down(why.clone()).await;
                 if node.config.downing.on_down == OnDown::Exit {
                     drop(node.begin_shutdown(StopCause::Down(why)));

@@ -38,7 +38,8 @@ pub struct MembershipConfig {
     /// False: settings that differ from the cluster's are only logged at a join. Tables that differ still refuse it.
     /// Default true.
     pub enforce_join_checks: bool,
-    /// Whether the node leaves its cluster when it shuts down. Default false.
+    /// Whether the node leaves its cluster when it is shut down, for nodes that do not return. One that does is a
+    /// removed node with local data. Default false.
     pub leave_on_shutdown: bool,
 }
 

@@ -57,7 +57,7 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     {
         return CheckReply::NameTaken { by: address };
     }
-    if replica.is_shutting_down() && !request.rejoins {
+    if replica.is_shutting_down() && !request.rejoins && namesake.is_none() {
         return CheckReply::NotReady("it is prepared for a shutdown; restart its nodes".to_owned());
     }
     let leader = if replica.proves_leadership().await {

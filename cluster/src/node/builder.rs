@@ -127,7 +127,8 @@ impl NodeBuilder {
     }
 
     /// Joins the cluster of this peer, `host:port`, unless the node is a member of it already. Then the address is
-    /// a hint where to find a member, if addresses have changed while this node was away.
+    /// a hint where to find a member, if addresses have changed while this node was away. With a discovery it is one
+    /// more address to probe.
     pub fn join(mut self, peer: impl Into<String>) -> Self {
         self.join = Some(peer.into());
         self
@@ -276,7 +277,8 @@ impl NodeBuilder {
 
     async fn bring_up(&self, inner: &Arc<NodeShared>) -> Result<(), StartError> {
         let known = inner.storage.identity();
-        match (&known, &self.join) {
+        let join = self.join.as_ref().filter(|_| !inner.formation.has_discovery());
+        match (&known, join) {
             (None, None) if !inner.formation.forms_at_start() => {
                 inner.formation.has_served.store(false, Ordering::Relaxed);
                 Ok(())

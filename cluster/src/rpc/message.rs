@@ -81,6 +81,8 @@ pub(crate) enum Call {
     TransferLeader { term: u64, to: Option<NodeId> },
     /// Whether the node of this name answers at this address.
     Reach { name: NodeName, address: String },
+    /// Whether the node has no data directory.
+    IsDiskless,
 }
 
 /// Version of the bytes of a call.
@@ -148,6 +150,7 @@ pub(crate) enum Answer {
     Incarnation(IncarnationStatus),
     FindCluster(Box<NodeProbe>),
     Probe(Matrix),
+    IsDiskless(bool),
 }
 
 /// Requests of one incarnation, in order.

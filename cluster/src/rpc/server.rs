@@ -115,6 +115,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::TakeVote { node } => membership::take_vote_of_stopping(&replica, node).await,
         Call::Remove { node, options, reason } => membership::remove(&replica, node, options, reason).await,
         Call::Presence => Answer::Presence(presence(&replica, node.is_stopping()).await),
+        Call::IsDiskless => Answer::IsDiskless(node.storage.is_diskless()),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::tables::compare::own_digests(&replica, token, of).await,
         Call::PreferSource { table, from } => {

@@ -74,8 +74,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`MembershipError::Refused`] if a member is weakly up or leaving, and [`MembershipError::NotDone`] with the
-    /// members that are not ready after 10 s.
+    /// [`MembershipError::Refused`] if a member does not answer, is weakly up or leaving, or votes without a disk
+    /// beside members that have one. [`MembershipError::NotDone`] names the members that are not ready after 10 s.
     ///
     /// # Cancel safety
     ///
@@ -83,6 +83,7 @@ impl Node {
     pub async fn prepare_shutdown(&self) -> Result<(), MembershipError> {
         let replica = self.inner.member_replica()?;
         let system = Arc::clone(replica.store.view().system());
+        safety::check_all(&self.inner, &replica).await.map_err(MembershipError::Refused)?;
         let mut changes = Vec::new();
         for (&node, Member { name, start, status, .. }) in &system.members {
             if *status == MemberStatus::WeaklyUp || status.is_leaving() {
@@ -103,7 +104,7 @@ impl Node {
         }
         let names = unprepared(&replica.store.view());
         Err(MembershipError::NotDone(format!(
-            "not ready for the shutdown: {names}; start them, and repeat this"
+            "not ready for the shutdown: {names}; the others stay prepared until they restart"
         )))
     }
 

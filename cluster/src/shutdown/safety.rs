@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
@@ -47,6 +48,37 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Whether all active members can prepare for a shutdown, and the voters can return from it.
+pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFuture<'a, Result<(), String>> {
+    Box::pin(async move {
+        let (system, voters) = (Arc::clone(replica.store.view().system()), replica.electorate().sets);
+        let (mut diskless_voter, mut has_disk) = (None, false);
+        for (id, Member { name, address, .. }) in
+            system.members.iter().filter(|(_, member)| member.status.is_active())
+        {
+            let answer = match *id == replica.node() {
+                true => Ok(Answer::IsDiskless(node.storage.is_diskless())),
+                false => replica.peers.call_within(address, &Call::IsDiskless, 5 * ANSWER_MS).await,
+            };
+            let Ok(Answer::IsDiskless(is_diskless)) = answer else {
+                return Err(format!(
+                    "{name} does not answer; start it, or take it out with `cluster remove`"
+                ));
+            };
+            has_disk |= !is_diskless;
+            if is_diskless && voters.iter().any(|set| set.contains_key(id)) {
+                diskless_voter = Some(name);
+            }
+        }
+        match diskless_voter.filter(|_| has_disk) {
+            Some(name) => {
+                Err(format!("{name} has no disk, so its vote would not return; stop or demote it first"))
+            }
+            None => Ok(()),
+        }
+    })
 }
 
 /// Why the quorum cannot count on this voter.

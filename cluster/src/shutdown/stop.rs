@@ -15,6 +15,7 @@ use crate::runtime;
 
 /// How long a stopping node waits until its status is in the log. The quorum may have stopped before it.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl NodeShared {
@@ -31,13 +32,13 @@ impl NodeShared {
         tokio::spawn(async move {
             let _cycle = node.cycle.lock().await;
             if node.stopped.borrow().is_none() {
-                node.stop().await;
+                node.stop(cause == StopCause::Shutdown && node.config.membership.leave_on_shutdown).await;
                 node.stopped.send_replace(Some(cause));
             }
         })
     }
 
-    async fn stop(&self) {
+    async fn stop(&self, leaves: bool) {
         let (reason, hooks) = (Reason::Shutdown, &self.lifecycle.shutdown);
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         tasks.shutdown().await;
@@ -45,7 +46,7 @@ impl NodeShared {
         hooks.run(ShutdownPhase::Leave..=ShutdownPhase::Leave, reason).await;
         if let Some(replica) = self.replica() {
             self.lifecycle.prepare_regardless(reason).await;
-            self.leave_or_stay(&replica).await;
+            self.leave_or_stay(&replica, leaves).await;
         }
         self.formation.withdraw(&self.local_node()).await;
         hooks.run(ShutdownPhase::Flush..=ShutdownPhase::Flush, reason).await;
@@ -60,18 +61,19 @@ impl NodeShared {
         hooks.run(ShutdownPhase::Close.., reason).await;
     }
 
-    async fn leave_or_stay(&self, replica: &Replica) {
+    async fn leave_or_stay(&self, replica: &Replica, leaves: bool) {
         let has_peers = replica.store.view().system().members.len() > 1;
         let reports =
             has_peers && !replica.is_shutting_down() && membership::address_exchange::is_connected(replica);
-        if reports && self.config.membership.leave_on_shutdown {
-            match membership::be_removed(self, replica).await {
-                Ok(()) => {
+        if reports && leaves {
+            match runtime::within(LEAVE_TIMEOUT, membership::be_removed(self, replica)).await {
+                Some(Ok(())) => {
                     return self
                         .storage
                         .mark_removed("removed from the cluster, which it has left".to_owned());
                 }
-                Err(error) => tracing::warn!(%error, "this node stops, and may still be a member"),
+                Some(Err(error)) => tracing::warn!(%error, "this node stops, and may still be a member"),
+                None => tracing::warn!("no leader has answered; this node stops, and may still be a member"),
             }
         }
         if self.storage.is_diskless() {

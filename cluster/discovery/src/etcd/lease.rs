@@ -37,4 +37,13 @@ impl Lease for EtcdLease {
             Err(DiscoveryError(format!("the key {key} in etcd has no live lease; delete it if this lasts")))
         })
     }
+
+    fn release<'a>(&'a self, node: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, ()> {
+        Box::pin(async move {
+            match self.0.get(&self.0.key(node, "lease")).await? {
+                Some(entry) if entry.value == holder => self.0.revoke(entry.lease).await,
+                _ => Ok(()),
+            }
+        })
+    }
 }

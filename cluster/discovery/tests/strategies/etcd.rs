@@ -152,6 +152,10 @@ async fn one_side_gets_the_lease_for_forty_seconds() {
     assert_eq!((acquire("red", loser).await, acquire("blue", loser).await), (Ok(false), Ok(true)));
     server.revoke_leases();
     assert_eq!(acquire("red", loser).await, Ok(true));
+    for (holder, is_free) in [("another", false), (loser, true)] {
+        settings.open_lease().unwrap().release(&node("red", "a:1"), holder).await.unwrap();
+        assert_eq!(acquire("red", "next").await, Ok(is_free));
+    }
     server.process = None;
     assert_fails(acquire("red", loser).await, "refused");
 }

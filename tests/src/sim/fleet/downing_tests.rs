@@ -1,6 +1,6 @@
 //! Failure detection, and what becomes of the application's services in a partition.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
 use tabularaft::discovery::{DiscoveryFuture, Lease, LocalNode};
@@ -166,11 +166,16 @@ fn a_clean_stop_downs_nobody() {
 }
 
 #[derive(Clone, Default)]
-struct FirstComer(Arc<OnceLock<String>>);
+struct FirstComer(Arc<Mutex<Option<String>>>);
 
 impl Lease for FirstComer {
     fn acquire<'a>(&'a self, _: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, bool> {
-        Box::pin(async move { Ok(self.0.get_or_init(|| holder.to_owned()) == holder) })
+        Box::pin(async move { Ok(self.0.lock().unwrap().get_or_insert_with(|| holder.to_owned()) == holder) })
+    }
+
+    fn release<'a>(&'a self, _: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, ()> {
+        self.0.lock().unwrap().take_if(|held| held == holder);
+        Box::pin(async { Ok(()) })
     }
 }
 
@@ -180,6 +185,7 @@ fn the_majority_gets_the_lease_first_and_the_minority_gets_it_if_the_majority_is
     for (dead, expected) in [(1..1, [DOWNED, "", ""]), (1..3, ["", "", ""])] {
         let lease = FirstComer::default();
         let settings = |config: &mut NodeConfig| {
+            config.membership.down_after_ms = Some(12_000);
             (config.downing.stable_after_ms, config.downing.strategy) =
                 (1_500, DowningStrategy::LeaseMajority)
         };
@@ -188,7 +194,14 @@ fn the_majority_gets_the_lease_first_and_the_minority_gets_it_if_the_majority_is
         dead.for_each(|host| fleet.world.machine(host).kill());
         fleet.pass(9_000);
         assert_eq!(hooks(&logs), expected);
-        assert!(lease.0.get().is_some());
+        assert!(lease.0.lock().unwrap().is_some());
+        fleet.pass(12_000);
+        assert_eq!(hooks(&logs), ["", "", ""], "the loser stays down");
+        assert_eq!(
+            lease.0.lock().unwrap().is_none(),
+            expected[0] == DOWNED,
+            "a majority gives the loser up, and releases"
+        );
     }
 }
 
@@ -232,4 +245,17 @@ fn a_hook_may_panic_or_wait_until_the_node_is_up() {
     fleet.world.network.wires().heal();
     fleet.pass(4_000);
     assert_eq!(log.take(), "true");
+}
+
+#[test]
+fn a_node_that_stays_away_after_a_prepared_shutdown_downs_nobody() {
+    let (mut fleet, logs) = Fleet::formed(3, |config| {
+        quick(config);
+        config.downing.strategy = DowningStrategy::DownAll;
+    });
+    fleet.run(0, async |node| node.prepare_shutdown().await).unwrap();
+    (0..3).for_each(|host| fleet.world.machine(host).kill());
+    (1..3).for_each(|host| fleet.start_with(host, |builder| logs[host].attach(builder)));
+    fleet.pass(8_000);
+    assert_eq!((hooks(&logs).concat(), fleet.member(1, 2).status), (String::new(), MemberStatus::Up));
 }

@@ -179,3 +179,30 @@ fn a_call_that_is_dropped_after_any_poll_leaves_a_node_that_serves() {
         }
     }
 }
+
+#[test]
+fn prepare_shutdown_is_refused_for_a_silent_member_or_a_vote_that_would_not_return() {
+    let (mut fleet, _) = Fleet::formed(2, |_| {});
+    fleet.start_with(2, |builder| builder.diskless());
+    fleet.until("it votes", |fleet| fleet.node(0).voters().len() == 3);
+    for expected in ["n3@localhost has no disk", "n3@localhost does not answer"] {
+        let why = fleet.run(0, async |node| node.prepare_shutdown().await).unwrap_err().to_string();
+        assert!(why.contains(expected) && fleet.member(0, 0).status == MemberStatus::Up, "{why}");
+        fleet.world.machine(2).kill();
+    }
+}
+
+#[test]
+fn a_diskless_cluster_keeps_its_data_when_a_prepared_shutdown_is_called_off() {
+    let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.diskless());
+    fleet.write(0, "before");
+    fleet.run(0, async |node| node.prepare_shutdown().await).unwrap();
+    for host in [2, 1, 0] {
+        fleet.run(host, async |node| node.shutdown().await);
+        fleet.world.machine(host).kill();
+        fleet.start_with(host, |builder| builder.diskless());
+        fleet.run(host, async |node| node.when_up().await).unwrap();
+    }
+    fleet.until_up(3);
+    assert!(fleet.has(0, "before"));
+}

@@ -299,3 +299,13 @@ fn of_two_nodes_that_both_take_themselves_for_the_first_only_one_forms() {
         assert_eq!(fleet.clusters.len(), 1);
     }
 }
+
+#[test]
+fn beside_a_discovery_the_peer_to_join_is_one_more_address() {
+    for (peer, listed) in [("127.0.0.1:9", 1), (FIRST, 0)] {
+        let (mut fleet, _) = Fleet::formed(1, |_| {});
+        fleet.registry.listing().addresses.truncate(listed);
+        fleet.start_with(1, |builder| builder.join(peer));
+        fleet.until_up(2);
+    }
+}

@@ -35,7 +35,7 @@ pub(crate) enum ClusterCommand {
     },
     /// The node at --node, which waits for a cluster, forms one now; two clusters never merge
     Form,
-    /// Hands the leadership to another voter
+    /// Hands the leadership to another voter; with `leader_zone` or `leader_role` it returns to a preferred one
     TransferLeader {
         /// The next leader; by default the best other voter
         #[arg(value_name = "NAME@HOST")]

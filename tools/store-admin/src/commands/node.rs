@@ -24,7 +24,7 @@ pub(super) async fn run(global: &GlobalArgs, command: NodeCommand) -> Outcome {
             "advertises the address; give it to --advertise for the next start",
         ),
         NodeCommand::Drain => (ControlRequest::Drain, "is drained"),
-        NodeCommand::Undrain => (ControlRequest::Undrain, "takes work again"),
+        NodeCommand::Undrain => (ControlRequest::Undrain, "no longer drains"),
         NodeCommand::AwaitSafeToStop => (ControlRequest::AwaitSafeToStop(global.timeout), "is safe to stop"),
     };
     control(global, request, done).await

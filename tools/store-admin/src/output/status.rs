@@ -43,7 +43,7 @@ fn head(status: &ClusterStatus) -> String {
     lines.row(["leader".into(), leader]);
     lines.row(["ready".into(), ready]);
     let votes = status.nodes.iter().filter(|node| node.role == NodeRole::Voter).count();
-    if !status.nodes.is_empty() {
+    if status.nodes.iter().any(|node| node.name == status.node) {
         lines.row(["voters".into(), voters(votes, status.may_fail)]);
     }
     for warning in &status.warnings {
