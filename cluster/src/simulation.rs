@@ -53,6 +53,8 @@ pub enum Mutation {
     MemoryDropped,
     /// A transaction is committed although what it has read has changed.
     ReadsUnchecked,
+    /// What a leader has decided by itself is carried out by the next leader too.
+    TermUnchecked,
 }
 
 struct Simulation {

@@ -20,6 +20,7 @@ use crate::replica::reconcile::{Next, Reconcile};
 use crate::rpc::message::Answer;
 use crate::runtime;
 use crate::simulation;
+use crate::write::{Op, Request};
 
 /// A new leader does not hand over for so long: the one before may have handed over to it in order to leave.
 const TENURE_MIN: Duration = Duration::from_secs(2);
@@ -131,7 +132,11 @@ async fn mark_down(replica: &Replica, dead: BTreeSet<NodeId>) {
             continue;
         };
         let of = Incarnation { node, start: member.start };
-        if replica.change_members(vec![MemberChange::Status { of, status }]).await.is_ok() {
+        if replica
+            .write_as_leader(Request::one(Op::Member(MemberChange::Status { of, status })))
+            .await
+            .is_ok()
+        {
             tracing::warn!(member = %member.name, "an unreachable member is marked as down");
             simulation::mark!("member that the leader marked as down");
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
-use super::leader_answer::{not_leader, refusal, write};
+use super::leader_answer::{not_leader, refusal, write, write_in_term};
 use super::reachability::{is_alive, reach};
 use super::vote_changes::take_vote;
 use crate::raft::Peer;
@@ -65,9 +65,9 @@ pub(crate) async fn admit(replica: &Arc<Replica>, applicant: Applicant) -> Answe
         ];
         ops.extend(labels.map(|label| Op::Member(MemberChange::Override { node, label })));
     }
-    let mut at = match write(replica, ops).await {
+    let mut at = match write_in_term(replica, ops).await {
         Ok(at) => at,
-        Err(why) => return Answer::Failed(why),
+        Err(error) => return refusal(replica, error, ""),
     };
     if let Some((former, _)) = former
         && let Err(error) = raft.drop_learner(former).await

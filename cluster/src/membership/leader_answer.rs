@@ -18,7 +18,19 @@ pub(super) fn refusal(replica: &Replica, error: RaftError, context: &str) -> Ans
     }
 }
 
-/// Writes all operations in one entry.
+/// Writes all operations in one entry of this leader. They are based on the voters as it knows them.
+pub(super) async fn write_in_term(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
+    let leadership = replica.leadership.borrow().clone();
+    match replica.write_as_leader(Request::transaction(Vec::new(), ops, None)).await {
+        Ok(done) => Ok(done.index),
+        Err(_) if !leadership.is_leading() || *replica.leadership.borrow() != leadership => {
+            Err(RaftError::NotLeader)
+        }
+        Err(error) => Err(RaftError::Failed(error.to_string())),
+    }
+}
+
+/// Writes all operations in one entry, under whichever leader.
 pub(super) async fn write(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, String> {
     let deadline = runtime::now() + runtime::ms(WRITE_MS);
     let done = replica.write(Request::transaction(Vec::new(), ops, None), deadline).await;

@@ -40,7 +40,8 @@ impl Reconcile for RemovalWatch {
             // The log of a crash-recovering node, which does not run Raft yet, may be outdated.
             let in_own_log = replica.raft().and_then(|_| removed_in_own_log(replica));
             let found = match in_own_log {
-                Some(at) => Some((other_members(replica), at)),
+                // One member after the other: the first may be unable to help.
+                Some(at) => self.asked_next.next_of(other_members(replica)).map(|peer| (vec![peer], at)),
                 None => {
                     reported_removal(replica, &mut self.asked_next).await.map(|(peer, at)| (vec![peer], at))
                 }

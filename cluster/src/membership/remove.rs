@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{MemberChange, RemovalReason};
 
-use super::leader_answer::{not_leader, refusal, write};
+use super::leader_answer::{not_leader, refusal, write_in_term};
 use super::reachability::is_alive_after_retries;
 use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
 use crate::membership::outcome::RemoveOptions;
@@ -93,7 +93,7 @@ async fn fence(
         Op::Member(MemberChange::Remove { node, reason }),
         Op::Schema(SchemaChange::ForgetNode(member.name)),
     ];
-    write(replica, ops).await.map(drop).map_err(RaftError::Failed)
+    write_in_term(replica, ops).await.map(drop)
 }
 
 /// The last step, for a fenced node: notifies it, and removes it from the Raft group.

@@ -201,7 +201,7 @@ async fn restart_if_lost(
     }
     tracing::warn!(table = %table.def.name, "no live copy of this ram table is left, it starts again empty");
     let request = Request::one(Op::Restart { table: table.id });
-    if let Err(error) = replica.write_for_task(request).await {
+    if let Err(error) = replica.write_as_leader(request).await {
         tracing::debug!(%error, "the table was not restarted");
     }
 }

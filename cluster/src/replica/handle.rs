@@ -24,10 +24,11 @@ use crate::rpc::client::Peers;
 use crate::rpc::leader::LeaderClient;
 use crate::rpc::message::Electorate;
 use crate::runtime;
+use crate::simulation::{self, Mutation};
 use crate::write::hot::HotRecords;
 use crate::write::{
-    Committed, EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer, Submitted,
-    Work, is_local, write_local,
+    Committed, EFFECTS_BYTES_MAX, Guard, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
+    Submitted, Work, is_local, write_local,
 };
 
 /// Batches that may wait for the sequencer.
@@ -307,6 +308,18 @@ impl Replica {
     /// As [`Replica::write`], for a background task, which tries again at its next run.
     pub(crate) async fn write_for_task(&self, request: Request) -> Result<Committed, WriteError> {
         self.write(request, runtime::now() + TASK_WRITE_TIMEOUT).await
+    }
+
+    /// As [`Replica::write_for_task`], for what this node has decided because it leads. Writes are forwarded, and the
+    /// reason may not hold under the next leader: that one may have given a vote to the member that this one removes.
+    pub(crate) async fn write_as_leader(&self, mut request: Request) -> Result<Committed, WriteError> {
+        let Leadership::Leading { term } = *self.leadership.borrow() else {
+            return Err(WriteError::NoLeader);
+        };
+        if !simulation::has(Mutation::TermUnchecked) {
+            request.guards.push(Guard::Term(term));
+        }
+        self.write_for_task(request).await
     }
 
     /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.

@@ -28,6 +28,8 @@ pub(crate) enum Guard {
     Value { table: TableId, key: Bytes, record: Bytes },
     /// The table holds no record. Only for exclusive requests, which see everything that was decided before.
     Empty { table: TableId },
+    /// The leader of this term decides the request, and no later one.
+    Term(u64),
 }
 
 /// Which order of keys the bounds of a range are in.
@@ -52,7 +54,7 @@ impl Guard {
             Guard::Present { key, .. } => 16 + key.len(),
             Guard::Value { key, record, .. } => 16 + key.len() + record.len(),
             Guard::Content { key, record, .. } => 16 + key.len() + record.as_ref().map_or(0, Bytes::len),
-            Guard::Empty { .. } => 12,
+            Guard::Empty { .. } | Guard::Term(_) => 12,
             Guard::Range { low, high, .. } => 24 + bound_bytes(low) + bound_bytes(high),
         }
     }

@@ -52,6 +52,11 @@ pub(super) fn check(
             let version = found.map_or(0, |row| row.version);
             Err(Rejection::ValueDiffers { table: name(copy), version })
         }
+        // A leader decides only after it has applied an entry of its own term.
+        Guard::Term(term) => match pending.state.view.applied().is_some_and(|at| at.term == *term) {
+            true => Ok(()),
+            false => Err(Rejection::Member(format!("the leader of term {term} has been replaced"))),
+        },
         Guard::Empty { table } => match pending.table(*table)? {
             copy if copy.is_empty() => Ok(()),
             copy => Err(not_applicable(copy, "it was to be empty, and records have been written to it")),

@@ -73,6 +73,13 @@ impl Fleet {
                 let Some(node) = machine.node() else { continue };
                 self.clusters
                     .extend(node.store_view().and_then(|view| Some(view.system().cluster.as_ref()?.id)));
+                let is_removed =
+                    |id: &u64| node.store_view().is_some_and(|view| view.system().removal(*id).is_some());
+                if machine.with_node(Node::is_leader) == Some(true)
+                    && let Some(id) = node.voters().into_iter().find(is_removed)
+                {
+                    return Err(format!("node {id} is removed, and still a voter"));
+                }
                 if self.observed.insert((machine.number, machine.starts)) {
                     let voters_min = self.config.membership.autoclean_voters_min as usize;
                     machine.spawn(|node| self.observer.clone().follow(node, voters_min));

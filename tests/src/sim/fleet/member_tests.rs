@@ -2,7 +2,8 @@
 
 use tabularaft::MemberStatus::{Exiting, Joining, Leaving, Removed, Up, WeaklyUp};
 use tabularaft::discovery::Form;
-use tabularaft::{LabelOverride, MemberEventKind, RemovalReason};
+use tabularaft::simulation::{self, Mutation};
+use tabularaft::{LabelOverride, MemberEventKind, RemovalReason, RemoveOptions};
 
 use super::harness::Fleet;
 use super::trials;
@@ -231,4 +232,27 @@ fn a_leader_leaves_although_all_its_successors_drain() {
     fleet.run(1, async |node| node.drain().await).unwrap();
     fleet.run(0, async |node| node.leave().await).unwrap();
     assert_eq!(fleet.node(1).standing().unwrap().term, 2);
+}
+
+#[test]
+fn a_leader_that_was_paused_during_a_removal_removes_no_voter_of_the_next_one() {
+    let removal = |paused_at_ms, has_bug| {
+        let (mut fleet, _) = Fleet::formed(5, |_| {});
+        if has_bug {
+            simulation::mutate(Mutation::TermUnchecked);
+        }
+        let (leader, name) = (fleet.node(0).clone(), fleet.node(4).name().clone());
+        fleet
+            .world
+            .machine(0)
+            .spawn(async move |node| node.remove(&name, RemoveOptions { live: true, force: false }).await);
+        assert!(fleet.world.wait(5_000, |_| !leader.voters().contains(&5)));
+        fleet.world.wait(paused_at_ms, |_| false);
+        fleet.world.machine(0).stop();
+        fleet.advance(4_500)?;
+        fleet.world.machine(0).resume();
+        fleet.advance(1_000)
+    };
+    let paused_at_ms = (0..30).step_by(2).find(|ms| removal(*ms, true).is_err()).expect("the bug shows");
+    removal(paused_at_ms, false).unwrap();
 }
