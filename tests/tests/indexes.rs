@@ -111,10 +111,13 @@ async fn an_index_is_added_while_four_writers_write_and_no_write_fails() {
         }));
     }
     let users = nodes[0].table::<User>().unwrap();
-    retry("there is something to index", PATIENCE, || async {
-        if users.count().unwrap() >= 1_200 { Ok(()) } else { Err("few records") }
-    })
-    .await;
+    // Each step has its own deadline, so that the test needs progress and no rate.
+    for records in (100..=1_200).step_by(100) {
+        retry("there is something to index", PATIENCE, || async {
+            if users.count().unwrap() >= records { Ok(()) } else { Err("few records") }
+        })
+        .await;
+    }
     nodes[1].add_index(&name("user"), IndexDef::on_field("city")).await.unwrap();
     stop.store(true, Ordering::Relaxed);
     for writer in writers {

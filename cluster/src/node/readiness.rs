@@ -79,6 +79,10 @@ fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
     let identity = node.storage.identity();
     let is_outdated = identity.as_ref().is_some_and(|identity| identity.outdated.is_some());
     if let Some(removal) = identity.and_then(|identity| identity.removed) {
+        // The restart closes all connections, also that of an operator who would follow the advice below.
+        if replica.removal().is_none() {
+            return Some("this node is restarting".to_owned());
+        }
         return Some(format!(
             "this node was {}; `store-admin cluster join` makes it a member again",
             removal.reason
