@@ -205,7 +205,8 @@ impl Replica {
         if campaigns {
             raft.lead_if_alone().await.map_err(|error| StartError::Raft(error.to_string()))?;
         }
-        let (read_index, answering) = ReadIndex::new(raft.clone(), self.leader(), self.applied.clone());
+        let (read_index, answering) =
+            ReadIndex::new(raft.clone(), self.leader(), self.applied.clone(), self.config.election_ms);
         let sequencer = Sequencer {
             raft: raft.clone(),
             store: Arc::clone(&self.store),

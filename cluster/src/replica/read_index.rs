@@ -28,9 +28,10 @@ impl ReadIndex {
         raft: RaftHandle,
         leader: LeaderClient,
         applied: watch::Receiver<u64>,
+        election_ms: u64,
     ) -> (Self, impl Future<Output = ()> + Send) {
         let (questions, waiting) = mpsc::channel(WAITING_MAX);
-        (Self { questions, applied }, answer(waiting, raft, leader))
+        (Self { questions, applied }, answer(waiting, raft, leader, election_ms))
     }
 
     /// The index; every write acknowledged before the call is at or below it.
@@ -68,12 +69,14 @@ async fn answer(
     mut waiting: mpsc::Receiver<oneshot::Sender<Result<LogIndex, ReadError>>>,
     raft: RaftHandle,
     leader: LeaderClient,
+    election_ms: u64,
 ) {
     let mut round = Vec::new();
     while waiting.recv_many(&mut round, WAITING_MAX).await > 0 {
         let answer = leader.ask(&Call::ReadIndex { group: GROUP }, read_index(&raft)).await;
         let index = match answer {
-            Some(Answer::ReadIndex(index)) => Ok(index),
+            // A learner may have applied other entries up to this index, which all voters have lost.
+            Some(Answer::ReadIndex(at)) if raft.matches_quorum(at.term, election_ms) => Ok(at.log_index()),
             _ => Err(ReadError::NoLeader),
         };
         for reply in round.drain(..) {
@@ -85,7 +88,7 @@ async fn answer(
 /// This node's answer to a request for the leader's read index.
 pub(crate) async fn read_index(raft: &RaftHandle) -> Answer {
     match raft.read_index().await {
-        Ok(at) => Answer::ReadIndex(at.log_index()),
+        Ok(at) => Answer::ReadIndex(at),
         Err(_) => Answer::NotLeader { leader: None },
     }
 }

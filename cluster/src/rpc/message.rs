@@ -116,7 +116,7 @@ pub(crate) enum Answer {
     /// One outcome per request, in the batch's order. Requests whose outcomes are missing at the end did not fit,
     /// were not decided, or are not known to be: they are sent to the leader again, under the same ids.
     Write(Vec<RequestOutcome>),
-    ReadIndex(LogIndex),
+    ReadIndex(Position),
     JoinCheck(Box<CheckAnswer>),
     /// The node's id, and an index at which every member knows it.
     Admitted {
