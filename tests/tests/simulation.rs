@@ -31,9 +31,13 @@ fn clusters_keep_their_promises_while_things_go_wrong() {
 /// The whole search, of 300 seeds for each bug, is `cargo xtask sim --mutations`.
 #[test]
 fn every_bug_that_is_put_back_is_found() {
-    for (bug, seed) in MUTATIONS {
-        let Some(seed) = seed else { continue };
-        let found = hunt(bug, seed..seed + SEEDS_NEAR);
-        assert!(found.is_some(), "{bug:?} is not found by the seeds from {seed} on");
-    }
+    std::thread::scope(|scope| {
+        for (bug, seed) in MUTATIONS {
+            let Some(seed) = seed else { continue };
+            scope.spawn(move || {
+                let found = hunt(bug, seed..seed + SEEDS_NEAR);
+                assert!(found.is_some(), "{bug:?} is not found by the seeds from {seed} on");
+            });
+        }
+    });
 }
