@@ -179,9 +179,11 @@ impl Attempt<'_> {
     async fn join_or_form(&self, round: Round) -> Result<(), String> {
         let (node, formation) = (self.node, &self.node.formation);
         let mut failure = None;
-        for peer in round.members_to_join() {
+        for (cluster_id, peer) in round.members_to_join() {
             formation.enter(DiscoveryPhase::Joining);
-            let Err(error) = membership::join(node, peer, self.local_data, Reason::Join).await else {
+            let Err(error) =
+                membership::join_cluster(node, peer, Some(cluster_id), self.local_data, Reason::Join).await
+            else {
                 return Ok(());
             };
             failure = Some(format!("joining through {peer} failed: {error}"));

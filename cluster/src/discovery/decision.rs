@@ -42,8 +42,8 @@ impl Round {
         answered.filter(|(_, probe)| probe.instance != self.own.instance)
     }
 
-    /// The members of the oldest cluster, oldest first.
-    pub(super) fn members_to_join(&self) -> Vec<&String> {
+    /// The members of the oldest cluster, oldest first, each with the id of that cluster.
+    pub(super) fn members_to_join(&self) -> Vec<(u128, &String)> {
         let members = self.others().filter_map(|(address, probe)| match probe.state {
             ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation } => {
                 Some(((formed_at_unix_ms, cluster_id), incarnation.node, address))
@@ -55,7 +55,7 @@ impl Round {
         members
             .into_iter()
             .filter(|(cluster, ..)| Some(*cluster) == oldest)
-            .map(|(.., address)| address)
+            .map(|((_, id), _, address)| (id, address))
             .collect()
     }
 

@@ -58,6 +58,18 @@ pub(crate) fn join<'a>(
     local_data: LocalData,
     reason: Reason,
 ) -> BoxFuture<'a, Result<Joined, JoinError>> {
+    let own = node.storage.identity().filter(|_| reason == Reason::Rejoin);
+    join_cluster(node, peer, own.map(|identity| identity.cluster_id), local_data, reason)
+}
+
+/// As [`join`], but only if `peer` is still in the `expected` cluster: it may have left since it was chosen.
+pub(crate) fn join_cluster<'a>(
+    node: &'a Arc<NodeShared>,
+    peer: &'a str,
+    expected: Option<u128>,
+    local_data: LocalData,
+    reason: Reason,
+) -> BoxFuture<'a, Result<Joined, JoinError>> {
     Box::pin(async move {
         let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(JoinError::Busy) };
         if node.is_stopping() {
@@ -69,6 +81,9 @@ pub(crate) fn join<'a>(
         node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
         let copies = declared_copies(node)?;
         let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
+        if expected.is_some_and(|expected| expected != welcome.cluster_id) {
+            return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
+        }
         // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
         let holdings = if reason == Reason::Rejoin { Vec::new() } else { local_holdings(node) };
         if local_data == LocalData::Refuse && !holdings.is_empty() {

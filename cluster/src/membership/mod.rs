@@ -35,7 +35,7 @@ mod voters;
 pub(crate) use admit::{Applicant, admit, finish};
 pub(crate) use compatibility::check_joiner;
 pub use export_tables::LocalData;
-pub(crate) use join::join;
+pub(crate) use join::{join, join_cluster};
 pub(crate) use join_request::may_rejoin;
 pub(crate) use leave::{be_removed, bootstrap_with_retries, give_vote_back, leave, let_vote, remove_member};
 pub(crate) use remove::remove;

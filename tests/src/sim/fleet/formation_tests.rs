@@ -309,3 +309,17 @@ fn beside_a_discovery_the_peer_to_join_is_one_more_address() {
         fleet.until_up(2);
     }
 }
+
+#[test]
+fn a_node_does_not_join_a_member_that_has_left_since_it_was_probed() {
+    let (mut fleet, _) = Fleet::formed(3, |_| {});
+    // The probe of this machine takes 2 s.
+    fleet.world.network.wires().block(3, 2);
+    fleet.start(3);
+    fleet.pass(300);
+    fleet.run(0, async |node| node.leave().await).unwrap();
+    assert_eq!(fleet.node(3).discovery_status().borrow().phase, DiscoveryPhase::Probing);
+    fleet.world.network.wires().heal();
+    fleet.run(3, async |node| node.when_up().await).unwrap();
+    assert_eq!((fleet.node(0).members().len(), fleet.node(3).members().len()), (1, 3));
+}
