@@ -1,11 +1,11 @@
 //! A node outside the quorum that keeps running while all voters lose power.
 
 use futures::FutureExt as _;
-use tabularaft::Node;
 use tabularaft::simulation::{self, Mutation};
+use tabularaft::{Node, ReadError, Reason};
 
 use super::network::Host;
-use super::tests::form_with_learner;
+use super::tests::{form_of, form_with_learner};
 use super::world::World;
 use crate::tables::RamWord;
 
@@ -104,4 +104,40 @@ fn a_learner_that_outlives_all_voters_holds_what_they_hold_and_nothing_that_they
 fn a_learner_that_proves_nothing_differs_from_the_voters() {
     let outcomes: Vec<_> = (0..6).map(|seed| outlive(seed, Some(Mutation::DivergenceUnchecked))).collect();
     assert!(outcomes.iter().any(Option::is_none), "the test finds nothing: {outcomes:?}");
+}
+
+#[test]
+fn a_learner_that_is_ahead_with_lost_entries_answers_no_linearizable_read() {
+    let mut runs_ahead = 0;
+    for seed in 0..6 {
+        let mut world = form_of(seed, 3, 4);
+        // Its hook keeps it from rejoining.
+        let objects = |reason| {
+            async move { if reason == Reason::Rejoin { Err("no".to_owned()) } else { Ok(()) } }.boxed()
+        };
+        let peer = world.machine(0).address.to_string();
+        world.machine(LEARNER).start(u64::MAX, |builder| builder.join(peer).prepare("objects", objects));
+        assert!(world.wait(20_000, |world| world.nodes().count() == 4));
+        let created = world.machine(1).spawn(async |node| node.create_table::<RamWord>().await).unwrap();
+        assert!(world.wait(5_000, |_| created.is_finished()));
+        write(&mut world, LEARNER, 30);
+        VOTERS.into_iter().for_each(|host| world.machine(host).lose_power());
+        for host in VOTERS {
+            world.machine(host).power_up();
+            world.start(host, None);
+        }
+        assert!(world.wait(30_000, |world| world.leader().is_some()));
+        world.wait(2_000, |_| false);
+        let [voter, learner] = [0, LEARNER].map(|host| world.machines()[host].node().unwrap().applied());
+        if learner > voter {
+            runs_ahead += 1;
+            let read = async |node: Node| {
+                node.table::<RamWord>()?.with_timeout(std::time::Duration::from_secs(2)).linearize().await
+            };
+            let read = world.machine(LEARNER).spawn(read).unwrap();
+            assert!(world.wait(5_000, |_| read.is_finished()));
+            assert_eq!(read.now_or_never().unwrap().unwrap(), Err(ReadError::NoLeader), "seed {seed}");
+        }
+    }
+    assert!(runs_ahead > 0, "the voters have lost nothing");
 }
