@@ -13,7 +13,7 @@ pub const SEEDS_MAX: u64 = 300;
 /// what a seed does, so the seed is only where a quick search begins. `None`: only the whole search looks for it,
 /// since few seeds find it, or a run that does is long.
 pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
-    (Mutation::VoteNotSaved, Some(1)),
+    (Mutation::VoteNotSaved, Some(4)),
     (Mutation::AcknowledgedBeforeSync, Some(4)),
     (Mutation::FenceOff, None),
     (Mutation::RequestsForgotten, Some(0)),
