@@ -14,8 +14,6 @@ const ALLOWANCE_INTERVALS_MAX: u32 = 8;
 pub(super) struct Detector {
     config: FailureDetectorConfig,
     subjects: BTreeMap<NodeId, Subject>,
-    /// More time for all subjects while this observer is late itself, as in Lifeguard (Dadgar et al., 2018).
-    allowance: Duration,
 }
 
 struct Subject {
@@ -24,6 +22,9 @@ struct Subject {
     /// `None` until it has answered or is suspected.
     answers: Option<bool>,
     distance: Duration,
+    /// More time while this observer is late itself, as in Lifeguard (Dadgar et al., 2018). An answer ends it: the
+    /// observer has shown that it can send and receive.
+    allowance: Duration,
     /// When it last answered a periodic probe, and the intervals before, in seconds.
     sampled_at: Option<Instant>,
     samples: VecDeque<f64>,
@@ -32,7 +33,7 @@ struct Subject {
 
 impl Detector {
     pub(super) fn new(config: FailureDetectorConfig) -> Self {
-        Self { config, subjects: BTreeMap::new(), allowance: Duration::ZERO }
+        Self { config, subjects: BTreeMap::new() }
     }
 
     /// Watches these nodes, at these distances, and no others.
@@ -44,6 +45,7 @@ impl Detector {
                 silent_since: now,
                 answers: None,
                 distance,
+                allowance: Duration::ZERO,
                 sampled_at: None,
                 samples: VecDeque::new(),
                 expected,
@@ -54,7 +56,7 @@ impl Detector {
 
     pub(super) fn answered(&mut self, now: Instant, node: NodeId, is_periodic: bool) {
         let Some(subject) = self.subjects.get_mut(&node) else { return };
-        (subject.silent_since, subject.answers) = (now, Some(true));
+        (subject.silent_since, subject.answers, subject.allowance) = (now, Some(true), Duration::ZERO);
         if is_periodic
             && self.config.method == DetectorMethod::PhiAccrual
             && let Some(before) = subject.sampled_at.replace(now)
@@ -69,9 +71,9 @@ impl Detector {
     pub(super) fn judge(&mut self, due: Instant, now: Instant) {
         let late = now.saturating_duration_since(due);
         let most = Duration::from_millis(self.config.interval_ms) * ALLOWANCE_INTERVALS_MAX;
-        self.allowance = (self.allowance / 2).max(late * 2).min(most);
         let pause = self.pause();
         for subject in self.subjects.values_mut() {
+            subject.allowance = (subject.allowance / 2).max(late * 2).min(most);
             subject.silent_since = now.min(subject.silent_since + late);
             // A timer is always a little late, which must not postpone the deadline for ever.
             if now + TIMER_PRECISION >= subject.deadline(pause) {
@@ -92,7 +94,7 @@ impl Detector {
     }
 
     fn pause(&self) -> Duration {
-        Duration::from_millis(self.config.acceptable_pause_ms) + self.allowance
+        Duration::from_millis(self.config.acceptable_pause_ms)
     }
 }
 
@@ -100,7 +102,7 @@ const TIMER_PRECISION: Duration = Duration::from_millis(10);
 
 impl Subject {
     fn deadline(&self, pause: Duration) -> Instant {
-        self.silent_since + self.expected + self.distance + pause
+        self.silent_since + self.expected + self.distance + self.allowance + pause
     }
 }
 
@@ -178,5 +180,13 @@ mod tests {
             detector.judge(last + ms(at_ms), last + ms(at_ms));
             assert_eq!(detector.links()[&2], answers, "{at_ms}");
         }
+    }
+
+    #[test]
+    fn an_answer_ends_the_allowance_of_an_observer_that_was_stopped() {
+        let (mut detector, last) = after(FailureDetectorConfig::default(), [1_000, 1_000]);
+        detector.judge(last + ms(1_000), last + ms(6_000));
+        detector.answered(last + ms(6_001), 2, true);
+        assert_eq!(detector.next_deadline(), Some(last + ms(8_501)));
     }
 }

@@ -49,6 +49,19 @@ fn a_hung_node_is_unreachable_to_all_within_3_s_and_returns_as_the_same_incarnat
 }
 
 #[test]
+fn a_node_that_has_just_hung_does_not_delay_the_detection_of_the_next_one() {
+    let (mut fleet, _) = Fleet::formed(3, |_| {});
+    for host in [1, 2, 0] {
+        fleet.world.machine(host).stop();
+        fleet.pass(2_700);
+        assert!(fleet.world.nodes().all(|(_, node)| node.reachability().unreachable.len() == 1), "{host}");
+        fleet.pass(2_300);
+        fleet.world.machine(host).resume();
+        fleet.pass(100);
+    }
+}
+
+#[test]
 fn lost_packets_and_short_pauses_make_nobody_unreachable() {
     assert!(trials::lossy(1, 60_000).unwrap()["lost packets"] > 10);
 }
