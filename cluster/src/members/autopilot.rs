@@ -147,13 +147,6 @@ async fn mark_down(replica: &Replica, dead: BTreeSet<NodeId>) {
 async fn autoclean(replica: &Arc<Replica>, node: NodeId) {
     let system = Arc::clone(replica.store.view().system());
     let Some(member) = system.members.get(&node) else { return };
-    let may_vote = system.members.values().filter(|member| member.may_vote && member.start > 0).count();
-    if member.may_vote
-        && member.start > 0
-        && may_vote <= replica.config.membership.autoclean_voters_min as usize
-    {
-        return;
-    }
     match membership::remove(replica, node, RemoveOptions::default(), RemovalReason::Autoclean).await {
         Answer::Done => {
             tracing::warn!(member = %member.name, "autoclean has removed a dead member");

@@ -14,7 +14,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, SchemaChange};
-use tabularaft_store::{MemberChange, RemovalReason};
+use tabularaft_store::{Member, MemberChange, RemovalReason};
 
 use super::leader_answer::{not_leader, refusal, write_in_term};
 use super::reachability::is_alive_after_retries;
@@ -63,6 +63,12 @@ pub(crate) async fn remove(
     if !replica.is_leading() {
         return not_leader(replica);
     }
+    // Under the lock: a member may have left while this request waited for it.
+    if reason == RemovalReason::Autoclean && is_needed_for_minimum(replica, node) {
+        return Answer::Failed(
+            "fewer than autoclean_voters_min members that may vote would be left".to_owned(),
+        );
+    }
     let removed = async {
         fence(replica, raft, node, options.force, reason).await?;
         dismiss(replica, raft, node, member.as_ref().map(|member| member.address.clone())).await
@@ -74,6 +80,14 @@ pub(crate) async fn remove(
             refusal(replica, error, &format!("{name} stays a member: "))
         }
     }
+}
+
+fn is_needed_for_minimum(replica: &Replica, node: NodeId) -> bool {
+    let view = replica.store.view();
+    let (members, counts) = (&view.system().members, |member: &Member| member.may_vote && member.start > 0);
+    members.get(&node).is_some_and(counts)
+        && members.values().filter(|member| counts(member)).count()
+            <= replica.config.membership.autoclean_voters_min as usize
 }
 
 /// The first two steps, as far as they are not done: the node loses its vote and its membership, and stays in the
