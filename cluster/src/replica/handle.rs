@@ -111,6 +111,7 @@ impl Replica {
         let (work, waiting) = mpsc::channel(WORK_WAITING_MAX);
         let (proposer, proposing) = Proposer::new(ProposerParts {
             incarnation,
+            store: Arc::downgrade(&store),
             peers: Arc::clone(&peers),
             leadership: leadership.clone(),
             sequencer: work.clone(),

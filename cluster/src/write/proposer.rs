@@ -4,14 +4,14 @@
 //! retry; the exactly-once window at the leader makes retries idempotent.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use tabularaft_store::Incarnation;
+use tabularaft_store::{Incarnation, Store};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
 use super::rejection::Rejection;
@@ -99,6 +99,7 @@ struct Waiting {
 pub(crate) struct ProposerParts {
     pub(crate) incarnation: Incarnation,
     pub(crate) peers: Arc<Peers>,
+    pub(crate) store: Weak<Store>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) sequencer: mpsc::Sender<Work>,
     pub(crate) applied: watch::Receiver<u64>,
@@ -271,13 +272,13 @@ impl Task {
                 None => send_local(self.parts.sequencer.clone(), batch).boxed(),
                 Some(address) => send_remote(Arc::clone(&self.parts.peers), address, batch).boxed(),
             };
-            let applied = self.parts.applied.clone();
+            let (applied, store) = (self.parts.applied.clone(), Weak::clone(&self.parts.store));
             let watched = self.parts.leadership.clone();
             self.in_flight.push(
                 async move {
                     // When leadership changes, the batch is sent to the new leader.
                     let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
-                    wait_applied(applied, &outcomes).await;
+                    wait_applied(applied, &store, term, &outcomes).await;
                     (requests, outcomes)
                 }
                 .boxed(),
@@ -376,11 +377,20 @@ async fn send_remote(peers: Arc<Peers>, address: String, batch: WriteBatch) -> V
 }
 
 /// Callers read their own writes: an outcome is held back until this node has applied it.
-async fn wait_applied(mut applied: watch::Receiver<u64>, outcomes: &[RequestOutcome]) {
+///
+/// The index alone would not do: a learner may have applied other entries up to it, which all voters have lost.
+async fn wait_applied(
+    mut applied: watch::Receiver<u64>,
+    store: &Weak<Store>,
+    term: u64,
+    outcomes: &[RequestOutcome],
+) {
     let index = outcomes.iter().map(|outcome| match outcome {
         RequestOutcome::Committed(committed) => committed.index.0,
         _ => 0,
     });
     let index = index.max().unwrap_or(0);
-    let _ = applied.wait_for(|applied| *applied >= index).await;
+    let has_term =
+        || store.upgrade().and_then(|store| store.read().applied()).is_some_and(|at| at.term >= term);
+    let _ = applied.wait_for(|applied| index == 0 || (*applied >= index && has_term())).await;
 }

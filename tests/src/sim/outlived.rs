@@ -107,7 +107,7 @@ fn a_learner_that_proves_nothing_differs_from_the_voters() {
 }
 
 #[test]
-fn a_learner_that_is_ahead_with_lost_entries_answers_no_linearizable_read() {
+fn a_learner_that_is_ahead_with_lost_entries_answers_no_linearizable_read_and_confirms_no_write() {
     let mut runs_ahead = 0;
     for seed in 0..6 {
         let mut world = form_of(seed, 3, 4);
@@ -137,6 +137,14 @@ fn a_learner_that_is_ahead_with_lost_entries_answers_no_linearizable_read() {
             let read = world.machine(LEARNER).spawn(read).unwrap();
             assert!(world.wait(5_000, |_| read.is_finished()));
             assert_eq!(read.now_or_never().unwrap().unwrap(), Err(ReadError::NoLeader), "seed {seed}");
+            let write =
+                async |node: Node| node.table::<RamWord>().unwrap().insert(&RamWord::new("late", 1)).await;
+            let write = world.machine(LEARNER).spawn(write).unwrap();
+            assert!(world.wait(15_000, |_| write.is_finished()));
+            assert!(
+                write.now_or_never().unwrap().unwrap().is_err(),
+                "seed {seed}: it cannot read that write"
+            );
         }
     }
     assert!(runs_ahead > 0, "the voters have lost nothing");
