@@ -11,6 +11,7 @@ use tabularaft_store::{CopyState, LogIndex, MemberStatus};
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
 use crate::copy::{CopyError, OpenedCopy, blocking};
+use crate::downing::config::OnDown;
 use crate::raft::Hearing;
 use crate::rpc::fault_log::Report;
 use crate::rpc::message::{Answer, Call, Description};
@@ -121,6 +122,8 @@ async fn descriptions(replica: &Replica) -> (Vec<(String, Description)>, bool) {
 fn has_stopped(replica: &Replica, id: NodeId) -> bool {
     let stops = match replica.store.view().system().members.get(&id).map(|member| member.status) {
         Some(MemberStatus::ReadyForShutdown) => true,
+        // Such a member keeps running, with its tables.
+        Some(MemberStatus::Down) if replica.config.downing.on_down == OnDown::Stay => false,
         // If it did not stop cleanly, it has been away for longer than the grace period.
         Some(MemberStatus::Down) => replica.config.down_after_ms() >= replica.config.ram_grace_ms,
         _ => false,
