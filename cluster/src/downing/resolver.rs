@@ -33,7 +33,7 @@ struct Resolver {
     lease_held_at: Option<Instant>,
     lease_holder: Option<NodeName>,
     /// Whether an incarnation of this process has been announced.
-    has_served: bool,
+    was_announced: bool,
 }
 
 enum Verdict {
@@ -58,9 +58,9 @@ impl Resolver {
     async fn check(&mut self, node: &Arc<NodeShared>) -> bool {
         let (on_down, is_down) = (node.config.downing.on_down, node.lifecycle.is_down());
         let Some(replica) = node.replica() else { return !is_down };
-        self.has_served |= replica.own_status().is_some();
+        self.was_announced |= replica.own_status().is_some();
         // A node that waits for its peers at a cold start has nothing to end.
-        if !self.has_served || replica.is_shutting_down() || replica.removal().is_some() {
+        if !self.was_announced || replica.is_shutting_down() || replica.removal().is_some() {
             return true;
         }
         let status = replica.own_status().unwrap_or(MemberStatus::WeaklyUp);

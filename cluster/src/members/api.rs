@@ -213,7 +213,7 @@ async fn check_leads_here(replica: &Replica, address: &str) -> Result<(), Member
     }
     let answer = match answer {
         Some(answer) => answer,
-        None => crate::membership::reachability::answer_reach(replica, &replica.name, address).await,
+        None => crate::membership::presence::answer_reach(replica, &replica.name, address).await,
     };
     match answer {
         Answer::Failed(why) => Err(MembershipError::Refused(why)),

@@ -59,9 +59,7 @@ impl Autopilot {
         {
             let mut since = before.get(&node).copied().unwrap_or_else(runtime::now);
             if runtime::now() - since >= after {
-                if let Answer::Failed(_) =
-                    membership::reachability::answer_reach(replica, name, address).await
-                {
+                if let Answer::Failed(_) = membership::presence::answer_reach(replica, name, address).await {
                     autoclean(replica, node).await;
                 }
                 since = runtime::now();

@@ -10,7 +10,7 @@ use tabularaft_store::Member;
 use super::config::MembershipConfig;
 use crate::error::MembershipError;
 use crate::membership::leader_answer::not_leader;
-use crate::membership::reachability::presence_of;
+use crate::membership::presence::presence_of;
 use crate::membership::removal_watch::other_members;
 use crate::replica::Replica;
 use crate::rpc::message::{Answer, Call};
@@ -26,7 +26,7 @@ pub(crate) fn request(replica: &Replica, to: Option<NodeId>) -> BoxFuture<'_, Re
             .catch_up()
             .await
             .ok_or_else(|| MembershipError::Refused("this node has no contact with a quorum".to_owned()))?;
-        let call = Call::TransferLeader { term: term_of(replica), to };
+        let call = Call::TransferLeader { term: replica.term(), to };
         replica.leader().call(&call, &other_members(replica), TRANSFER_TIMEOUT).await?;
         Ok(())
     })
@@ -38,7 +38,7 @@ pub(crate) async fn answer(replica: &Replica, term: u64, to: Option<NodeId>) -> 
     if !replica.is_leading() {
         return not_leader(replica);
     }
-    let is_later = term_of(replica) > term;
+    let is_later = replica.term() > term;
     if to.map_or(is_later, |to| to == replica.node()) {
         return Answer::Done;
     }
@@ -52,10 +52,6 @@ pub(crate) async fn answer(replica: &Replica, term: u64, to: Option<NodeId>) -> 
     Answer::Failed(format!(
         "{who} lead: a leader is a voter that runs, has the newest log and does not drain; see `store-admin cluster status`"
     ))
-}
-
-fn term_of(replica: &Replica) -> u64 {
-    replica.raft().map_or(0, |raft| raft.status().term)
 }
 
 /// How well a member suits as the leader; more is better.

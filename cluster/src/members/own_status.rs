@@ -44,9 +44,7 @@ impl Replica {
 
     /// Applies all that is committed now, and returns its index. `None` without a quorum.
     pub(crate) async fn catch_up(&self) -> Option<LogIndex> {
-        let (reads, deadline) = (self.read_index()?, runtime::now() + runtime::ms(CATCH_UP_MS));
-        let index = reads.index(deadline).await.ok()?;
-        reads.wait_for(index, deadline).await.ok().map(|_| index)
+        self.read_index()?.wait(runtime::now() + runtime::ms(CATCH_UP_MS)).await.ok()
     }
 
     pub(crate) async fn set_own_status(&self, status: MemberStatus) -> Result<(), MembershipError> {

@@ -6,7 +6,7 @@ use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
 use super::leader_answer::{not_leader, refusal, write, write_in_term};
-use super::reachability::{is_alive, reach};
+use super::presence::{is_alive, reach};
 use super::vote_changes::take_vote;
 use crate::raft::Peer;
 use crate::replica::Replica;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tabularaft_schema::Fingerprint;
 
 use crate::error::Mismatch;
-use crate::membership::reachability::{is_alive, reach};
+use crate::membership::presence::{is_alive, reach};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};

@@ -95,6 +95,7 @@ mod tests {
                 crash_recovering: *crashed,
                 crashed: *crashed,
                 stopping: false,
+                diskless: false,
                 leader: leads.then(|| (*id, format!("p{id}"))),
                 leads: *leads,
                 last: Some(Position::new(1, *last)),

@@ -64,7 +64,7 @@ pub(crate) async fn check(
     if asking.is_current(newest) && last.is_none_or(|last| Some(last) >= acknowledged) {
         return IncarnationStatus::Current;
     }
-    IncarnationStatus::Outdated { newest, term: replica.raft().map_or(0, |raft| raft.status().term) }
+    IncarnationStatus::Outdated { newest, term: replica.term() }
 }
 
 /// Whether another incarnation of the node answers at the address that the log has for the node.

@@ -26,7 +26,7 @@ mod join_request;
 pub(crate) mod leader_answer;
 mod leave;
 pub(crate) mod outcome;
-pub(crate) mod reachability;
+pub(crate) mod presence;
 pub(crate) mod removal_watch;
 pub(crate) mod remove;
 mod vote_changes;

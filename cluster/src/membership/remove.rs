@@ -17,7 +17,7 @@ use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
 
 use super::leader_answer::{not_leader, refusal, write_in_term};
-use super::reachability::is_alive_after_retries;
+use super::presence::is_alive_after_retries;
 use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
 use crate::membership::outcome::RemoveOptions;
 use crate::raft::{RaftError, RaftHandle};

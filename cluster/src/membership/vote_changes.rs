@@ -8,7 +8,7 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
 use super::leader_answer::{not_leader, refusal, write};
-use super::reachability::presence_of;
+use super::presence::presence_of;
 use super::voters::{Candidate, steps, wanted};
 use crate::raft::{RaftError, RaftHandle};
 use crate::replica::Replica;

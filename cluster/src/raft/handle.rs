@@ -308,7 +308,17 @@ impl RaftHandle {
     /// leader with a majority that it heard from within `within_ms`. That term must be at least `known_term`,
     /// which another node reports: the last leader may have been heard just before all voters lost power.
     pub(crate) fn matches_quorum(&self, known_term: u64, within_ms: u64) -> bool {
-        if simulation::has(Mutation::DivergenceUnchecked) || self.membership().voters.contains(&self.node()) {
+        let has_own_id = |set: &BTreeSet<NodeId>| set.contains(&self.node());
+        let votes = self
+            .raft
+            .metrics()
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .iter()
+            .any(has_own_id);
+        if votes || simulation::has(Mutation::DivergenceUnchecked) {
             return true;
         }
         let led = self.heard.majority_term(within_ms).filter(|term| *term >= known_term);

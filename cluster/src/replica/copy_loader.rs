@@ -163,7 +163,7 @@ async fn load(
 }
 
 async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(), CopyError> {
-    let term = replica.raft().map_or(0, |raft| raft.status().term);
+    let term = replica.term();
     let source = OpenedCopy::open(Arc::clone(&replica.peers), address, table.floor, term).await?;
     let loaded = match source.offers(table.id) {
         Some(offered) => {

@@ -245,6 +245,11 @@ impl Replica {
         self.raft.get().map(|(raft, _)| raft)
     }
 
+    /// The current term; 0 while this node is excluded from Raft.
+    pub(crate) fn term(&self) -> u64 {
+        self.raft().map_or(0, |raft| raft.status().term)
+    }
+
     pub(crate) fn read_index(&self) -> Option<&ReadIndex> {
         self.raft.get().map(|(_, read_index)| read_index)
     }

@@ -81,8 +81,6 @@ pub(crate) enum Call {
     TransferLeader { term: u64, to: Option<NodeId> },
     /// Whether the node of this name answers at this address.
     Reach { name: NodeName, address: String },
-    /// Whether the node has no data directory.
-    IsDiskless,
 }
 
 /// Version of the bytes of a call.
@@ -150,7 +148,6 @@ pub(crate) enum Answer {
     Incarnation(IncarnationStatus),
     FindCluster(Box<NodeProbe>),
     Probe(Matrix),
-    IsDiskless(bool),
 }
 
 /// Requests of one incarnation, in order.
@@ -220,6 +217,8 @@ pub(crate) struct Presence {
     pub(crate) crashed: bool,
     /// True when it is about to stop permanently.
     pub(crate) stopping: bool,
+    /// True if it has no data directory.
+    pub(crate) diskless: bool,
     pub(crate) leader: Option<(NodeId, String)>,
     /// True while the node leads, and a majority follows it.
     pub(crate) leads: bool,

@@ -103,9 +103,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::Probe(matrix) => crate::failure_detector::prober::answer(&replica, matrix),
         Call::BeginLeave(of) => membership::begin_leave(&replica, of).await,
         Call::TransferLeader { term, to } => crate::members::leadership::answer(&replica, term, to).await,
-        Call::Reach { name, address } => {
-            membership::reachability::answer_reach(&replica, &name, &address).await
-        }
+        Call::Reach { name, address } => membership::presence::answer_reach(&replica, &name, &address).await,
         Call::JoinAdmit { name, address, may_vote, copies } => {
             membership::admit(&replica, membership::Applicant { name, address, may_vote, copies }).await
         }
@@ -114,8 +112,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::MayVote { node, may_vote } => membership::set_may_vote(&replica, node, may_vote).await,
         Call::TakeVote { node } => membership::take_vote_of_stopping(&replica, node).await,
         Call::Remove { node, options, reason } => membership::remove(&replica, node, options, reason).await,
-        Call::Presence => Answer::Presence(presence(&replica, node.is_stopping()).await),
-        Call::IsDiskless => Answer::IsDiskless(node.storage.is_diskless()),
+        Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::tables::compare::own_digests(&replica, token, of).await,
         Call::PreferSource { table, from } => {
@@ -202,7 +199,7 @@ async fn checkpoint(replica: Arc<Replica>) -> Answer {
     }
 }
 
-async fn presence(replica: &Replica, stopping: bool) -> Presence {
+async fn presence(node: &NodeShared, replica: &Replica) -> Presence {
     let leader = if replica.is_leading() {
         Some((replica.node(), replica.advertise.clone()))
     } else {
@@ -212,7 +209,8 @@ async fn presence(replica: &Replica, stopping: bool) -> Presence {
         node: replica.node(),
         crash_recovering: replica.raft().is_none(),
         crashed: replica.crash_state.began_after_crash(),
-        stopping,
+        stopping: node.is_stopping(),
+        diskless: node.storage.is_diskless(),
         leader,
         leads: replica.proves_leadership().await,
         last: replica.last_position(),

@@ -36,6 +36,8 @@ pub enum ShutdownPhase {
 /// Work of the application in one phase of a shutdown. The hooks of a phase run concurrently, unless one is
 /// [`after`](Self::after) another. A hook that fails, panics or is late is reported, and the shutdown goes on.
 ///
+/// The hooks also run when a start fails, since a failed join has run the reboot hooks.
+///
 /// No hook may wait for a drain, a shutdown or a membership change of its node: these wait for the hook.
 ///
 /// The [guide](crate::guide::drain) has an example.

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
-use crate::membership::reachability::presence_of;
+use crate::membership::presence::presence_of;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::rpc::message::{Answer, Call};
@@ -58,11 +58,14 @@ pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFu
         for (id, Member { name, address, .. }) in
             system.members.iter().filter(|(_, member)| member.status.is_active())
         {
-            let answer = match *id == replica.node() {
-                true => Ok(Answer::IsDiskless(node.storage.is_diskless())),
-                false => replica.peers.call_within(address, &Call::IsDiskless, 5 * ANSWER_MS).await,
+            let is_diskless = match *id == replica.node() {
+                true => Some(node.storage.is_diskless()),
+                false => match replica.peers.call_within(address, &Call::Presence, 5 * ANSWER_MS).await {
+                    Ok(Answer::Presence(presence)) => Some(presence.diskless),
+                    _ => None,
+                },
             };
-            let Ok(Answer::IsDiskless(is_diskless)) = answer else {
+            let Some(is_diskless) = is_diskless else {
                 return Err(format!(
                     "{name} does not answer; start it, or take it out with `cluster remove`"
                 ));
