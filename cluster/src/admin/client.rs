@@ -21,7 +21,7 @@ use crate::rpc::message::{Answer, Call};
 use crate::runtime;
 use crate::text::duration_text;
 use crate::transport::{
-    CallError, ConnectError, Connection, Hello, Lane, PeerIdentity, Role, Secret, TransportConfig,
+    ConnectError, Connection, Hello, Lane, PeerIdentity, RequestError, Role, Secret, TransportConfig,
 };
 
 /// How often the progress of an operation is polled.
@@ -339,15 +339,15 @@ impl std::fmt::Debug for AdminClient {
 /// Why an attempt got no answer.
 enum Lost {
     NotConnected(AdminError),
-    Call(CallError),
+    Call(RequestError),
 }
 
 impl Lost {
     /// Reports the whole timeout: the last attempt had only the rest of it, but the caller has waited for all of
     /// it.
-    fn after(timeout: Duration, error: CallError) -> Self {
+    fn after(timeout: Duration, error: RequestError) -> Self {
         Self::Call(match error {
-            CallError::TimedOut { peer, .. } => CallError::TimedOut { peer, after: timeout },
+            RequestError::TimedOut { peer, .. } => RequestError::TimedOut { peer, after: timeout },
             other => other,
         })
     }
@@ -356,7 +356,7 @@ impl Lost {
     fn may_repeat(&self, request: &AdminRequest) -> bool {
         match self {
             Self::NotConnected(_) => true,
-            Self::Call(CallError::TooLarge { .. } | CallError::Refused { .. }) => false,
+            Self::Call(RequestError::TooLarge { .. } | RequestError::Refused { .. }) => false,
             Self::Call(error) => request.is_read() || !error.may_have_arrived(),
         }
     }
@@ -364,11 +364,11 @@ impl Lost {
     fn into_error(self, request: &AdminRequest) -> AdminError {
         match self {
             Self::NotConnected(error) => error,
-            Self::Call(error @ CallError::TooLarge { .. }) => AdminError::invalid(error.to_string()),
+            Self::Call(error @ RequestError::TooLarge { .. }) => AdminError::invalid(error.to_string()),
             Self::Call(error) if error.may_have_arrived() && !request.is_read() => {
                 AdminError::unknown(error.to_string())
             }
-            Self::Call(CallError::TimedOut { peer, after }) => AdminError::unreachable(format!(
+            Self::Call(RequestError::TimedOut { peer, after }) => AdminError::unreachable(format!(
                 "no answer from {peer} within {}; a longer --timeout may help",
                 duration_text(after)
             )),

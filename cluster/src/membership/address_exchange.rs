@@ -1,7 +1,7 @@
 //! Finds the other nodes again when addresses have changed while this node was away.
 //!
 //! A connecting node introduces itself with its id and address, so both sides learn an address from a single
-//! connection (`address_book`). A node without a leader asks every node that it can reach for all addresses that
+//! connection (`learned_addresses`). A node without a leader asks every node that it can reach for all addresses that
 //! are known there, and is then known to them:
 //!
 //! ```text
@@ -74,7 +74,7 @@ async fn ask(replica: &Replica, hint: Option<&String>) -> bool {
     for answer in futures::future::join_all(asked).await {
         match answer {
             Ok(Answer::Addresses(addresses)) => {
-                for address in addresses.iter().take(crate::rpc::address_book::ADDRESSES_MAX) {
+                for address in addresses.iter().take(crate::rpc::learned_addresses::ADDRESSES_MAX) {
                     replica.peers.learn(address);
                 }
             }

@@ -23,7 +23,7 @@ use crate::rpc::fault_log::{FaultLog, PeerFaults};
 use crate::rpc::server::CallsSession;
 use crate::transaction::TypeCheckCache;
 use crate::transport::{
-    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Service, Session,
+    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
 };
 
 impl NodeShared {
@@ -143,7 +143,7 @@ impl Admission for PeerAdmission {
     }
 }
 
-impl Service for PeerAdmission {
+impl SessionFactory for PeerAdmission {
     fn open(&self, peer: Peer) -> Box<dyn Session> {
         let node = self.node.lock().clone();
         let replica = {

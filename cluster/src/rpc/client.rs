@@ -9,9 +9,9 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::{Incarnation, Store, View};
 use tokio::sync::watch;
 
-use crate::rpc::address_book::{ADDRESSES_MAX, AddressBook, NodeAddress};
 use crate::rpc::error::PeerError;
 use crate::rpc::fault_log::{FaultLog, Report};
+use crate::rpc::learned_addresses::{ADDRESSES_MAX, LearnedAddresses, NodeAddress};
 use crate::rpc::message::{Answer, Call, decode};
 use crate::runtime;
 use crate::simulation::{self, Mutation};
@@ -35,7 +35,7 @@ pub(crate) struct Peers {
     introduction: Introduction,
     /// Empty for a node that only asks whether it may join.
     store: Option<Arc<Store>>,
-    book: AddressBook,
+    book: LearnedAddresses,
 }
 
 /// A member, with the newest address that this node knows of.
@@ -87,7 +87,7 @@ impl Peers {
             None => Arc::new(|_: &str, _: Result<(), &ConnectError>| ()),
         };
         let pool = Pool::new(config.clone(), greeting, observer);
-        Self { pool, faults, config, introduction, store, book: AddressBook::default() }
+        Self { pool, faults, config, introduction, store, book: LearnedAddresses::default() }
     }
 
     /// Separate connections under the same name, but without a node id. If `cluster_id` is given, only nodes of
@@ -135,7 +135,7 @@ impl Peers {
         self.introduction.identity.node_id
     }
 
-    /// The addresses of the other nodes, from the log and from the address book.
+    /// The addresses of the other nodes, from the log and from handshakes.
     pub(crate) fn addresses(&self) -> Vec<NodeAddress> {
         let Some(view) = self.store.as_ref().map(|store| store.view()) else { return Vec::new() };
         let members = &view.system().members;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tabularaft_store::LogIndex;
 
-use crate::transport::{CallError, ConnectError, Refusal};
+use crate::transport::{ConnectError, Refusal, RequestError};
 
 /// Why a peer gave no answer.
 #[derive(Debug, thiserror::Error)]
@@ -12,7 +12,7 @@ pub(crate) enum PeerError {
     #[error(transparent)]
     Connect(#[from] ConnectError),
     #[error(transparent)]
-    Call(#[from] CallError),
+    Call(#[from] RequestError),
     #[error("the peer's message cannot be read: {0}")]
     Message(String),
     #[error("no answer within {:.1} s", .0.as_secs_f64())]

@@ -12,10 +12,10 @@ use crate::discovery::message::NodeProbe;
 use crate::failure_detector::matrix::Matrix;
 use crate::membership::outcome::RemoveOptions;
 use crate::progress::Progress;
-use crate::rpc::address_book::NodeAddress;
 use crate::rpc::confirmed;
 use crate::rpc::error::PeerError;
 use crate::rpc::join_check::CheckRequest;
+use crate::rpc::learned_addresses::NodeAddress;
 use crate::transport::Order;
 use crate::write::{Committed, LockAnswer, LockId, RecordKey, Rejection, Request};
 

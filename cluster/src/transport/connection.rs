@@ -23,7 +23,7 @@ use super::socket::{self, Stream};
 use super::task::OwnedTask;
 use super::window::Window;
 use super::writer::Side;
-use super::{CallError, Closed, ConnectError, Hello, PeerIdentity, TransportConfig};
+use super::{Closed, ConnectError, Hello, PeerIdentity, RequestError, TransportConfig};
 use crate::runtime;
 
 /// A connection to one peer on one lane. Clones share it; it is closed when the last one is dropped.
@@ -112,15 +112,15 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`CallError::NotSent`] or [`CallError::TooLarge`]: the peer will not see it.
+    /// [`RequestError::NotSent`] or [`RequestError::TooLarge`]: the peer will not see it.
     ///
     /// # Cancel safety
     ///
     /// Safe: a request whose start was dropped is not sent.
-    pub(crate) async fn start(&self, payload: Bytes, order: Order) -> Result<PendingCall, CallError> {
+    pub(crate) async fn start(&self, payload: Bytes, order: Order) -> Result<PendingCall, RequestError> {
         let (bytes, limit) = (payload.len(), self.link.message_bytes_max);
         if bytes > limit {
-            return Err(CallError::TooLarge { bytes, limit });
+            return Err(RequestError::TooLarge { bytes, limit });
         }
         if !self.link.has_room(order) {
             let waiters = self.link.waiters(order);
@@ -136,12 +136,12 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`CallError::may_have_arrived`] says whether the peer may have seen the request.
+    /// [`RequestError::may_have_arrived`] says whether the peer may have seen the request.
     ///
     /// # Cancel safety
     ///
     /// A dropped call may or may not have been sent.
-    pub(crate) async fn call(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, CallError> {
+    pub(crate) async fn call(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, RequestError> {
         let began = runtime::now();
         let Some(started) = runtime::until(deadline, self.start(payload, Order::Kept)).await else {
             return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: runtime::now() - began }));
@@ -149,7 +149,7 @@ impl Connection {
         let peer = || self.addr().to_owned();
         match runtime::until(deadline, started?).await {
             Some(result) => result,
-            None => Err(CallError::TimedOut { peer: peer(), after: runtime::now() - began }),
+            None => Err(RequestError::TimedOut { peer: peer(), after: runtime::now() - began }),
         }
     }
 
@@ -168,7 +168,7 @@ impl Connection {
         payload: Bytes,
         order: Order,
         idle_timeout: Duration,
-    ) -> Result<Bytes, CallError> {
+    ) -> Result<Bytes, RequestError> {
         let Some(started) = self.unless_idle(idle_timeout, self.start(payload, order)).await else {
             return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: idle_timeout }));
         };
@@ -188,8 +188,8 @@ impl Connection {
         &self,
         started: PendingCall,
         idle_timeout: Duration,
-    ) -> Result<Bytes, CallError> {
-        let timed_out = || CallError::TimedOut { peer: self.addr().to_owned(), after: idle_timeout };
+    ) -> Result<Bytes, RequestError> {
+        let timed_out = || RequestError::TimedOut { peer: self.addr().to_owned(), after: idle_timeout };
         self.unless_idle(idle_timeout, started).await.unwrap_or_else(|| Err(timed_out()))
     }
 

@@ -248,7 +248,7 @@ pub enum Closed {
 
 /// Why a call has no reply.
 #[derive(Clone, Debug, Error)]
-pub(crate) enum CallError {
+pub(crate) enum RequestError {
     /// The request certainly did not reach the peer.
     #[error("the request was not sent to {peer}: {why}")]
     NotSent {
@@ -293,7 +293,7 @@ pub(crate) enum CallError {
     },
 }
 
-impl CallError {
+impl RequestError {
     /// Whether the request or its reply is larger than a message may be: asking again brings the same.
     pub(crate) fn is_too_large(&self) -> bool {
         matches!(

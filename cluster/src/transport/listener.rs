@@ -16,7 +16,7 @@ use super::handshake::{self, Arrival};
 use super::newcomers::{Displaced, Newcomers, Slot};
 use super::socket::{self, Acceptor, Stream};
 use super::task::OwnedTask;
-use super::{Admission, Closed, Hello, Service, TransportConfig, TransportError, served};
+use super::{Admission, Closed, Hello, SessionFactory, TransportConfig, TransportError, served};
 use crate::runtime;
 
 /// The pause after a failed accept, as when the process has no file descriptors left; it doubles up to the maximum.
@@ -46,7 +46,7 @@ struct Orders {
 struct Shared {
     config: TransportConfig,
     admission: Arc<dyn Admission>,
-    service: Arc<dyn Service>,
+    service: Arc<dyn SessionFactory>,
     /// One permit for each connection that may be served.
     permits: Arc<Semaphore>,
     newcomers: Newcomers,
@@ -68,7 +68,7 @@ impl Listener {
         addr: &str,
         config: TransportConfig,
         admission: Arc<dyn Admission>,
-        service: Arc<dyn Service>,
+        service: Arc<dyn SessionFactory>,
     ) -> Result<Self, TransportError> {
         let socket = socket::listen(addr, &config).await?;
         let addr =

@@ -45,7 +45,7 @@ mod refusal;
 mod reply;
 mod secret;
 mod served;
-mod service;
+mod session;
 mod socket;
 mod task;
 mod window;
@@ -66,7 +66,7 @@ pub(crate) use config::TransportConfig;
 pub(crate) use connection::Connection;
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{connection as decode_connection, handshake as decode_handshake};
-pub(crate) use error::CallError;
+pub(crate) use error::RequestError;
 pub use error::{Closed, ConnectError, TransportError};
 pub(crate) use hello::{Hello, Lane, Peer, PeerIdentity, Role};
 #[cfg(any(test, feature = "test-hooks"))]
@@ -82,4 +82,4 @@ pub use refusal::Refusal;
 pub(crate) use reply::Reply;
 pub(crate) use secret::derived_key;
 pub use secret::{Secret, SecretError};
-pub(crate) use service::{Service, Session};
+pub(crate) use session::{Session, SessionFactory};

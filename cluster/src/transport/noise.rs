@@ -21,18 +21,18 @@ pub(crate) const MESSAGE_BYTES: usize = 48;
 pub(crate) type Message = [u8; MESSAGE_BYTES];
 
 /// The dialer's half of a key agreement that waits for its answer.
-pub(crate) struct Offer(HandshakeState);
+pub(crate) struct Initiator(HandshakeState);
 
 /// Starts a key agreement as the dialer. `prologue` is what both sides have said before; a changed bit of it makes
 /// the agreement fail.
-pub(crate) fn offer(secret: &Secret, prologue: &[u8]) -> Result<(Offer, Message), snow::Error> {
+pub(crate) fn offer(secret: &Secret, prologue: &[u8]) -> Result<(Initiator, Message), snow::Error> {
     let mut state = builder(secret, prologue)?.build_initiator()?;
     let mut message = [0; MESSAGE_BYTES];
     state.write_message(&[], &mut message)?;
-    Ok((Offer(state), message))
+    Ok((Initiator(state), message))
 }
 
-impl Offer {
+impl Initiator {
     /// Ends the agreement with the listener's answer; fails when the listener has another secret.
     pub(crate) fn conclude(mut self, answer: &Message) -> Result<Protection, snow::Error> {
         self.0.read_message(answer, &mut [])?;

@@ -16,7 +16,7 @@ use super::parts::Incoming;
 use super::reader::FrameReader;
 use super::refusal::CallRefusal;
 use super::socket::ReadHalf;
-use super::{CallError, Closed};
+use super::{Closed, RequestError};
 use crate::mutex::Mutex;
 
 /// The requests of a connection that wait for their replies.
@@ -30,14 +30,14 @@ pub(crate) struct Calls {
 struct Waiting {
     /// Ids rise by one and are never used twice on a connection.
     last_id: u64,
-    callers: HashMap<u64, oneshot::Sender<Result<Bytes, CallError>>>,
+    callers: HashMap<u64, oneshot::Sender<Result<Bytes, RequestError>>>,
 }
 
 /// The future reply to a started call. Dropping it does not cancel the request.
 #[derive(Debug)]
 #[must_use = "a started call is answered through this future"]
 pub(crate) struct PendingCall {
-    reply: oneshot::Receiver<Result<Bytes, CallError>>,
+    reply: oneshot::Receiver<Result<Bytes, RequestError>>,
     addr: Arc<str>,
 }
 
@@ -50,13 +50,13 @@ impl Calls {
         &self.addr
     }
 
-    pub(crate) fn not_sent(&self, why: NotSentWhy) -> CallError {
-        CallError::NotSent { peer: self.addr.to_string(), why }
+    pub(crate) fn not_sent(&self, why: NotSentWhy) -> RequestError {
+        RequestError::NotSent { peer: self.addr.to_string(), why }
     }
 
     /// Queues a request. The caller is registered before the request can be sent, and both happen under one lock, so
     /// ids are queued in order.
-    pub(crate) fn begin(&self, payload: Bytes, order: Order) -> Result<PendingCall, CallError> {
+    pub(crate) fn begin(&self, payload: Bytes, order: Order) -> Result<PendingCall, RequestError> {
         let (sender, reply) = oneshot::channel();
         let mut waiting = self.waiting.lock();
         let id = waiting.last_id + 1;
@@ -97,10 +97,10 @@ impl Calls {
         Ok(())
     }
 
-    fn refused(&self, payload: &[u8]) -> CallError {
+    fn refused(&self, payload: &[u8]) -> RequestError {
         let unknown = || CallRefusal::Other("it gave a reason that this version does not know".to_owned());
         let refusal = postcard::from_bytes(payload).unwrap_or_else(|_| unknown());
-        CallError::Refused { peer: self.addr.to_string(), refusal }
+        RequestError::Refused { peer: self.addr.to_string(), refusal }
     }
 
     /// Fails all calls that still wait. The outbox is closed, so no call is added any more.
@@ -109,7 +109,7 @@ impl Calls {
         callers.sort_unstable_by_key(|(id, _)| *id);
         for (id, caller) in callers {
             let error = if self.outbox.may_have_sent(id) {
-                CallError::Disconnected { peer: self.addr.to_string(), why: why.clone() }
+                RequestError::Disconnected { peer: self.addr.to_string(), why: why.clone() }
             } else {
                 self.not_sent(NotSentWhy::Closed(why.clone()))
             };
@@ -119,13 +119,13 @@ impl Calls {
 }
 
 impl Future for PendingCall {
-    type Output = Result<Bytes, CallError>;
+    type Output = Result<Bytes, RequestError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         Pin::new(&mut self.reply).poll(context).map(|received| {
             // The sender is dropped unused only when the last handle of the connection goes away.
             received.unwrap_or_else(|_| {
-                Err(CallError::Disconnected { peer: self.addr.to_string(), why: Closed::Here })
+                Err(RequestError::Disconnected { peer: self.addr.to_string(), why: Closed::Here })
             })
         })
     }

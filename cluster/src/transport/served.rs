@@ -15,13 +15,13 @@ use super::reader::FrameReader;
 use super::socket::ReadHalf;
 use super::task::OwnedTask;
 use super::writer::Side;
-use super::{Closed, Peer, Reply, Service, Session, TransportConfig};
+use super::{Closed, Peer, Reply, Session, SessionFactory, TransportConfig};
 
 /// Serves an admitted dialer until it disconnects or `ordered_to_end` is ready.
 pub(crate) async fn serve(
     arrival: Arrival,
     remote: SocketAddr,
-    service: &dyn Service,
+    service: &dyn SessionFactory,
     config: &TransportConfig,
     ordered_to_end: impl Future<Output = ()>,
 ) {

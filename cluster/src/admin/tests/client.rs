@@ -10,7 +10,8 @@ use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationSta
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 use crate::rpc::message::{Answer, Call};
 use crate::transport::{
-    Admission, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Service, Session, TransportConfig,
+    Admission, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Session, SessionFactory,
+    TransportConfig,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -50,7 +51,7 @@ struct Desk {
     silent: Arc<Mutex<Vec<Reply>>>,
 }
 
-impl Service for Desk {
+impl SessionFactory for Desk {
     fn open(&self, _peer: Peer) -> Box<dyn Session> {
         Box::new(self.clone())
     }

@@ -53,7 +53,7 @@ async fn a_dropped_reply_tells_the_caller() {
     let server = Server::start(TransportConfig::default(), |_, reply| drop(reply)).await;
     let connection = server.connect(&TransportConfig::default()).await;
     let error = call(&connection, "x").await.unwrap_err();
-    assert!(matches!(error, CallError::Refused { refusal: CallRefusal::NoAnswer, .. }), "{error}");
+    assert!(matches!(error, RequestError::Refused { refusal: CallRefusal::NoAnswer, .. }), "{error}");
     assert!(error.may_have_arrived());
 }
 
@@ -63,7 +63,7 @@ async fn a_request_that_is_too_large_is_not_sent_and_names_both_sizes() {
     let server = Server::echo(config.clone()).await;
     let connection = server.connect(&config).await;
     let error = call(&connection, pattern(200_001)).await.unwrap_err();
-    assert!(matches!(error, CallError::TooLarge { bytes: 200_001, limit: 200_000 }), "{error}");
+    assert!(matches!(error, RequestError::TooLarge { bytes: 200_001, limit: 200_000 }), "{error}");
     assert!(!error.may_have_arrived() && error.is_too_large());
     assert_eq!(call(&connection, pattern(200_000)).await.unwrap().len(), 200_000);
 }
@@ -76,7 +76,7 @@ async fn a_reply_that_is_too_large_is_reported_to_the_caller_and_the_connection_
     let connection = server.connect(&config).await;
     let error = call(&connection, "x").await.unwrap_err();
     let refusal = CallRefusal::ReplyTooLarge { bytes: 100_001, limit: 100_000 };
-    assert!(matches!(&error, CallError::Refused { refusal: actual, .. } if *actual == refusal), "{error}");
+    assert!(matches!(&error, RequestError::Refused { refusal: actual, .. } if *actual == refusal), "{error}");
     assert!(error.is_too_large());
     assert_eq!(call(&connection, "").await.unwrap().len(), 100_000);
 }
@@ -87,7 +87,7 @@ async fn a_call_without_a_reply_ends_at_its_deadline() {
     let connection = server.connect(&TransportConfig::default()).await;
     let deadline = Instant::now() + Duration::from_millis(50);
     let error = soon("the deadline", connection.call("x".into(), deadline)).await.unwrap_err();
-    assert!(matches!(error, CallError::TimedOut { .. }), "{error}");
+    assert!(matches!(error, RequestError::TimedOut { .. }), "{error}");
     assert!(error.may_have_arrived());
 }
 
@@ -100,7 +100,7 @@ async fn a_full_client_waits_and_what_waited_past_its_deadline_was_not_sent() {
     let _second = start(&connection, "2".into()).unwrap();
     assert!(connection.start("3".into(), Order::Kept).now_or_never().is_none(), "there is no room");
     let error = connection.call("4".into(), Instant::now() + Duration::from_millis(20)).await.unwrap_err();
-    assert!(matches!(error, CallError::NotSent { why: NotSentWhy::Deadline { .. }, .. }), "{error}");
+    assert!(matches!(error, RequestError::NotSent { why: NotSentWhy::Deadline { .. }, .. }), "{error}");
     // A reply makes room for the waiting request.
     let waiting = connection.start("5".into(), Order::Kept);
     tokio::pin!(waiting);

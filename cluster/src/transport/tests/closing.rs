@@ -15,9 +15,9 @@ async fn the_death_of_the_peer_is_noticed_at_once_and_calls_under_way_may_have_a
     assert!(matches!(why, Closed::Vanished | Closed::Socket(_)), "{why}");
     assert!(connection.is_closed());
     let error = soon("the end of the call", answer).await.unwrap_err();
-    assert!(matches!(error, CallError::Disconnected { .. } | CallError::NotSent { .. }), "{error}");
+    assert!(matches!(error, RequestError::Disconnected { .. } | RequestError::NotSent { .. }), "{error}");
     let error = start(&connection, "y".into()).unwrap_err();
-    assert!(matches!(error, CallError::NotSent { why: NotSentWhy::Closed(_), .. }), "{error}");
+    assert!(matches!(error, RequestError::NotSent { why: NotSentWhy::Closed(_), .. }), "{error}");
     assert!(!error.may_have_arrived());
 }
 
@@ -29,7 +29,7 @@ async fn a_request_that_reached_a_peer_that_died_may_have_been_carried_out() {
     let _reply = soon("the request", seen.recv()).await;
     drop(server);
     let error = soon("the end of the call", answer).await.unwrap_err();
-    assert!(matches!(error, CallError::Disconnected { .. }), "{error}");
+    assert!(matches!(error, RequestError::Disconnected { .. }), "{error}");
     assert!(error.may_have_arrived());
 }
 

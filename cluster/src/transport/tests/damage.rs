@@ -84,7 +84,7 @@ async fn an_announced_frame_beyond_the_limit_ends_the_connection_with_both_sizes
     // A client with a higher limit learns that the connection ended, and the server serves the next one.
     let connection = server.connect(&TransportConfig::default()).await;
     let error = call(&connection, vec![0; 100_001]).await.unwrap_err();
-    assert!(matches!(error, CallError::Disconnected { .. }), "{error}");
+    assert!(matches!(error, RequestError::Disconnected { .. }), "{error}");
     call(&server.connect(&TransportConfig::default()).await, "x").await.unwrap();
 }
 

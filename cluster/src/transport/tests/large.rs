@@ -135,7 +135,7 @@ async fn a_call_ends_when_nothing_has_arrived_for_as_long_as_its_caller_is_patie
     let connection = server.connect(&TransportConfig::default()).await;
     let answer = connection.call_unless_idle(vec![7; 1 << 20].into(), Order::Any, Duration::from_millis(100));
     let error = soon("the end of patience", answer).await.unwrap_err();
-    assert!(matches!(error, CallError::TimedOut { .. }), "{error}");
+    assert!(matches!(error, RequestError::TimedOut { .. }), "{error}");
     assert!(error.may_have_arrived() && !connection.is_closed());
 }
 

@@ -119,7 +119,7 @@ impl Functions {
     }
 }
 
-impl Service for Functions {
+impl SessionFactory for Functions {
     fn open(&self, _peer: Peer) -> Box<dyn Session> {
         self.opened.fetch_add(1, Ordering::Relaxed);
         let (handler, opened) = (Arc::clone(&self.handler), Arc::clone(&self.opened));
@@ -199,11 +199,11 @@ impl Server {
     }
 }
 
-async fn call(connection: &Connection, payload: impl Into<Bytes>) -> Result<Bytes, CallError> {
+async fn call(connection: &Connection, payload: impl Into<Bytes>) -> Result<Bytes, RequestError> {
     connection.call(payload.into(), deadline()).await
 }
 
 /// Starts a request for which there is room.
-fn start(connection: &Connection, payload: Bytes) -> Result<PendingCall, CallError> {
+fn start(connection: &Connection, payload: Bytes) -> Result<PendingCall, RequestError> {
     connection.start(payload, Order::Kept).now_or_never().expect("there is room")
 }

@@ -25,11 +25,11 @@ pub(crate) struct NodeAddress {
 
 /// The addresses learned since the replica started.
 #[derive(Default)]
-pub(crate) struct AddressBook {
+pub(crate) struct LearnedAddresses {
     by_node: watch::Sender<BTreeMap<NodeId, (u64, String)>>,
 }
 
-impl AddressBook {
+impl LearnedAddresses {
     /// Whether the address is newer than the one in the book.
     pub(crate) fn is_news(&self, reported: &NodeAddress) -> bool {
         is_news(&self.by_node.borrow(), reported)
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn only_a_newer_incarnation_moves_a_node() {
-        let book = AddressBook::default();
+        let book = LearnedAddresses::default();
         assert!(book.learn(&reported(1, 3, "here:1")));
         assert!(!book.learn(&reported(1, 2, "before:1")));
         assert!(!book.learn(&reported(1, 3, "elsewhere:1")), "it does not move within an incarnation");
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn the_book_has_a_limit_and_takes_no_nonsense() {
-        let book = AddressBook::default();
+        let book = LearnedAddresses::default();
         for node in 1..=ADDRESSES_MAX as u64 {
             assert!(book.learn(&reported(node, 1, "a:1")));
         }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::{Closed, Peer, Reply};
 
 /// Makes a [`Session`] for each accepted connection.
-pub(crate) trait Service: Send + Sync + 'static {
+pub(crate) trait SessionFactory: Send + Sync + 'static {
     /// Starts serving `peer`. Called once per connection, after admission.
     ///
     /// MUST NOT block.
