@@ -22,7 +22,8 @@
 //! ```
 //!
 //! Where to continue: [`Node`] for membership, [`Table`] for records, [`schema`] for definitions and modules whose
-//! tables are created at boot, [`NodeConfig`] for settings, [`admin`] for the operator's requests.
+//! tables are created at boot, [`NodeConfig`] for settings, [`admin`] for the operator's requests. Nodes work
+//! together through [`services`], [`calls`], [`needs`], [`locks`] and [`singletons`].
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
@@ -38,13 +39,19 @@ pub mod decoders;
 pub mod discovery;
 pub mod error;
 // For the documentation alone.
+pub mod calls;
 #[cfg(any(doc, doctest))]
 pub mod guide;
+pub mod locks;
+pub mod needs;
 pub mod query;
 pub mod recover;
+pub mod services;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub mod simulation;
+pub mod singletons;
+pub mod system_tables;
 pub mod transport;
 
 mod backup;
@@ -89,8 +96,8 @@ pub use backup::{
 };
 pub use downing::config::{DowningConfig, DowningStrategy, OnDown};
 pub use error::{
-    Error, FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, StartError,
-    TableError, TooLarge, WriteError,
+    CallError, Error, FailedWrite, FlushError, JoinError, LockError, MembershipError, Mismatch, NotReady,
+    ReadError, RegisterError, StartError, TableError, TooLarge, WriteError,
 };
 pub use events::{
     AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, SubscribeError, Subscription,

@@ -8,6 +8,7 @@ use std::future::Future;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tokio::task::JoinHandle;
+
 pub(crate) use tokio::time::sleep;
 
 use crate::simulation::{self, Mutation};
@@ -27,6 +28,21 @@ pub(crate) fn unix_ms() -> u64 {
 
 pub(crate) fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
+}
+
+/// The deadline for a timeout of the application. The clock cannot add every duration.
+pub(crate) fn after(timeout: Duration) -> Instant {
+    now() + timeout.min(Duration::from_secs(30 * 365 * 86_400))
+}
+
+/// Runs `work` until `stop` resolves, which is polled first; `None` then.
+pub(crate) async fn unless<F: Future>(stop: impl Future, work: F) -> Option<F::Output> {
+    tokio::select! {
+        // The caller chooses futures that may be dropped.
+        biased;
+        _ = stop => None,
+        done = work => Some(done),
+    }
 }
 
 /// Waits until the instant; for ever without one.
@@ -66,6 +82,11 @@ pub(crate) async fn retry_until<T, E, A: Future<Output = Result<T, E>>>(
 /// A number from the process's random generator.
 pub(crate) fn random_u64() -> u64 {
     simulation::random_u64().unwrap_or_else(rand::random)
+}
+
+/// A random id that a JSON number holds exactly.
+pub(crate) fn random_id() -> u64 {
+    random_u64() >> 11
 }
 
 /// Distinguishes one start of a node from another one on a copy of the same data.

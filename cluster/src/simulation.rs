@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 use rand::Rng;
 use rand::rngs::StdRng;
-
 use tabularaft_store::CopyChunk;
 
 /// Faults of a node itself, not of its disk or its network.
@@ -55,6 +54,18 @@ pub enum Mutation {
     ReadsUnchecked,
     /// What a leader has decided by itself is carried out by the next leader too.
     TermUnchecked,
+    /// A unique name is granted although it has a holder.
+    NamesUnchecked,
+    /// A node does not register its names again after a purge.
+    NamesNotRestored,
+    /// A call whose outcome is unknown is sent again although it is not idempotent.
+    CallsRepeated,
+    /// A small call overtakes a large one of the same caller.
+    CallsUnordered,
+    /// A write is accepted under any token.
+    TokenUnchecked,
+    /// A holder extends its lease without a quorum.
+    LeaseUnconfirmed,
 }
 
 struct Simulation {

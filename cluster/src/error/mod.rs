@@ -1,12 +1,18 @@
 //! Errors, one enum per family of operations.
 
+mod call;
 mod node;
+mod register;
 mod table;
 
+pub use call::CallError;
 pub use node::{JoinError, MembershipError, Mismatch, NotReady, StartError};
+pub use register::{LockError, RegisterError};
 pub use table::{FailedWrite, FlushError, ReadError, TableError, TooLarge, WriteError};
 
+use crate::calls::book::BookError;
 use crate::events::SubscribeError;
+use crate::needs::declaration::NeedsNotMet;
 use crate::node::reason::StopCause;
 use crate::transaction::TransactionError;
 
@@ -47,4 +53,19 @@ pub enum Error {
     /// See [`NotReady`].
     #[error(transparent)]
     NotReady(#[from] NotReady),
+    /// See [`RegisterError`].
+    #[error(transparent)]
+    Register(#[from] RegisterError),
+    /// See [`CallError`].
+    #[error(transparent)]
+    Call(#[from] CallError),
+    /// See [`BookError`].
+    #[error(transparent)]
+    Book(#[from] BookError),
+    /// See [`NeedsNotMet`].
+    #[error(transparent)]
+    Needs(#[from] NeedsNotMet),
+    /// See [`LockError`].
+    #[error(transparent)]
+    Lock(#[from] LockError),
 }

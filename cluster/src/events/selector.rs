@@ -33,7 +33,8 @@ impl Selector {
             Selector::Store => true,
             Selector::Members => matches!(change, Change::Member { .. }),
             Selector::LossesOf(owner) => match change {
-                Change::Delete { old, .. } => old.owner() == Some(*owner),
+                // The node restores its records in system tables by itself.
+                Change::Delete { old, def, .. } => old.owner() == Some(*owner) && !def.is_system(),
                 Change::Member(changed) => {
                     changed.change == MemberChange::Purged { node: owner.node, start: owner.start }
                 }

@@ -56,6 +56,10 @@ impl ReachabilityHub {
         self.state.lock().1.clone()
     }
 
+    pub(crate) fn is_unreachable(&self, node: NodeId) -> bool {
+        self.state.lock().1.contains(&node)
+    }
+
     pub(crate) fn subscribe(&self) -> (Reachability, broadcast::Receiver<ReachabilityEvent>) {
         let state = self.state.lock();
         (state.0.clone(), self.events.subscribe())

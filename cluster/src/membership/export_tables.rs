@@ -26,7 +26,7 @@ pub enum LocalData {
 
 /// The tables that hold records.
 pub(crate) fn holdings(view: &View) -> Vec<(TableName, u64)> {
-    let held = view.tables().filter(|copy| !copy.is_empty());
+    let held = view.tables().filter(|copy| !copy.is_empty() && !copy.def().is_system());
     held.map(|copy| (copy.def().name.clone(), copy.len())).collect()
 }
 
@@ -36,7 +36,7 @@ pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, S
     let failed = |path: &Path, error: &dyn std::fmt::Display| (path.to_owned(), error.to_string());
     fs::create_dir_all(dir).map_err(|error| failed(dir, &error))?;
     let mut files = Vec::new();
-    for copy in view.tables().filter(|copy| !copy.is_empty()) {
+    for copy in view.tables().filter(|copy| !copy.is_empty() && !copy.def().is_system()) {
         let [definition, records] = free_paths(dir, copy.def().name.as_str());
         let json =
             serde_json::to_string_pretty(&**copy.def()).map_err(|error| failed(&definition, &error))?;

@@ -11,6 +11,7 @@ use tracing::Instrument as _;
 
 use crate::error::StartError;
 use crate::indexes::IndexCompletion;
+use crate::locks::expiry::{LockSweep, SessionExpiry};
 use crate::members::autopilot::Autopilot;
 use crate::members::own_status::OwnStatus;
 use crate::membership::address_exchange::AddressExchange;
@@ -47,13 +48,15 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 21] = [
+const TASKS: [(&str, When, Run); 23] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge, replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
     ("failover", When::Raft, |_, replica| failover::run(replica).boxed()),
     ("copies", When::Raft, |_, replica| run(CopyLoader::default(), replica)),
     ("expiry", When::Raft, |_, replica| run(Expiry::default(), replica)),
+    ("lock sessions", When::Raft, |node, replica| run(SessionExpiry::new(node), replica)),
+    ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
     ("owned records", When::Leading, |_, replica| run(OwnerCleanup::default(), replica)),
     ("member changes", When::Leading, |_, replica| run(MemberChanges, replica)),
     ("index completion", When::Leading, |_, replica| run(IndexCompletion::default(), replica)),

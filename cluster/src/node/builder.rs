@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::NodeName;
 
+use super::coordination::Coordination;
 use super::reason::Reason;
 use crate::discovery::autocluster;
 use crate::discovery::autocluster::AppReady;
@@ -228,13 +229,15 @@ impl NodeBuilder {
     async fn open(mut self) -> Result<Node, StartError> {
         self.config.discovery.form = self.form.or(self.config.discovery.form);
         self.config.validate()?;
-        self.lifecycle.shutdown =
-            ShutdownPlan::new(std::mem::take(&mut self.shutdown_hooks)).map_err(StartError::Configuration)?;
+
         if self.lease.is_none() && self.config.downing.strategy == DowningStrategy::LeaseMajority {
             let no_lease = |error| StartError::Configuration(format!("lease-majority needs etcd: {error}"));
             self.lease = Some(self.config.discovery.open_lease().map_err(no_lease)?);
         }
         let name: NodeName = self.name.parse()?;
+        let coordination = Coordination::new(&name, &self.config, &self.transport);
+        let hooks = self.shutdown_hooks.drain(..).chain(coordination.shutdown_hooks(&self.config)).collect();
+        self.lifecycle.shutdown = ShutdownPlan::new(hooks).map_err(StartError::Configuration)?;
         if let Some(address) = &self.advertise {
             advertise::check(address)?;
         }
@@ -254,7 +257,7 @@ impl NodeBuilder {
         let opened =
             crate::runtime::blocking(move || NodeStorage::open(owner, config, dir.as_deref(), seams));
         let storage = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
-        let inner = NodeShared::listen(&self, name, storage).await?;
+        let inner = NodeShared::listen(&self, name, storage, coordination).await?;
         let mut starting = Starting(Some(Arc::clone(&inner)));
         if let Err(error) = self.bring_up(&inner).await {
             inner.shutdown().await;

@@ -51,6 +51,12 @@ pub struct NodeConfig {
     /// that reconnects later must write them again. A new leader starts the count again. Default 60,000, at least
     /// `election_ms`.
     pub owner_grace_ms: u64,
+    /// How long after this node's last answer its locks and singletons pass to other nodes. The node gives them up earlier, so
+    /// an outage of the quorum for half of this time may end them. Default: 10,000, or 4 × `election_ms` if that is more;
+    /// range 4 × `election_ms` to a day.
+    pub lock_lease_ms: Option<u64>,
+    /// How many names, components and singletons this node may register. Default 1,000,000.
+    pub registrations_max: u32,
     /// How many bytes of changes are kept in memory for subscribers of tables: one that falls further behind has to
     /// take a new view. 0 keeps none, so this node accepts no subscriptions. Default 16 MiB, at most 16 GiB.
     pub history_bytes: u64,
@@ -91,6 +97,8 @@ impl Default for NodeConfig {
             log_keep_bytes: 64 * 1024 * 1024,
             ram_grace_ms: 2_000,
             owner_grace_ms: 60_000,
+            lock_lease_ms: None,
+            registrations_max: 1_000_000,
             history_bytes: 16 * 1024 * 1024,
             transaction_attempts_max: 64,
             transaction_records_max: 50_000,
@@ -146,6 +154,9 @@ impl NodeConfig {
         if self.checkpoint_bytes < 64 * 1024 {
             return Err(format!("checkpoint_bytes is {}, it must be at least 65536", self.checkpoint_bytes));
         }
+        if let Some(ms) = self.lock_lease_ms {
+            in_range("lock_lease_ms", ms, self.election_ms.saturating_mul(4), 86_400_000)?;
+        }
         check_roles(&self.roles)?;
         check_labels("zone", &self.zone)?;
         check_labels("app_version", &self.app_version)?;
@@ -166,6 +177,10 @@ impl NodeConfig {
     /// The default leaves a node its whole grace period: its next incarnation does not own the records of this one.
     pub(crate) fn down_after_ms(&self) -> u64 {
         self.membership.down_after_ms.unwrap_or(self.owner_grace_ms.saturating_mul(2).max(120_000))
+    }
+
+    pub(crate) fn lease_ms(&self) -> u64 {
+        self.lock_lease_ms.unwrap_or(self.election_ms.saturating_mul(4).max(10_000))
     }
 
     pub(crate) fn write_timeout(&self) -> Duration {

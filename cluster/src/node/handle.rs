@@ -269,8 +269,7 @@ impl NodeShared {
 
     /// As [`NodeShared::create`], for an internal table of the store.
     pub(crate) async fn create_reserved(&self, def: TableDef) -> Result<bool, TableError> {
-        let results = self.write_op(Op::Schema(SchemaChange::from(def))).await?;
-        Ok(results.results.contains(&tabularaft_store::OpResult::Found(true)))
+        Ok(self.write_op(Op::Schema(SchemaChange::from(def))).await?.had_effect())
     }
 
     pub(crate) async fn change_schema(&self, change: SchemaChange) -> Result<LogIndex, TableError> {

@@ -103,6 +103,8 @@ pub(crate) struct LifecycleHub {
     events: broadcast::Sender<Lifecycle>,
     pub(crate) shutdown: ShutdownPlan,
     services: Arc<Mutex<Services>>,
+    /// The first phases of the shutdown hooks have begun, and the reboot hooks have not since.
+    pub(crate) are_stopped: watch::Sender<bool>,
     /// True while reboot hooks run.
     pub(crate) is_rebooting: watch::Sender<bool>,
 }
@@ -113,8 +115,6 @@ struct Services {
     draining: bool,
     /// Why the node is down.
     down: Option<String>,
-    /// The first phases of the shutdown hooks have run, and the reboot hooks have not since.
-    are_stopped: bool,
 }
 
 impl LifecycleHub {
@@ -125,6 +125,7 @@ impl LifecycleHub {
             events: broadcast::channel(EVENTS_KEPT).0,
             shutdown: ShutdownPlan::default(),
             services: Arc::default(),
+            are_stopped: watch::Sender::new(false),
             is_rebooting: watch::Sender::new(false),
         }
     }
@@ -168,7 +169,7 @@ impl LifecycleHub {
 
     /// Runs the first three phases of the shutdown hooks, unless they have run.
     pub(crate) async fn stop_services(&self, reason: Reason) -> Vec<HookFailed> {
-        if std::mem::replace(&mut self.services.lock().are_stopped, true) {
+        if self.are_stopped.send_replace(true) {
             return Vec::new();
         }
         let failed = self.shutdown.run(..=ShutdownPhase::HandOver, reason).await;
@@ -213,7 +214,7 @@ impl LifecycleHub {
         if self.is_draining() || self.is_down() {
             return;
         }
-        self.services.lock().are_stopped = false;
+        self.are_stopped.send_replace(false);
         for (name, hook) in &self.reboot {
             self.is_rebooting.send_replace(true);
             if let Err(why) = run_hook(HOOK_TIMEOUT, async { hook(reason).await }).await {

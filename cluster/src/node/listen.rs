@@ -1,12 +1,15 @@
 //! The listener of a node: which peers may connect, and what serves each connection.
 
+use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
+use futures::future::BoxFuture;
 use tabularaft_schema::NodeName;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
+use super::coordination::Coordination;
 use crate::copy::BulkSession;
 use crate::discovery::state::Formation;
 use crate::error::StartError;
@@ -21,6 +24,7 @@ use crate::raft::RaftSession;
 use crate::rpc::client::{self, FEATURE_LEVEL};
 use crate::rpc::fault_log::{FaultLog, PeerFaults};
 use crate::rpc::server::CallsSession;
+use crate::services::server::ServicesSession;
 use crate::transaction::TypeCheckCache;
 use crate::transport::{
     Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
@@ -32,6 +36,7 @@ impl NodeShared {
         builder: &NodeBuilder,
         name: NodeName,
         storage: NodeStorage,
+        coordination: Coordination,
     ) -> Result<Arc<Self>, StartError> {
         let NodeBuilder { config, discovery, join, transport, .. } = builder;
         let formation = Formation::new(&name, config, discovery.clone(), join.is_some())
@@ -52,6 +57,7 @@ impl NodeShared {
             advertise: Mutex::new(advertise),
             formation,
             join_checks,
+            coordination,
             reachability: ReachabilityHub::new(),
             downing_wake: Arc::default(),
             holds_lease: AtomicBool::new(false),
@@ -66,10 +72,28 @@ impl NodeShared {
             admin: crate::admin::AdminState::default(),
             type_checks: TypeCheckCache::default(),
             replica: ArcSwapOption::empty(),
-            listener: Mutex::new(Some(listener)),
+            listeners: Mutex::new(vec![listener]),
         });
         *admission.node.lock() = Arc::downgrade(&inner);
         Ok(inner)
+    }
+
+    pub(crate) fn add_listener<'a>(
+        self: &'a Arc<Self>,
+        address: &'a str,
+    ) -> BoxFuture<'a, Result<SocketAddr, StartError>> {
+        Box::pin(async move {
+            let admission =
+                Arc::new(PeerAdmission { node: Mutex::new(Arc::downgrade(self)), faults: Arc::default() });
+            let listener =
+                Listener::bind(address, self.transport.clone(), admission.clone(), admission).await?;
+            let (bound, mut listeners) = (listener.local_addr(), self.listeners.lock());
+            if self.is_stopping() {
+                return Err(StartError::Configuration("this node is stopping".to_owned()));
+            }
+            listeners.push(listener);
+            Ok(bound)
+        })
     }
 }
 
@@ -159,6 +183,7 @@ impl SessionFactory for PeerAdmission {
                 let raft = move || replica().and_then(|replica| replica.raft().cloned());
                 Box::new(RaftSession::open(faults, raft))
             }
+            Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name)),
             Lane::Bulk => Box::new(BulkSession::open(replica)),
             Lane::Calls | Lane::Probes => Box::new(CallsSession::open(node, peer, faults)),
         }

@@ -5,6 +5,7 @@ mod background;
 pub(crate) mod boot_tables;
 pub(crate) mod builder;
 pub(crate) mod config;
+pub(crate) mod coordination;
 pub(crate) mod handle;
 mod incarnation;
 pub(crate) mod lifecycle;

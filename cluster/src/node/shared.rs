@@ -12,6 +12,7 @@ use tabularaft_store::Incarnation;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 use tokio::task::JoinSet;
 
+use super::coordination::Coordination;
 use super::reason::StopCause;
 use crate::discovery::state::Formation;
 use crate::error::MembershipError;
@@ -50,6 +51,7 @@ pub(crate) struct NodeShared {
     /// The tasks that outlive the incarnations.
     pub(crate) tasks: Mutex<JoinSet<()>>,
     pub(crate) formation: Formation,
+    pub(crate) coordination: Coordination,
     pub(crate) join_checks: JoinChecks,
     pub(crate) reachability: ReachabilityHub,
     /// Notified when the reachability or the own status has changed.
@@ -60,7 +62,7 @@ pub(crate) struct NodeShared {
     pub(crate) admin: crate::admin::AdminState,
     pub(crate) type_checks: TypeCheckCache,
     pub(crate) replica: ArcSwapOption<Replica>,
-    pub(crate) listener: Mutex<Option<Listener>>,
+    pub(crate) listeners: Mutex<Vec<Listener>>,
 }
 
 /// The attempts of a node to rejoin under a new id.
@@ -152,16 +154,12 @@ impl NodeShared {
     }
 
     pub(crate) fn disconnect_all(&self) {
-        if let Some(listener) = self.listener.lock().as_ref() {
-            listener.disconnect_all();
-        }
+        self.listeners.lock().iter().for_each(Listener::disconnect_all);
     }
 
     /// See [`Listener::check_admissions`](crate::transport::Listener::check_admissions).
     pub(crate) fn check_admissions(&self) {
-        if let Some(listener) = self.listener.lock().as_ref() {
-            listener.check_admissions();
-        }
+        self.listeners.lock().iter().for_each(Listener::check_admissions);
     }
 
     /// Stops the current replica, disconnects all peers so that they introduce themselves again, and waits until

@@ -193,6 +193,7 @@ impl Remains {
     /// Releases the data directory and closes the checkpoint, after the node's runtime has ended.
     pub fn bury(&self) {
         self.node.set_replica(None);
+        self.node.coordination.services.close();
         self.node.storage.close();
     }
 

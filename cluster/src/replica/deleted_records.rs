@@ -58,7 +58,7 @@ fn begin(replica: &Replica) -> Option<Feed> {
 }
 
 fn has_owned_tables(view: &View) -> bool {
-    view.schema().tables().any(|table| table.def.options.owned)
+    view.schema().tables().any(|table| table.def.options.owned && !table.def.is_system())
 }
 
 /// The deletions since the last call, one event for each entry that contains some.

@@ -16,7 +16,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::{OpResult, StoreError, View};
+use tabularaft_store::{StoreError, View};
 
 use super::Replica;
 use super::cluster_time::ClusterTime;
@@ -135,7 +135,7 @@ async fn log_time(
         return Ok(());
     }
     let op = Op::Clock { at_ms, upto: view.last_version(), after_ms: time.logged_ms() };
-    if replica.write_for_task(Request::one(op)).await?.results.first() == Some(&OpResult::Found(true))
+    if replica.write_for_task(Request::one(op)).await?.had_effect()
         && replica.store.view().logged_ms() == Some(at_ms)
     {
         time.logged(at_ms, now);

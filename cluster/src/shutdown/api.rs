@@ -151,8 +151,7 @@ fn unprepared(view: &View) -> String {
 }
 
 fn await_safe_to_stop(node: &NodeShared, timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
-    // The clock cannot add every duration.
-    let deadline = runtime::now() + timeout.min(Duration::from_secs(u32::MAX.into()));
+    let deadline = runtime::after(timeout);
     Box::pin(runtime::retry_until(deadline, CHECK_PAUSE, |_| true, || safety::check(node)))
 }
 

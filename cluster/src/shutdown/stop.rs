@@ -12,6 +12,7 @@ use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;
+use crate::system_tables::op::{SessionChange, SystemOp};
 
 /// How long a stopping node waits until its status is in the log. The quorum may have stopped before it.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
@@ -44,8 +45,18 @@ impl NodeShared {
         tasks.shutdown().await;
         self.lifecycle.stop_services(reason).await;
         hooks.run(ShutdownPhase::Leave..=ShutdownPhase::Leave, reason).await;
-        if let Some(replica) = self.replica() {
+        if self.replica().is_some() {
             self.lifecycle.prepare_regardless(reason).await;
+        }
+        if let Some(id) = self.coordination.close().await {
+            // If this fails, the locks pass on after their lease.
+            runtime::within(
+                HAND_OVER_TIMEOUT,
+                self.write_system(SystemOp::Session { id, version: None, change: SessionChange::Expire }),
+            )
+            .await;
+        }
+        if let Some(replica) = self.replica() {
             self.leave_or_stay(&replica, leaves).await;
         }
         self.formation.withdraw(&self.local_node()).await;
@@ -53,8 +64,9 @@ impl NodeShared {
         if self.replica().is_some() {
             self.stop_replica().await;
         }
-        let listener = self.listener.lock().take();
-        if let Some(listener) = listener {
+        self.coordination.connections.pool.close_all().await;
+        let listeners = std::mem::take(&mut *self.listeners.lock());
+        for listener in listeners {
             listener.shutdown().await;
         }
         self.storage.close();

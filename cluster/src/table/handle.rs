@@ -10,7 +10,9 @@ use tabularaft_store::{TableView, View};
 use super::readable::check_records;
 use super::table_id_cache::TableIdCache;
 use crate::error::ReadError;
+use crate::locks::token::FencingToken;
 use crate::node::shared::NodeShared;
+use crate::write::Guard;
 
 /// A record with the version under which it is stored. Versions grow with every write anywhere in the cluster and are
 /// never used twice, so an equal version means that nothing was written in between.
@@ -59,6 +61,8 @@ pub struct Table<R> {
     /// The id under which the table was last found; checked at each use, since a dropped table's id is never reused.
     known: Arc<TableIdCache>,
     pub(super) timeout: Duration,
+    /// What each write requires.
+    pub(crate) guards: Vec<Guard>,
     record: PhantomData<fn() -> R>,
 }
 
@@ -69,6 +73,7 @@ impl<R> Clone for Table<R> {
             def: Arc::clone(&self.def),
             known: Arc::clone(&self.known),
             timeout: self.timeout,
+            guards: self.guards.clone(),
             record: PhantomData,
         }
     }
@@ -83,7 +88,7 @@ impl<R: Record> Table<R> {
             view.schema().table(def.name.as_str()).ok_or_else(|| ReadError::NoSuchTable(def.name.clone()))?;
         check_records(&def, table)?;
         let known = Arc::new(TableIdCache::new(&view, table.id));
-        Ok(Self { node, def, known, timeout, record: PhantomData })
+        Ok(Self { node, def, known, timeout, guards: Vec::new(), record: PhantomData })
     }
 
     /// The name under which the table was opened. The handle stays with its table when that is renamed.
@@ -99,6 +104,15 @@ impl<R: Record> Table<R> {
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self { timeout, ..self.clone() }
+    }
+
+    /// The same table, whose writes the leader rejects with [`Rejection::StaleToken`](crate::Rejection::StaleToken) unless
+    /// the token is still valid. The same holds for a transaction that [opens](crate::Tx::open) this handle.
+    #[must_use]
+    pub fn with_token(&self, token: &FencingToken) -> Self {
+        let mut table = self.clone();
+        table.guards.push(Guard::Token(token.clone()));
+        table
     }
 
     /// The table's id in this view. The handle follows its table when that is renamed. Once the table is dropped,

@@ -13,7 +13,7 @@ use crate::error::{FailedWrite, FlushError, WriteError};
 use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
 use crate::runtime;
-use crate::write::{Op, Request};
+use crate::write::{Guard, Op, Request};
 
 /// Writes of one handle that may be queued or in flight.
 const WAITING_MAX: usize = 8_192;
@@ -74,6 +74,7 @@ impl<R: Record> Table<R> {
             node: Arc::clone(&self.node),
             def: Arc::clone(&self.def),
             timeout: self.timeout,
+            guards: self.guards.clone(),
             failures: Arc::clone(&failures),
         };
         tokio::spawn(writer.run(waiting));
@@ -171,6 +172,7 @@ struct Writer {
     node: Arc<NodeShared>,
     def: Arc<TableDef>,
     timeout: Duration,
+    guards: Vec<Guard>,
     failures: Arc<Mutex<FlushError>>,
 }
 
@@ -206,7 +208,7 @@ impl Writer {
 
     async fn send(&self, ops: Vec<Op>) -> Result<(), WriteError> {
         let table = ops.first().and_then(Op::table);
-        let mut request = Request::transaction(Vec::new(), ops, None);
+        let mut request = Request::transaction(self.guards.clone(), ops, None);
         if let Some(table) = table {
             request = request.with_record_version(table, self.def.shape.version);
         }

@@ -153,7 +153,8 @@ impl<R: Record> Table<R> {
         let replica = self.node.replica().ok_or(WriteError::Stopped)?;
         let id = self.id_in(&replica.store.read()).map_err(not_writable)?;
         drop(replica);
-        let request = request(id).with_record_version(id, self.def.shape.version);
+        let mut request = request(id).with_record_version(id, self.def.shape.version);
+        request.guards.splice(..0, self.guards.iter().cloned());
         self.node.write(request, runtime::now() + self.timeout).await
     }
 }

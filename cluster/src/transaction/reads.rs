@@ -17,6 +17,7 @@ pub(super) struct Reads {
     /// their commit.
     contents: BTreeMap<(TableId, Bytes), Option<Bytes>>,
     ranges: Vec<Range>,
+    tokens: Vec<Guard>,
     bytes: usize,
 }
 
@@ -48,6 +49,13 @@ impl Reads {
         }
     }
 
+    pub(super) fn token(&mut self, guard: &Guard) {
+        if !self.tokens.contains(guard) {
+            self.bytes += guard.bytes();
+            self.tokens.push(guard.clone());
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         self.records.len() + self.contents.len() + self.ranges.len()
     }
@@ -63,6 +71,11 @@ impl Reads {
         let contents = self.contents.into_iter();
         let contents = contents.map(|((table, key), record)| Guard::Content { table, key, record });
         let range = |Range { table, space, low, high }| Guard::Range { table, space, low, high, at };
-        records.chain(contents).chain(self.ranges.into_iter().map(range)).collect()
+        self.tokens
+            .into_iter()
+            .chain(records)
+            .chain(contents)
+            .chain(self.ranges.into_iter().map(range))
+            .collect()
     }
 }

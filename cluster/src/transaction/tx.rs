@@ -11,9 +11,10 @@ use tabularaft_store::{LogIndex, TableView, View};
 use super::error::TxError;
 use super::state::{Limits, TxState};
 use super::write_table::TxTable;
+use crate::locks::token::FencingToken;
 use crate::node::shared::NodeShared;
 use crate::table::Table;
-use crate::write::{RecordKey, Rejection};
+use crate::write::{Guard, RecordKey, Rejection};
 
 /// One attempt of a transaction: reads come from one view, writes are collected. See
 /// [`Node::transaction`](crate::Node::transaction).
@@ -48,6 +49,7 @@ impl Tx {
     ///
     /// As [`Tx::table`].
     pub fn open<R: Record>(&self, table: &Table<R>) -> Result<TxTable<'_, R>, TxError> {
+        table.guards.iter().for_each(|guard| self.state.borrow_mut().reads.token(guard));
         self.part(table.copy_in(&self.view)?)
     }
 
@@ -61,6 +63,11 @@ impl Tx {
             }));
         }
         Ok(TxTable::new(copy, &self.state))
+    }
+
+    /// The leader rejects the transaction with [`Rejection::StaleToken`] unless this token is still valid.
+    pub fn require(&self, token: &FencingToken) {
+        self.state.borrow_mut().reads.token(&Guard::Token(token.clone()));
     }
 
     /// The log index of the view that is read.

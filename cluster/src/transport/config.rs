@@ -30,6 +30,8 @@ pub(crate) struct TransportConfig {
     /// How many bytes of unanswered requests, and of large replies that are not written yet, a server keeps for
     /// one connection before it stops reading. A single message may exceed it. Default: 64 MiB.
     pub(crate) unanswered_bytes: usize,
+    /// False: only replies count for `unanswered_bytes`. Default: true.
+    pub(crate) counts_requests: bool,
     /// How many requests of one connection may be without a reply; beyond it the client waits before it sends, and
     /// the server stops reading. Default: 4,096.
     pub(crate) max_unanswered: usize,
@@ -62,6 +64,14 @@ pub(crate) struct TransportConfig {
     pub(crate) network: Option<Arc<dyn Network>>,
 }
 
+impl TransportConfig {
+    /// For the services lane. Mailboxes limit its unanswered requests: a limit per connection would let a service that hangs
+    /// block all others.
+    pub(crate) fn for_services(&self) -> Self {
+        Self { max_unanswered: usize::MAX, counts_requests: false, ..self.clone() }
+    }
+}
+
 impl Default for TransportConfig {
     fn default() -> Self {
         Self {
@@ -69,6 +79,7 @@ impl Default for TransportConfig {
             message_bytes_max: MESSAGE_BYTES_MAX,
             queue_bytes: 4 << 20,
             unanswered_bytes: 64 << 20,
+            counts_requests: true,
             max_unanswered: 4096,
             connect_timeout: Duration::from_secs(5),
             handshake_timeout: Duration::from_secs(5),

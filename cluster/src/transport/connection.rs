@@ -122,11 +122,12 @@ impl Connection {
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
         }
-        if !self.link.has_room(order) {
-            let waiters = self.link.waiters(order);
+        let room = self.link.calls.outbox.room_order(bytes, order);
+        if !self.link.has_room(room) {
+            let waiters = self.link.waiters(room);
             let _queued = QueuedCaller::take(&waiters.queueing);
             let _first = waiters.first_in_line.lock().await;
-            self.link.calls.outbox.room(order).await;
+            self.link.calls.outbox.room(room).await;
             return self.link.calls.begin(payload, order);
         }
         self.link.calls.begin(payload, order)
@@ -262,7 +263,7 @@ impl Link {
     fn waiters(&self, order: Order) -> &Waiters {
         match order {
             Order::Kept => &self.in_order,
-            Order::Any => &self.in_any_order,
+            Order::Any | Order::Stream(_) => &self.in_any_order,
         }
     }
 }

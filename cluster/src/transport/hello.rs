@@ -87,6 +87,8 @@ pub(crate) enum Lane {
     Heartbeats,
     /// The probes of the failure detector.
     Probes,
+    /// Calls to the services of the application.
+    Services,
 }
 
 impl fmt::Display for Lane {
@@ -97,6 +99,7 @@ impl fmt::Display for Lane {
             Self::Calls => "calls",
             Self::Heartbeats => "heartbeats",
             Self::Probes => "probes",
+            Self::Services => "services",
         })
     }
 }

@@ -77,6 +77,7 @@ pub(crate) use listener::Listener;
 #[doc(hidden)]
 pub use network::{Accept, ByteStream, Network};
 pub(crate) use outbox::Order;
+pub(crate) use pending::PendingCall;
 pub(crate) use pool::{Greeting, Observer, Pool};
 pub use refusal::Refusal;
 pub(crate) use reply::Reply;

@@ -20,6 +20,8 @@ pub(crate) enum Order {
     Kept,
     /// It may overtake messages that are larger than a frame.
     Any,
+    /// It arrives after the earlier messages of this stream, which has one sender, and may overtake others.
+    Stream(u64),
 }
 
 /// The bounded queue between the senders on a connection and the task that writes it. It also records the end of
@@ -43,7 +45,7 @@ struct Queue {
     frames: Vec<Frame>,
     frames_bytes: usize,
     /// Messages that are sent in parts, and those that keep their order after them.
-    large: VecDeque<Frame>,
+    large: VecDeque<(Frame, Order)>,
     large_bytes: usize,
     /// The parts in flight. Only a client limits them: a server's reader may wait until replies are written, and
     /// would then never read the acknowledgements of their parts.
@@ -116,9 +118,9 @@ impl Outbox {
         let is_large = message.payload.len() > FRAME_BYTES_MAX;
         // The writer takes all waiting frames at once, and does not wait while it may send a part, so only the
         // first message of either kind has to notify it.
-        let wake = if is_large || (order == Order::Kept && !queue.large.is_empty()) {
+        let wake = if is_large || queue.waits_behind_large(order) {
             queue.large_bytes += message.size();
-            queue.large.push_back(message);
+            queue.large.push_back((message, order));
             queue.large.len() == 1
         } else {
             queue.frames_bytes += message.size();
@@ -185,6 +187,17 @@ impl Outbox {
         before < self.queue_bytes
             && queue.unanswered < self.max_unanswered
             && queue.kept_bytes() < self.unanswered_bytes
+    }
+
+    /// The order whose room a message of this size takes: that of the queue into which it goes.
+    pub(crate) fn room_order(&self, bytes: usize, order: Order) -> Order {
+        match order {
+            Order::Stream(_) if bytes > FRAME_BYTES_MAX || self.queue.lock().waits_behind_large(order) => {
+                Order::Kept
+            }
+            Order::Stream(_) => Order::Any,
+            other => other,
+        }
     }
 
     /// Whether another request may be sent (client) or read (server).
@@ -313,6 +326,14 @@ impl Outbox {
 }
 
 impl Queue {
+    fn waits_behind_large(&self, order: Order) -> bool {
+        match order {
+            Order::Kept => !self.large.is_empty(),
+            Order::Any => false,
+            Order::Stream(_) => self.large.iter().rev().any(|(_, queued)| *queued == order),
+        }
+    }
+
     /// How many bytes a server keeps of its peer's requests and of large replies to them.
     fn kept_bytes(&self) -> usize {
         let replies = if self.window.is_none() { self.large_bytes } else { 0 };
@@ -324,7 +345,7 @@ impl Queue {
         self.frames_bytes = 0;
         // Acknowledgements of parts may no longer be read once the connection is about to end.
         let may_send = self.ended || self.window.as_ref().is_none_or(Window::has_room);
-        if let Some(message) = self.large.front_mut().filter(|_| may_send) {
+        if let Some((message, _)) = self.large.front_mut().filter(|_| may_send) {
             let (frame, is_last) = next_frame(message);
             self.large_bytes -= frame.payload.len();
             if is_last {

@@ -8,6 +8,7 @@ use tracing::Span;
 
 use super::frame::{Frame, FrameKind};
 use super::handshake::{Arrival, Halves};
+use super::hello::Lane;
 use super::links::Gate;
 use super::outbox::{Order, Outbox};
 use super::parts::Incoming;
@@ -26,6 +27,7 @@ pub(crate) async fn serve(
     ordered_to_end: impl Future<Output = ()>,
 ) {
     let Arrival { halves: Halves { mut reader, writer }, hello, accepted, permit } = arrival;
+    let config = &if hello.lane == Lane::Services { config.for_services() } else { config.clone() };
     let gate = Gate::new(config, &hello.from, &accepted.identity, false);
     reader.open_up(gate);
     let outbox = Arc::new(Outbox::new(config, None));
@@ -78,7 +80,8 @@ async fn take_requests(
         };
         match taken {
             Ok(Some(Frame { id, payload, .. })) => {
-                let reply = Reply::new(Arc::clone(outbox), id, payload.len(), config.message_bytes_max);
+                let bytes = if config.counts_requests { payload.len() } else { 0 };
+                let reply = Reply::new(Arc::clone(outbox), id, bytes, config.message_bytes_max);
                 session.request(payload, reply);
             }
             Ok(None) => {}

@@ -7,6 +7,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableId;
 
+use crate::locks::token::FencingToken;
+
 /// A condition on the state that the leader checks before it decides.
 ///
 /// Wire format: add, never change or reuse a variant.
@@ -30,6 +32,8 @@ pub(crate) enum Guard {
     Empty { table: TableId },
     /// The leader of this term decides the request, and no later one.
     Term(u64),
+    /// This is the token of the present holder of its lock.
+    Token(FencingToken),
 }
 
 /// Which order of keys the bounds of a range are in.
@@ -55,6 +59,7 @@ impl Guard {
             Guard::Value { key, record, .. } => 16 + key.len() + record.len(),
             Guard::Content { key, record, .. } => 16 + key.len() + record.as_ref().map_or(0, Bytes::len),
             Guard::Empty { .. } | Guard::Term(_) => 12,
+            Guard::Token(token) => 24 + token.lock().len(),
             Guard::Range { low, high, .. } => 24 + bound_bytes(low) + bound_bytes(high),
         }
     }

@@ -57,6 +57,7 @@ pub(super) fn check(
             true => Ok(()),
             false => Err(Rejection::Member(format!("the leader of term {term} has been replaced"))),
         },
+        Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {
             copy if copy.is_empty() => Ok(()),
             copy => Err(not_applicable(copy, "it was to be empty, and records have been written to it")),

@@ -33,6 +33,7 @@ mod sequencer;
 mod size;
 #[cfg(test)]
 mod size_tests;
+mod system_ops;
 mod unique_claims;
 mod unique_index;
 mod update;

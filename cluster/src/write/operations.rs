@@ -1,7 +1,5 @@
 //! The effects and the result of each operation of a request.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
 use tabularaft_store::{Effect, LogIndex, MemberChange, OpResult, TableView, bag_storage_key};
@@ -41,6 +39,7 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
         }
         Op::Schema(change) => change_schema(pending, change),
         Op::Member(change) => change_members(pending, change),
+        Op::System(op) => super::system_ops::decide(pending, op).map(OpResult::Found),
         Op::Nothing => Ok(OpResult::Done),
         Op::Barrier { token } => {
             pending.push(Effect::Barrier { token: *token });
@@ -81,7 +80,7 @@ fn put(
 fn require_absent(pending: &PendingEffects, table: TableId, key: &Bytes) -> Result<(), Rejection> {
     let copy = pending.writable(table)?;
     let version = match copy.def().kind {
-        TableKind::Bag => bag_keys(pending, copy, key)?.first().map(|(_, version)| *version),
+        TableKind::Bag => pending.keys_with_prefix(copy, key)?.first().map(|(_, version)| *version),
         _ => pending.version(copy, key)?,
     };
     version.map_or(Ok(()), |version| Err(Rejection::KeyExists { table: name(copy), version }))
@@ -96,7 +95,8 @@ fn delete(pending: &mut PendingEffects, table: TableId, key: &Bytes) -> Result<O
         }
         return Ok(OpResult::Count(u64::from(is_there)));
     }
-    let records: Vec<Bytes> = bag_keys(pending, copy, key)?.into_iter().map(|(record, _)| record).collect();
+    let records: Vec<Bytes> =
+        pending.keys_with_prefix(copy, key)?.into_iter().map(|(record, _)| record).collect();
     let count = records.len() as u64;
     if pending.rules.is_local {
         // Local content is in no log entry, where the size of its deletion would matter.
@@ -180,6 +180,7 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
         Ok(None) => Ok(OpResult::Found(false)),
         Ok(Some(next)) => {
             check_schema(&next)?;
+            super::system_ops::check_system_tables(view.schema(), &next)?;
             pending.push(Effect::Schema(change.clone()));
             Ok(OpResult::Found(true))
         }
@@ -194,23 +195,6 @@ fn change_members(pending: &mut PendingEffects, change: &MemberChange) -> Result
     pending.system = Some(changed.map_err(|error| Rejection::Member(error.to_string()))?);
     pending.push(Effect::Member(change.clone()));
     Ok(OpResult::Done)
-}
-
-/// The storage keys and versions of all records of a bag under `key`.
-fn bag_keys(pending: &PendingEffects, copy: &TableView, key: &Bytes) -> Result<Vec<(Bytes, u64)>, Rejection> {
-    let mut keys = BTreeMap::new();
-    for found in copy.prefix(key) {
-        let stored = found.map_err(|error| not_applicable(copy, error))?;
-        keys.insert(Bytes::copy_from_slice(stored.key()), stored.version());
-    }
-    let in_flight = pending.state.overlay.prefix(copy.id(), key).map(|(key, pending)| (key, &pending.row));
-    for (key, row) in in_flight.chain(pending.changed_with_prefix(copy.id(), key)) {
-        match row {
-            Some(row) => keys.insert(key.clone(), row.version),
-            None => keys.remove(key),
-        };
-    }
-    Ok(keys.into_iter().collect())
 }
 
 fn check_size(

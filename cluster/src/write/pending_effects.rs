@@ -113,6 +113,27 @@ impl<'a> PendingEffects<'a> {
             .map(|((_, key), row)| (key, row))
     }
 
+    /// The storage keys and versions of all records whose keys start with `key`, as those of a bag do.
+    pub(super) fn keys_with_prefix(
+        &self,
+        copy: &TableView,
+        key: &Bytes,
+    ) -> Result<Vec<(Bytes, u64)>, Rejection> {
+        let mut keys = BTreeMap::new();
+        for found in copy.prefix(key) {
+            let stored = found.map_err(|error| not_applicable(copy, error))?;
+            keys.insert(Bytes::copy_from_slice(stored.key()), stored.version());
+        }
+        let in_flight = self.state.overlay.prefix(copy.id(), key).map(|(key, pending)| (key, &pending.row));
+        for (key, row) in in_flight.chain(self.changed_with_prefix(copy.id(), key)) {
+            match row {
+                Some(row) => keys.insert(key.clone(), row.version),
+                None => keys.remove(key),
+            };
+        }
+        Ok(keys.into_iter().collect())
+    }
+
     /// The record as it is now: as this request left it, or else as everything decided before left it.
     pub(super) fn row(&self, copy: &TableView, key: &Bytes) -> Result<Option<PendingRow>, Rejection> {
         match self.changed(copy.id(), key) {

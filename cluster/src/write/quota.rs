@@ -62,6 +62,7 @@ pub(super) fn is_limited(copy: &TableView) -> bool {
 pub(super) fn check_writable(copy: &TableView) -> Result<(), Rejection> {
     match copy.def().options.read_only {
         false => Ok(()),
+        true if copy.def().is_system() => Err(Rejection::SystemTable { table: name(copy) }),
         true => Err(Rejection::ReadOnly { table: name(copy) }),
     }
 }

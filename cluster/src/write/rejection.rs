@@ -1,6 +1,7 @@
 //! Why the leader refuses a request.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::NodeName;
 use tabularaft_store::TableView;
 
 /// Why a request did not and will not happen. Wire format: add, never change or reuse a variant.
@@ -206,6 +207,45 @@ pub enum Rejection {
         function: String,
         /// What it said.
         why: String,
+    },
+    /// The write requires a token that is no longer valid.
+    #[error(
+        "token {token} of lock {lock} is no longer valid; stop the work under it, and acquire the lock again"
+    )]
+    StaleToken {
+        /// The lock.
+        lock: String,
+        /// The number of the token.
+        token: u64,
+    },
+    /// A unique name or a lock has a holder.
+    #[error("{name} is taken by {holder}")]
+    NameTaken {
+        /// The name.
+        name: String,
+        /// The node that has it.
+        holder: NodeName,
+        /// Since when, in milliseconds since 1970.
+        since_unix_ms: u64,
+    },
+    /// Too many callers wait for a lock.
+    #[error("{limit} callers wait for lock {lock} already; try again later, or let one task per node ask")]
+    LockQueueFull {
+        /// The lock.
+        lock: String,
+        /// How many may wait.
+        limit: u64,
+    },
+    /// A singleton cannot be moved.
+    #[error("{0}")]
+    Singleton(String),
+    /// The table is one of the [`system_tables`](crate::system_tables).
+    #[error(
+        "table {table} belongs to the store, and can only be read; use the commands for services, locks and singletons"
+    )]
+    SystemTable {
+        /// The table's name.
+        table: String,
     },
 }
 

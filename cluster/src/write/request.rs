@@ -8,6 +8,7 @@ use tabularaft_store::{LogIndex, MemberChange, OpResult};
 use super::guard::Guard;
 use super::lock_table::LockId;
 use super::update::Update;
+use crate::system_tables::op::SystemOp;
 
 /// What each function call counts for in the proposer's room, so that the results of all calls in flight fit into
 /// [`RESULT_BYTES_PER_INCARNATION`](tabularaft_store::RESULT_BYTES_PER_INCARNATION).
@@ -83,6 +84,13 @@ pub(crate) struct Committed {
     pub(crate) results: Vec<OpResult>,
 }
 
+impl Committed {
+    /// For a request of one operation that may do nothing.
+    pub(crate) fn had_effect(&self) -> bool {
+        self.results.first() == Some(&OpResult::Found(true))
+    }
+}
+
 /// One operation on one record, table or the schema.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Op {
@@ -156,6 +164,8 @@ pub(crate) enum Op {
         upto: u64,
         after_ms: Option<u64>,
     },
+    /// Changes a system table.
+    System(SystemOp),
 }
 
 impl Op {
@@ -176,6 +186,7 @@ impl Op {
             | Op::Nothing
             | Op::Barrier { .. }
             | Op::Transform { .. }
+            | Op::System(_)
             | Op::Clock { .. } => None,
         }
     }
@@ -197,6 +208,7 @@ impl Op {
             | Op::Update { .. }
             | Op::Nothing
             | Op::DeleteIfUnchanged { .. }
+            | Op::System(_)
             | Op::Rewrite { .. } => false,
         }
     }
@@ -208,6 +220,7 @@ impl Op {
             | Op::InsertNew { key, value, .. }
             | Op::DeleteObject { key, value, .. } => key.len() + value.len(),
             Op::Delete { key, .. } => key.len(),
+            Op::System(op) => op.bytes(),
             Op::Rewrite { records, .. } => records.iter().map(Rewritten::bytes).sum(),
             Op::DeleteIfUnchanged { records, .. } => records.iter().map(|(key, _)| key.len() + 8).sum(),
             Op::Update { key, change, .. } => key.len() + change.bytes(),

@@ -125,6 +125,7 @@ fn own_bytes(op: &Op) -> usize {
         | Op::Nothing
         | Op::Barrier { .. }
         | Op::Rewrite { .. }
+        | Op::System(_)
         | Op::Clock { .. } => {
             unreachable!("no caller asks for it")
         }

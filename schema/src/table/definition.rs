@@ -179,6 +179,14 @@ impl TableDef {
         };
         Err(TableDefError::Options { table: self.name.clone(), problem })
     }
+
+    /// Whether the store itself writes this table, as that of the locks. The temporary tables of a restore have a dot in their names.
+    #[must_use]
+    pub fn is_system(&self) -> bool {
+        self.options.read_only
+            && self.name.starts_with(TableName::RESERVED_PREFIX)
+            && !self.name.contains('.')
+    }
 }
 
 #[cfg(test)]

@@ -113,7 +113,11 @@ fn chosen(view: &View, only: &[TableName]) -> Result<Vec<BackupTable>, BackupErr
     }
     let wanted = schema.tables().filter(|table| {
         let name = &table.def.name;
-        if only.is_empty() { !name.as_str().starts_with(RESTORING_PREFIX) } else { only.contains(name) }
+        if only.is_empty() {
+            !name.as_str().starts_with(RESTORING_PREFIX) && !table.def.is_system()
+        } else {
+            only.contains(name)
+        }
     });
     let tables = wanted.map(|table| BackupTable {
         id: table.id,

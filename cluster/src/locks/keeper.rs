@@ -1,0 +1,127 @@
+//! The task that opens this node's session, and finds out for how long it is valid; see decision 0034.
+//!
+//! A session expires only `grace_ms` after its suspension was committed:
+//!
+//! ```text
+//! unsafe: a heartbeat arrives at t -> valid until t + grace      (it was late, or its sender is deposed)
+//! safe:   a linearizable read begins at t, and shows no suspension -> valid until t + grace - margin
+//! ```
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tabularaft_schema::Record;
+use tabularaft_store::Incarnation;
+
+use super::session::LockSession;
+use crate::error::WriteError;
+use crate::node::coordination::wait_for;
+use crate::node::shared::NodeShared;
+use crate::runtime;
+use crate::simulation;
+use crate::simulation::Mutation;
+use crate::system_tables::op::{SessionChange, SystemOp};
+use crate::system_tables::read;
+use crate::system_tables::records::{LockRecord, SessionRecord};
+
+const RETRY: Duration = Duration::from_millis(100);
+const READS_PER_GRACE: u32 = 8;
+/// The holder uses this part of the grace period. The rest allows for clocks that run at different rates.
+const TRUSTED: f64 = 0.9;
+
+/// From now on the node has a session whenever it has a quorum.
+pub(crate) fn start(node: &Arc<NodeShared>) {
+    node.use_system_tables();
+    node.coordination.session_started.call_once(|| node.coordination.spawn(run(Arc::clone(node))));
+}
+
+async fn run(node: Arc<NodeShared>) {
+    loop {
+        let Incarnation { node: node_id, start } = node.announced().await;
+        let grace_ms = super::expiry::grace_ms(&node.config);
+        let record = SessionRecord {
+            id: runtime::random_id(),
+            node: node.name.clone(),
+            node_id,
+            start,
+            grace_ms,
+            suspended: false,
+            expired: false,
+        };
+        match open(&node, &record).await {
+            Ok(()) => keep(&node, &record).await,
+            Err(error) => tracing::debug!(%error, "no lock session is open yet"),
+        }
+        // The leader would not end it while it hears from this incarnation.
+        while node
+            .write_system(SystemOp::Session { id: record.id, version: None, change: SessionChange::Expire })
+            .await
+            .is_err()
+        {
+            runtime::sleep(RETRY).await;
+        }
+        runtime::sleep(RETRY).await;
+    }
+}
+
+async fn open(node: &NodeShared, record: &SessionRecord) -> Result<(), WriteError> {
+    node.create_system_table(SessionRecord::table_def()).await?;
+    node.create_system_table(LockRecord::table_def()).await?;
+    node.write_system(SystemOp::put(record)).await.map(drop)
+}
+
+/// Returns when the session is no longer valid.
+async fn keep(node: &NodeShared, record: &SessionRecord) {
+    let Some(valid_until) = confirm(node, record).await else { return };
+    let (session, changed) =
+        (Arc::new(LockSession::new(record.id, valid_until)), &node.coordination.locks_changed);
+    *node.coordination.session.lock() = Some(Arc::clone(&session));
+    changed.send_replace(());
+    while session.is_valid() {
+        let next = async {
+            let has_ended = wait_for(changed, || logged(node, record).is_none().then_some(()));
+            runtime::within(runtime::ms(record.grace_ms) / READS_PER_GRACE, has_ended).await;
+            confirm(node, record).await
+        };
+        let Some(Some(until)) = runtime::until(session.valid_until(), next).await else { break };
+        session.extend(until);
+    }
+    session.end();
+    changed.send_replace(());
+    tracing::warn!(
+        session = session.id,
+        "the lock session of this node has ended, and with it all its locks"
+    );
+}
+
+/// Until when the session is certain to be valid; `None`: it has ended.
+async fn confirm(node: &NodeShared, record: &SessionRecord) -> Option<Instant> {
+    loop {
+        let began = runtime::now();
+        let is_newest =
+            node.replica()?.catch_up().await.is_some() || simulation::has(Mutation::LeaseUnconfirmed);
+        let is_confirmed = match logged(node, record)?.suspended {
+            true => {
+                node.write_system(SystemOp::Session {
+                    id: record.id,
+                    version: None,
+                    change: SessionChange::Resume,
+                })
+                .await
+                    == Ok(true)
+            }
+            false => is_newest,
+        };
+        if is_confirmed {
+            return Some(began + runtime::ms(record.grace_ms).mul_f64(TRUSTED));
+        }
+        runtime::sleep(RETRY).await;
+    }
+}
+
+/// The session in this node's view, unless it or its incarnation has ended.
+fn logged(node: &NodeShared, record: &SessionRecord) -> Option<SessionRecord> {
+    let view = node.replica().filter(|replica| replica.incarnation == record.incarnation())?.store.view();
+    read::running_member(&view, record.incarnation())?;
+    read::get::<SessionRecord>(&view, record.id).ok()?.filter(|session| !session.expired)
+}

@@ -1,0 +1,55 @@
+//! What the task of a singleton is given.
+
+use tokio::sync::watch;
+
+use crate::error::RegisterError;
+use crate::locks::token::FencingToken;
+use crate::node::handle::Node;
+use crate::services::registration::{Offer, Registration};
+use crate::services::service::Service;
+
+/// What the task of a singleton is given each time it starts.
+#[derive(Clone)]
+pub struct SingletonContext {
+    pub(super) node: Node,
+    pub(super) name: String,
+    pub(super) token: FencingToken,
+    pub(super) stopping: watch::Receiver<bool>,
+}
+
+impl SingletonContext {
+    /// The node on which it runs.
+    pub fn node(&self) -> &Node {
+        &self.node
+    }
+
+    /// The token for its writes. No two instances have a valid one at once.
+    pub fn token(&self) -> &FencingToken {
+        &self.token
+    }
+
+    /// Waits until the task should return, so that another node can take over. It has `lock_lease_ms` for that.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn stopping(&self) {
+        let _ = self.stopping.clone().wait_for(|stopping| *stopping).await;
+    }
+
+    /// Serves calls under the singleton's name, which it takes from the instance before. [`Node::proxy`] reaches it from any
+    /// node. Keep the registration in the task, so that both end together.
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::serve`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Node::serve`].
+    pub async fn serve(&self, service: Service) -> Result<Registration, RegisterError> {
+        self.node
+            .serve(Offer { token: Some(self.token.number()), ..Offer::unique(&self.name) }, service)
+            .await
+    }
+}
