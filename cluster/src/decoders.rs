@@ -6,8 +6,10 @@ use serde::de::DeserializeOwned;
 
 use crate::admin::protocol::{AdminReply, AdminRequest};
 use crate::copy::{BulkAnswer, BulkCall};
+use crate::raft;
 use crate::rpc::message::{Answer, Call};
-use crate::{raft, transport};
+use crate::services::wire::{ReplyHeader, RequestHeader};
+use crate::transport;
 
 /// What arrives on a connection after the handshake: records, and frames in them.
 pub fn connection(bytes: &[u8]) {
@@ -28,6 +30,13 @@ pub fn call(bytes: &[u8]) {
 /// The answer to one.
 pub fn answer(bytes: &[u8]) {
     again::<Answer>(bytes);
+}
+
+/// A request or a reply on the services lane.
+pub fn service_message(bytes: &[u8]) {
+    let _ = crate::services::wire::split::<RequestHeader>(&bytes.to_vec().into());
+    again::<RequestHeader>(bytes);
+    again::<ReplyHeader>(bytes);
 }
 
 /// A request on the bulk lane.

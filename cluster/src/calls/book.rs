@@ -16,7 +16,9 @@ const ALIAS_DEPTH_MAX: usize = 16;
 /// Names of nodes for calls, inside or outside the cluster. An entry comes before a member of the same name.
 ///
 /// Each change is checked as a whole, takes effect at once or not at all, and wakes the calls that wait. Calls in
-/// flight are answered from the address to which they were sent. As a file:
+/// flight are answered from the address to which they were sent, and later ones do not wait for them.
+///
+/// As a file:
 ///
 /// ```
 /// # let book = tabularaft::calls::Client::new(None).address_book().clone();

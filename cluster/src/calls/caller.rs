@@ -1,7 +1,7 @@
 //! One caller's requests: they wait for their service, are sent in order, and are repeated only where that is safe.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -13,6 +13,7 @@ use super::route::{Obstacle, Origin, Pick, Route, Target};
 use crate::error::CallError;
 use crate::runtime;
 use crate::services::context::TRACE;
+use crate::services::provider::Availability;
 use crate::services::server::Responder;
 use crate::services::wire::{BODY_BYTES_MAX, RawError, ReplyHeader, RequestHeader, RequestSubject};
 use crate::services::{server, wire};
@@ -21,17 +22,16 @@ use crate::simulation::Mutation;
 use crate::system_tables::limits::check_name;
 use crate::transport::{Connection, Order, PendingCall, RequestError};
 
-/// How long a request waits for a change, or for a connection, before its route is chosen again.
+/// How often a request that waits looks at its route again.
 const PAUSE: Duration = Duration::from_millis(100);
-const TRACE_BYTES_MAX: usize = 1_024;
 
 /// What a proxy shares with its clones.
 pub(super) struct Destination {
     pub(super) origin: Origin,
     pub(super) target: Target,
     choices: AtomicUsize,
-    /// Whether the service was there at the last request, if no registry says so.
-    is_verified: AtomicBool,
+    /// The link on which the service was at the last request, if no registry says so; else 0.
+    verified: AtomicU64,
 }
 
 impl Destination {
@@ -41,7 +41,7 @@ impl Destination {
             origin,
             target,
             choices: AtomicUsize::new(runtime::random_id() as usize),
-            is_verified: AtomicBool::new(false),
+            verified: AtomicU64::new(0),
         }
     }
 }
@@ -104,17 +104,8 @@ impl Caller {
     ) -> Result<Outgoing, RawError> {
         let (target, trace) = (&self.destination.target, TRACE.try_with(Clone::clone).ok().flatten());
         let checked = || {
-            check_name("service", &target.service)?;
             target.node.iter().try_for_each(|node| check_name("node", node))?;
-            if let RequestSubject::Method { name, .. } = &subject {
-                check_name("method", name)?;
-            }
-            crate::text::in_range(
-                "the length of the trace context",
-                trace.as_deref().map_or(0, str::len),
-                0,
-                TRACE_BYTES_MAX,
-            )?;
+            wire::check(&target.service, &subject, trace.as_deref())?;
             body
         };
         match checked().map_err(CallError::BadRequest)? {
@@ -156,16 +147,24 @@ impl Caller {
     async fn attempts(&self, request: &mut Outgoing, last: &mut Option<RawError>) -> Result<Bytes, RawError> {
         let mut order = tokio::task::unconstrained(self.stream.sent.lock()).await;
         loop {
-            let (sent, address) = self.dispatch(request, last).await?;
+            let (sent, route) = self.dispatch(request, last).await?;
             *order += 1;
             let (number, earlier) = (*order, last.replace(CallError::Deadline));
             drop(order);
             if earlier.as_ref().is_some_and(CallError::may_have_run) {
                 self.stream.repeated.fetch_add(1, Ordering::Relaxed);
             }
-            let error = match sent.reply().await {
-                Ok(reply) => return Ok(reply),
-                Err(error) => error,
+            // An unreachable node may still answer, which is the only hope of a call that must not be repeated.
+            let hopeless = if request.is_idempotent { Availability::Unreachable } else { Availability::Down };
+            let error = match while_true(
+                || self.destination.origin.availability(&route) < Some(hopeless),
+                sent.reply(),
+            )
+            .await
+            {
+                Some(Ok(reply)) => return Ok(reply),
+                Some(Err(error)) => error,
+                None => CallError::Unknown(format!("the node at {} is {hopeless}", route.address)),
             };
             *last = earlier;
             note(last, &error);
@@ -175,36 +174,41 @@ impl Caller {
                 CallError::Unknown(_) => request.is_idempotent || simulation::has(Mutation::CallsRepeated),
                 _ => return Err(error),
             };
-            self.destination.is_verified.store(false, Ordering::Relaxed);
+            self.destination.verified.store(0, Ordering::Relaxed);
             if !may_repeat {
                 return Err(error);
             }
             order = self.stream.sent.lock().await;
             // It would arrive after a later request of this caller.
-            if *order != number || !self.recover(request, Some(address)).await {
+            if *order != number || !self.recover(request, Some(route.address)).await {
                 return Err(error);
             }
         }
     }
 
-    /// Waits until the request is sent. Returns it with its address.
+    /// Waits until the request is sent. Returns it with its route.
     async fn dispatch(
         &self,
         request: &mut Outgoing,
         last: &mut Option<RawError>,
-    ) -> Result<(SentRequest, String), RawError> {
+    ) -> Result<(SentRequest, Route), RawError> {
         let Destination { origin, target, choices, .. } = &*self.destination;
         loop {
-            let (obstacle, address) = match origin.route(target, &self.pick, choices, &request.failed) {
-                Ok(route) => match self.send_by(&route, request).await {
-                    Ok(sent) => return Ok((sent, route.address)),
-                    Err(obstacle) => (obstacle, Some(route.address)),
-                },
+            let (obstacle, address) = match origin.routes(target) {
+                Ok(routes) => {
+                    let route = origin.pick(routes, &self.pick, choices, &request.failed);
+                    let is_current = || origin.routes(target).is_ok_and(|routes| routes.contains(&route));
+                    match while_true(is_current, self.send_by(&route, request)).await {
+                        Some(Ok(sent)) => return Ok((sent, route)),
+                        Some(Err(obstacle)) => (obstacle, Some(route.address)),
+                        None => continue,
+                    }
+                }
                 Err(obstacle) => (obstacle, None),
             };
             match obstacle {
                 Obstacle::Final(error) => return Err(error),
-                Obstacle::Connecting => {}
+
                 Obstacle::Transient(error) => {
                     note(last, &error);
                     if !self.recover(request, address).await {
@@ -245,9 +249,14 @@ impl Caller {
     }
 
     async fn send_by(&self, route: &Route, request: &Outgoing) -> Result<SentRequest, Obstacle> {
+        let link = self.destination.origin.connections.link(&route.address);
         // Otherwise all requests that wait for a service would be sent and refused, and only the last could be repeated.
-        if route.instance.is_none() && !self.destination.is_verified.load(Ordering::Relaxed) && self.waits() {
-            let ping = self.start(route, request, RequestSubject::Ping, &Bytes::new()).await?;
+        if route.instance.is_none()
+            && self.destination.verified.load(Ordering::Relaxed) != link.id
+            && self.waits()
+        {
+            let ping =
+                self.start(route, Arc::clone(&link), request, RequestSubject::Ping, &Bytes::new()).await?;
             ping.reply().await.map_err(|error| {
                 Obstacle::Transient(if error.may_have_run() {
                     CallError::NotSent(format!("the connection to {} has ended", route.address))
@@ -255,26 +264,25 @@ impl Caller {
                     error
                 })
             })?;
-            self.destination.is_verified.store(true, Ordering::Relaxed);
+            self.destination.verified.store(link.id, Ordering::Relaxed);
         }
-        self.start(route, request, request.subject.clone(), &request.body).await
+        self.start(route, link, request, request.subject.clone(), &request.body).await
     }
 
     async fn start(
         &self,
         route: &Route,
+        link: Arc<PeerLink>,
         request: &Outgoing,
         subject: RequestSubject,
         body: &Bytes,
     ) -> Result<SentRequest, Obstacle> {
         let Destination { origin, target, .. } = &*self.destination;
-        let link = origin.connections.link(&route.address);
-        let timeout = request.deadline.saturating_duration_since(runtime::now());
-        let header = RequestHeader {
+        let header = || RequestHeader {
             service: Arc::clone(&target.service),
             subject,
             instance: route.instance,
-            timeout,
+            timeout: request.deadline.saturating_duration_since(runtime::now()),
             trace: request.trace.clone(),
             link: link.id,
         };
@@ -282,7 +290,13 @@ impl Caller {
             origin.node.as_ref().filter(|node| route.member.as_ref() == Some(&node.name))
         {
             let (responder, reply) = oneshot::channel();
-            server::deliver(node, Some(node.name.clone()), header, body.clone(), Responder::Local(responder));
+            server::deliver(
+                node,
+                Some(node.name.clone()),
+                header(),
+                body.clone(),
+                Responder::Local(responder),
+            );
             PendingReply::Local(reply)
         } else {
             let connection = self.connect(route, &link).await?;
@@ -291,7 +305,8 @@ impl Caller {
             } else {
                 Order::Stream(self.stream.id)
             };
-            let started = connection.start([&body[..], &wire::trailer(&header)].concat().into(), order).await;
+            let started =
+                connection.start([&body[..], &wire::trailer(&header())].concat().into(), order).await;
             PendingReply::Remote(started.map_err(|error| Obstacle::Transient(from_transport(&error)))?)
         };
         Ok(SentRequest { reply, counted: CountedRequest::new(link, body.len()) })
@@ -299,7 +314,7 @@ impl Caller {
 
     async fn connect(&self, route: &Route, link: &PeerLink) -> Result<Connection, Obstacle> {
         let connecting = self.destination.origin.connections.connect(&route.address, link);
-        match (runtime::within(PAUSE, connecting).await.ok_or(Obstacle::Connecting)?, &route.member) {
+        match (connecting.await, &route.member) {
             (Ok(connection), Some(member)) if connection.peer().name != route.member => {
                 Err(Obstacle::Transient(CallError::NodeDown(member.to_string())))
             }
@@ -325,6 +340,17 @@ impl SentRequest {
                 self.counted.answered(body.len(), took);
                 error.map_or(Ok(body), Err)
             }
+        }
+    }
+}
+
+/// Runs `work` until a condition is found to be false; `None` then.
+async fn while_true<T>(holds: impl Fn() -> bool, work: impl Future<Output = T>) -> Option<T> {
+    let mut work = std::pin::pin!(work);
+    loop {
+        let done = runtime::within(PAUSE, &mut work).await;
+        if done.is_some() || !holds() {
+            return done;
         }
     }
 }

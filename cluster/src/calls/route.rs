@@ -64,6 +64,7 @@ pub enum Pick {
     Nearest,
 }
 
+#[derive(PartialEq)]
 pub(super) struct Route {
     pub(super) address: String,
     /// The member that must answer there.
@@ -77,8 +78,6 @@ pub(super) enum Obstacle {
     Final(RawError),
     /// It may pass.
     Transient(RawError),
-    /// The connection is not open yet. Even a caller that fails fast waits for it.
-    Connecting,
 }
 
 /// The process from which calls come.
@@ -90,16 +89,10 @@ pub(super) struct Origin {
 }
 
 impl Origin {
-    /// `failed` has the addresses that come last, and `counter` counts the choices.
-    pub(super) fn route(
-        &self,
-        target: &Target,
-        pick: &Pick,
-        counter: &AtomicUsize,
-        failed: &[String],
-    ) -> Result<Route, Obstacle> {
+    /// All routes that a call may take now; at least one.
+    pub(super) fn routes(&self, target: &Target) -> Result<Vec<Route>, Obstacle> {
         let node = match (&target.node, &self.node) {
-            (Some(name), _) => return self.route_to(name, target),
+            (Some(name), _) => return Ok(vec![self.route_to(name, target)?]),
             (None, Some(node)) => node,
             (None, None) => {
                 return Err(Obstacle::Final(CallError::BadRequest(
@@ -118,7 +111,7 @@ impl Origin {
             provider.state == Availability::Available
                 || (provider.unique && provider.state == Availability::Draining)
         };
-        let mut routes: Vec<Route> = providers
+        let routes: Vec<Route> = providers
             .iter()
             .filter(takes_calls)
             .filter_map(|provider| {
@@ -129,7 +122,29 @@ impl Origin {
                 })
             })
             .collect();
+        match providers.iter().find(|provider| provider.state > Availability::Draining) {
+            _ if !routes.is_empty() => Ok(routes),
+            Some(down) => Err(Obstacle::Transient(CallError::NodeDown(down.node.to_string()))),
+            None => Err(Obstacle::Transient(CallError::NoSuchService {
+                name: target.service.to_string(),
+                moved: false,
+            })),
+        }
+    }
+
+    /// Chooses one of the routes. `failed` has the addresses that come last, and `counter` counts the choices.
+    pub(super) fn pick(
+        &self,
+        mut routes: Vec<Route>,
+        pick: &Pick,
+        counter: &AtomicUsize,
+        failed: &[String],
+    ) -> Route {
         keep_least(&mut routes, |route| failed.contains(&route.address));
+        let Some(node) = self.node.as_ref().filter(|_| routes.len() > 1) else {
+            return routes.swap_remove(0);
+        };
+        let view = node.store_view().unwrap_or_default();
         let zone = |name: &NodeName| view.system().member_named(name).and_then(|(_, member)| member.zone());
         match pick {
             Pick::First => routes.truncate(1),
@@ -144,17 +159,15 @@ impl Origin {
                 route.member.as_ref().map(|name| (*name != node.name, zone(name) != zone(&node.name)))
             }),
         }
-        match (
-            counter.fetch_add(1, Ordering::Relaxed).checked_rem(routes.len()),
-            providers.iter().find(|provider| provider.state > Availability::Draining),
-        ) {
-            (Some(at), _) => Ok(routes.swap_remove(at)),
-            (None, Some(down)) => Err(Obstacle::Transient(CallError::NodeDown(down.node.to_string()))),
-            (None, None) => Err(Obstacle::Transient(CallError::NoSuchService {
-                name: target.service.to_string(),
-                moved: false,
-            })),
-        }
+        routes.swap_remove(counter.fetch_add(1, Ordering::Relaxed) % routes.len())
+    }
+
+    /// The state of the member at the end of a route, if that is known.
+    pub(super) fn availability(&self, route: &Route) -> Option<Availability> {
+        let (node, name) = self.node.as_ref().zip(route.member.as_ref())?;
+        let view = node.store_view().ok()?;
+        let (id, member) = view.system().member_named(name)?;
+        Some(node.availability(&view, Incarnation { node: id, start: member.start }))
     }
 
     fn route_to(&self, asked: &str, &Target { instance, .. }: &Target) -> Result<Route, Obstacle> {

@@ -224,6 +224,8 @@ impl Step {
                 let stays = node.config.downing.on_down == OnDown::Stay;
                 let why = why + if stays { "; it stays down until its process restarts" } else { "" };
                 node.lifecycle.down(why.clone()).await;
+                // A drained node has run its hooks, and has taken calls since.
+                node.coordination.services.calls.finish().await;
                 if node.config.downing.on_down == OnDown::Exit {
                     drop(node.begin_shutdown(StopCause::Down(why)));
                 }

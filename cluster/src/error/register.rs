@@ -32,6 +32,9 @@ pub enum RegisterError {
         /// The value of `registrations_max`.
         limit: usize,
     },
+    /// The name was unregistered before the leader had answered.
+    #[error("the name was unregistered meanwhile")]
+    Unregistered,
     /// The node has stopped.
     #[error("this node has stopped")]
     Stopped,

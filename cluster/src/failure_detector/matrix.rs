@@ -50,6 +50,14 @@ impl Matrix {
         has_news
     }
 
+    /// The observers whose probes this node does not answer.
+    pub(crate) fn suspecting(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
+        self.reports
+            .iter()
+            .filter(move |(_, report)| report.links.get(&node) == Some(&false))
+            .map(|(observer, _)| *observer)
+    }
+
     /// True for the nodes that `own` reaches. False for the others, if it or a reachable witness suspects them.
     pub(super) fn reachable(
         &self,

@@ -145,7 +145,7 @@ impl Lock {
                 false => coordination.session.lock().clone().filter(|session| session.is_valid()).map(Ok),
             };
             loop {
-                match self.request_in(wait_for(&coordination.locks_changed, session).await?, waits).await {
+                match self.request_in(wait_for(&coordination.sessions_changed, session).await?, waits).await {
                     Ok(Some(guard)) => return Ok(guard),
                     Ok(None) => runtime::sleep(RETRY).await,
                     Err(Rejection::NameTaken { name, holder, since_unix_ms }) => {
@@ -181,7 +181,7 @@ impl Lock {
                 lock => Some(lock.filter(|lock| lock.holder == ticket)),
             }
         };
-        let granted = wait_for(&self.node.coordination.locks_changed, look).await;
+        let granted = self.node.coordination.lock_watchers.wait_for(&self.name, look).await;
         Ok(granted.map(|lock| LockGuard {
             node: Arc::clone(&self.node),
             token: FencingToken::of(&lock),

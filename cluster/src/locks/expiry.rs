@@ -82,6 +82,8 @@ impl Reconcile for SessionExpiry {
         );
         // Leaders may change faster than any of them notices a silence.
         silent.extend(self.node.upgrade().into_iter().flat_map(|node| node.reachability.unreachable()));
+        // A node that answers this leader but cannot call it has given its locks up, and cannot say so.
+        silent.extend(replica.matrix.borrow().suspecting(replica.node()));
         let (mut next, mut ops) = (now + runtime::ms(heartbeat_ms), Vec::new());
         for (SystemRow { record, version, .. }, since) in
             sessions.into_iter().filter(|(row, _)| !row.record.expired)

@@ -74,7 +74,7 @@ async fn open(node: &NodeShared, record: &SessionRecord) -> Result<(), WriteErro
 async fn keep(node: &NodeShared, record: &SessionRecord) {
     let Some(valid_until) = confirm(node, record).await else { return };
     let (session, changed) =
-        (Arc::new(LockSession::new(record.id, valid_until)), &node.coordination.locks_changed);
+        (Arc::new(LockSession::new(record.id, valid_until)), &node.coordination.sessions_changed);
     *node.coordination.session.lock() = Some(Arc::clone(&session));
     changed.send_replace(());
     while session.is_valid() {
@@ -87,7 +87,7 @@ async fn keep(node: &NodeShared, record: &SessionRecord) {
         session.extend(until);
     }
     session.end();
-    changed.send_replace(());
+    node.coordination.wake_all();
     tracing::warn!(
         session = session.id,
         "the lock session of this node has ended, and with it all its locks"

@@ -6,7 +6,6 @@ use tokio::sync::oneshot;
 
 use super::session::LockSession;
 use super::token::FencingToken;
-use crate::node::coordination::wait_for;
 use crate::node::shared::NodeShared;
 use crate::runtime;
 use crate::system_tables::read;
@@ -43,7 +42,11 @@ impl LockGuard {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn lost(&self) {
-        wait_for(&self.node.coordination.locks_changed, || (!self.is_held()).then_some(())).await;
+        self.node
+            .coordination
+            .lock_watchers
+            .wait_for(self.token.lock(), || (!self.is_held()).then_some(()))
+            .await;
     }
 
     /// Runs `work` until the lock is lost; `None` if that came first. The lease is checked before each poll, so work that

@@ -10,6 +10,7 @@ pub(crate) mod lock_guard;
 pub(crate) mod queue;
 pub(crate) mod session;
 pub(crate) mod token;
+pub(crate) mod watchers;
 
 pub use acquire::Lock;
 pub use info::{LeaseState, LockInfo};

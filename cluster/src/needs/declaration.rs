@@ -15,6 +15,8 @@ use crate::services::provider::{Availability, Provider};
 use crate::system_tables::owned::OwnedRecord;
 use crate::system_tables::records::ComponentRecord;
 
+const OTHERS_NAMED: usize = 8;
+
 /// A component of this node that the cluster knows of. Dropping the last handle on it withdraws it.
 #[must_use = "dropping the declaration withdraws it; `keep` prevents that"]
 pub struct Declaration {
@@ -32,7 +34,7 @@ pub struct NeedsNotMet {
     pub component: String,
     /// What it lacks; empty if this node could not read its tables.
     pub missing: Vec<NeedStatus>,
-    /// One line for each component in the cluster that waits for one of these names.
+    /// One line for each of them, and for up to eight other components that wait for the same names.
     pub diagnosis: Vec<String>,
 }
 
@@ -145,7 +147,7 @@ impl Declaration {
                 });
                 own.missing()
                     .map(|status| (&own, status))
-                    .chain(others)
+                    .chain(others.take(OTHERS_NAMED))
                     .map(|(waiting, status)| report.diagnosis(waiting, status))
                     .collect()
             }

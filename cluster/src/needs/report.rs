@@ -15,6 +15,9 @@ use crate::system_tables::read::SystemRow;
 use crate::system_tables::records::ComponentRecord;
 use crate::text::joined;
 
+/// How many of the components that have yet to register a name a diagnosis lists.
+const PENDING_NAMED: usize = 8;
+
 /// All components of the cluster, as one node sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -131,7 +134,7 @@ impl NeedsReport {
         let is_pending = |other: &&ComponentStatus| {
             other.offers.contains(name) && registered.clone().all(|provider| provider.node != other.node)
         };
-        for other in self.components.iter().filter(is_pending) {
+        for other in self.components.iter().filter(is_pending).take(PENDING_NAMED) {
             causes.push(match joined(other.missing().map(|status| &status.need.name), " and ").as_str() {
                 "" => format!("{} on {} has not registered it", other.name, other.node),
                 needs => format!("{} on {} waits for {needs}", other.name, other.node),

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
+use futures::FutureExt;
 use tabularaft_schema::NodeName;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -10,6 +11,7 @@ use tokio::task::JoinSet;
 use super::config::NodeConfig;
 use crate::calls::connections::ServiceConnections;
 use crate::locks::session::LockSession;
+use crate::locks::watchers::LockWatchers;
 use crate::mutex::Mutex;
 use crate::runtime;
 use crate::services::local::LocalServices;
@@ -26,8 +28,9 @@ pub(crate) struct Coordination {
     pub(crate) singletons: Arc<LocalSingletons>,
     /// Signals a change of the services, the components, the members or their reachability.
     pub(crate) registry_changed: watch::Sender<()>,
-    /// Signals a change of the locks, the sessions, the singletons or the members.
-    pub(crate) locks_changed: watch::Sender<()>,
+    pub(crate) lock_watchers: LockWatchers,
+    /// Signals a change of the sessions, the singletons or the members.
+    pub(crate) sessions_changed: watch::Sender<()>,
     pub(crate) started: Once,
     pub(crate) session_started: Once,
     /// `None` once the node has stopped.
@@ -43,7 +46,8 @@ impl Coordination {
             session: Mutex::default(),
             singletons: Arc::default(),
             registry_changed: watch::Sender::new(()),
-            locks_changed: watch::Sender::new(()),
+            sessions_changed: watch::Sender::new(()),
+            lock_watchers: LockWatchers::default(),
             started: Once::new(),
             session_started: Once::new(),
             tasks: Mutex::new(Some(JoinSet::new())),
@@ -54,7 +58,7 @@ impl Coordination {
     pub(crate) fn shutdown_hooks(&self, config: &NodeConfig) -> [ShutdownHook; 2] {
         let (services, singletons) = (Arc::clone(&self.services), Arc::clone(&self.singletons));
         let calls = ShutdownHook::new("tabularaft_calls", ShutdownPhase::FinishWork, move |_| {
-            services.finish_calls()
+            services.calls.finish().map(Ok)
         });
         let tasks = ShutdownHook::new("tabularaft_singletons", ShutdownPhase::HandOver, move |_| {
             singletons.stopped()
@@ -76,16 +80,19 @@ impl Coordination {
 
     pub(crate) fn wake_all(&self) {
         self.registry_changed.send_replace(());
-        self.locks_changed.send_replace(());
+        self.sessions_changed.send_replace(());
+        self.lock_watchers.wake_all();
     }
 
     /// Ends all tasks, calls and locks. Returns the id of the session, which is still in the log.
     pub(crate) async fn close(&self) -> Option<u64> {
+        self.services.close();
+        self.services.calls.finish().await;
         let tasks = self.tasks.lock().take();
         tasks?.shutdown().await;
         let session = self.session.lock().take().inspect(|session| session.end());
         self.owned.clear();
-        self.services.close();
+
         self.wake_all();
         session.map(|session| session.id)
     }

@@ -3,36 +3,34 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use tokio::sync::watch;
 
+use super::running_calls::RunningCalls;
 use super::service::Service;
 use crate::mutex::Mutex;
-use crate::runtime;
 use crate::system_tables::records::ServiceRecord;
 use crate::write::Rejection;
-
-/// How long a drain waits for the calls in flight. It is less than the deadline of a shutdown hook.
-const FINISH_TIMEOUT: Duration = Duration::from_secs(4);
 
 #[derive(Default)]
 pub(crate) struct LocalServices {
     /// A service may hold registrations, whose drop takes this lock. So no entry is dropped under it.
     pub(super) names: Mutex<BTreeMap<String, LocalName>>,
-    /// Each call in flight has a receiver, and ends when the sender is dropped.
-    calls: Mutex<watch::Sender<()>>,
+    pub(crate) calls: RunningCalls,
     /// Counts the accepted connections.
     pub(super) connections: AtomicU64,
     /// The number of the newest connection of each link.
     links: Mutex<BTreeMap<u64, Weak<Mutex<u64>>>>,
 }
 
+/// A call ends when one of them is closed.
+pub(super) type CallEnd = [watch::Receiver<()>; 2];
+
 pub(super) struct LocalName {
     pub(super) record: ServiceRecord,
     pub(super) service: Option<Service>,
-    /// Whether the leader has granted the name.
-    pub(super) is_granted: bool,
+    /// The calls of the singleton that has registered it.
+    pub(super) calls: Option<Arc<RunningCalls>>,
     /// Closed when the registration has ended.
     pub(super) rejection: watch::Receiver<Option<Rejection>>,
 }
@@ -44,12 +42,19 @@ impl LocalName {
 }
 
 impl LocalServices {
-    /// A caller that names the registration has seen its grant, perhaps before this node.
-    pub(super) fn find(&self, name: &str, registration: Option<u64>) -> Option<Service> {
-        let is_it = |local: &&LocalName| {
-            local.is_wanted() && registration.map_or(local.is_granted, |id| id == local.record.registration)
-        };
-        self.names.lock().get(name).filter(is_it)?.service.clone()
+    /// The service for one call, and what ends the call: its node, and its singleton.
+    pub(super) fn begin_call(&self, name: &str, registration: u64) -> Option<(Service, CallEnd)> {
+        let names = self.names.lock();
+        let local =
+            names.get(name).filter(|local| local.is_wanted() && local.record.registration == registration)?;
+        Some((
+            local.service.clone()?,
+            [self.calls.begin(), local.calls.as_deref().unwrap_or(&self.calls).begin()],
+        ))
+    }
+
+    pub(crate) fn is_of_singleton(&self, name: &str) -> bool {
+        self.names.lock().get(name).is_some_and(|local| local.calls.is_some())
     }
 
     pub(super) fn has(&self, record: &ServiceRecord) -> bool {
@@ -75,26 +80,8 @@ impl LocalServices {
         link
     }
 
-    pub(super) fn begin_call(&self) -> watch::Receiver<()> {
-        self.calls.lock().subscribe()
-    }
-
-    /// Waits for the calls that are in flight now, and ends those that take too long.
-    pub(crate) fn finish_calls(&self) -> impl Future<Output = Result<(), String>> + use<> {
-        let calls = std::mem::take(&mut *self.calls.lock());
-        async move {
-            if runtime::within(FINISH_TIMEOUT, calls.closed()).await.is_none() {
-                tracing::warn!(
-                    calls = calls.receiver_count(),
-                    "calls have not finished in time, and are ended"
-                );
-            }
-            Ok(())
-        }
-    }
-
+    /// Refuses all further calls.
     pub(crate) fn close(&self) {
         let _dropped_last = std::mem::take(&mut *self.names.lock());
-        *self.calls.lock() = watch::Sender::default();
     }
 }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 /// A method with the types of its request, its reply and its error. [`interface!`](crate::interface) declares several, with a client.
 ///
 /// Between programs the types are encoded by postcard, which has no field names. So raise the version when a type
-/// changes, avoid `#[serde(flatten, untagged)]`, and use `bytes::Bytes` or `serde_bytes` for large binary data.
+/// changes, avoid `#[serde(flatten, untagged)]`, and use `bytes::Bytes` or `serde_bytes` for large binary data. Nothing limits
+/// the depth of a recursive type, so a caller that has the secret can overflow the stack with one.
 ///
 /// ```
 /// use tabularaft::services::Method;
@@ -33,7 +34,8 @@ impl<Q, R, E> Method<Q, R, E> {
         Self { version, ..self }
     }
 
-    /// Running it twice does no harm, so a proxy repeats a call whose outcome is unknown, until its deadline.
+    /// Running it twice does no harm, so a proxy repeats a call whose outcome is unknown, or whose node is
+    /// unreachable. It does so until the deadline, unless it has sent a later call.
     #[must_use]
     pub const fn idempotent(self) -> Self {
         Self { is_idempotent: true, ..self }

@@ -9,6 +9,7 @@ mod mailbox;
 pub(crate) mod method;
 pub(crate) mod provider;
 pub(crate) mod registration;
+pub(crate) mod running_calls;
 pub(crate) mod server;
 pub(crate) mod service;
 mod shape;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::local::{LocalName, LocalServices};
+use super::running_calls::RunningCalls;
 use super::service::Service;
 use crate::error::RegisterError;
 use crate::node::handle::Node;
@@ -19,7 +20,9 @@ pub struct Offer {
     pub(crate) name: String,
     pub(crate) unique: bool,
     pub(crate) metadata: Metadata,
-    pub(crate) token: Option<u64>,
+
+    /// The token and the calls of the singleton that registers it.
+    pub(crate) singleton: Option<(u64, Arc<RunningCalls>)>,
 }
 
 impl Offer {
@@ -31,7 +34,7 @@ impl Offer {
 
     /// A name that each node may register once.
     pub fn group(name: impl Into<String>) -> Self {
-        Self { name: name.into(), unique: false, metadata: Metadata::new(), token: None }
+        Self { name: name.into(), unique: false, metadata: Metadata::new(), singleton: None }
     }
 
     /// Adds an entry to its [`Metadata`].
@@ -153,17 +156,24 @@ impl Node {
     /// Once polled, it completes in the background.
     pub async fn unregister(&self, name: &str) -> Result<(), RegisterError> {
         check_name("service", name).map_err(RegisterError::Invalid)?;
-        let coordination = &self.inner.coordination;
-        if coordination.is_closed() {
+        if self.inner.coordination.is_closed() {
             return Err(RegisterError::Stopped);
         }
         self.inner.use_system_tables();
-        let deleted = coordination.owned.remove::<ServiceRecord>((name, self.name()));
-        coordination.services.prune(name);
+        let deleted = self.inner.withdraw_name(name);
         runtime::within(self.inner.config.write_timeout(), deleted)
             .await
             .ok_or(RegisterError::NoQuorum)?
             .map_err(|_| RegisterError::Stopped)
+    }
+}
+
+impl NodeShared {
+    /// The receiver resolves once the name is free.
+    pub(crate) fn withdraw_name(&self, name: &str) -> tokio::sync::oneshot::Receiver<()> {
+        let deleted = self.coordination.owned.remove::<ServiceRecord>((name, &self.name));
+        self.coordination.services.prune(name);
+        deleted
     }
 }
 
@@ -172,30 +182,28 @@ async fn register(
     offer: Offer,
     service: Option<Service>,
 ) -> Result<Registration, RegisterError> {
-    let (registration, id) = begin(node, offer, service.as_ref())?;
+    let registration = begin(node, offer, service.as_ref())?;
     registration.record.written(node.config.write_timeout()).await?;
-    if let Some(local) = node.coordination.services.names.lock().get_mut(&registration.local.name) {
-        local.is_granted |= local.record.registration == id;
-    }
     Ok(registration)
 }
 
 fn begin(
     node: &Arc<NodeShared>,
-    Offer { name, unique, metadata, token }: Offer,
+    Offer { name, unique, metadata, singleton }: Offer,
     service: Option<&Service>,
-) -> Result<(Registration, u64), RegisterError> {
+) -> Result<Registration, RegisterError> {
     check_name("service", &name)
         .and_then(|()| check_metadata(&name, &metadata))
         .map_err(RegisterError::Invalid)?;
     let identity = |service: Option<&Service>| service.map(|service| Arc::as_ptr(&service.mailbox));
     let mut names = node.coordination.services.names.lock();
-    let (registration, since_unix_ms, is_granted) = match names.get(&name).filter(|local| local.is_wanted()) {
-        None => (runtime::random_id(), runtime::unix_ms(), false),
+    let (token, calls) = singleton.unzip();
+    let (registration, since_unix_ms) = match names.get(&name).filter(|local| local.is_wanted()) {
+        None => (runtime::random_id(), runtime::unix_ms()),
         Some(local)
             if identity(local.service.as_ref()) == identity(service) && local.record.unique == unique =>
         {
-            (local.record.registration, local.record.since_unix_ms, local.is_granted)
+            (local.record.registration, local.record.since_unix_ms)
         }
         Some(local) => {
             return Err(RegisterError::NameTaken {
@@ -218,14 +226,11 @@ fn begin(
     let owned = node.own(&record)?;
     let _dropped_last = names.insert(
         name.clone(),
-        LocalName { record, service: service.cloned(), is_granted, rejection: owned.rejection.clone() },
+        LocalName { record, service: service.cloned(), calls, rejection: owned.rejection.clone() },
     );
     drop(names);
-    Ok((
-        Registration {
-            record: owned,
-            local: LocalEntry { services: Arc::clone(&node.coordination.services), name },
-        },
-        registration,
-    ))
+    Ok(Registration {
+        record: owned,
+        local: LocalEntry { services: Arc::clone(&node.coordination.services), name },
+    })
 }

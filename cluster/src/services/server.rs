@@ -7,21 +7,27 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use tabularaft_schema::NodeName;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use tracing::Instrument;
 
 use super::context::{CallContext, TRACE};
+use super::local::CallEnd;
 use super::service::Service;
 use super::wire;
-use super::wire::{Encoding, Instance, RawError, ReplyHeader, RequestHeader, RequestSubject};
+use super::wire::{Encoding, RawError, ReplyHeader, RequestHeader, RequestSubject};
 use crate::error::CallError;
 use crate::mutex::Mutex;
 use crate::node::shared::NodeShared;
 use crate::runtime;
+use crate::system_tables::read;
+use crate::system_tables::records::ServiceRecord;
 use crate::transport::{Reply, Session};
 
 /// A smaller request is copied, so that it does not keep its connection's read buffer alive while it waits.
 const COPIED_BYTES_MAX: usize = 8 * 1024;
+
+/// Small requests may have large replies. Beyond this, those that wait on one connection are replaced by errors.
+const REPLIES_BYTES_MAX: usize = 256 << 20;
 
 /// The way back to a caller.
 pub(crate) enum Responder {
@@ -34,6 +40,15 @@ impl Responder {
         match self {
             Self::Local(caller) => drop(caller.send(result.map(Bytes::from))),
             Self::Remote(reply) => {
+                let is_backed_up =
+                    reply_bytes(&result) > COPIED_BYTES_MAX && reply.queued_bytes() > REPLIES_BYTES_MAX;
+                let result = if is_backed_up {
+                    Err(CallError::Failed(
+                        "too many large replies wait for this caller; make fewer calls at once".to_owned(),
+                    ))
+                } else {
+                    result
+                };
                 let (mut body, error) =
                     result.map_or_else(|error| (Vec::new(), Some(error)), |body| (body, None));
                 let trailer = wire::trailer(&ReplyHeader { error, took });
@@ -87,8 +102,8 @@ pub(crate) fn deliver(
     body: Bytes,
     responder: Responder,
 ) {
-    let service = match find(node, &header) {
-        Ok(service) => service,
+    let (service, mut ended) = match find(node, &header) {
+        Ok(found) => found,
         Err(error) => return responder.send(Err(error), Duration::ZERO),
     };
     let (handler, encoding, wants_reply) = match header.subject {
@@ -111,9 +126,9 @@ pub(crate) fn deliver(
                 caller,
                 service: header.service,
                 trace: header.trace,
-                deadline: runtime::after(header.timeout),
+                deadline: runtime::after(header.timeout.min(service.settings.timeout_max)),
             };
-            let mut ended = node.coordination.services.begin_call();
+
             let call = async move {
                 let result = run(context, &mut ended, |context| handler(encoding, body, context)).await;
                 responder.send(
@@ -127,18 +142,23 @@ pub(crate) fn deliver(
     responder.send(Err(error), Duration::ZERO);
 }
 
-fn find(node: &NodeShared, header: &RequestHeader) -> Result<Service, RawError> {
+fn find(node: &NodeShared, header: &RequestHeader) -> Result<(Service, CallEnd), RawError> {
+    wire::check(&header.service, &header.subject, header.trace.as_deref()).map_err(CallError::BadRequest)?;
     if node.lifecycle.is_down() {
         return Err(CallError::NodeDown(node.name.to_string()));
     }
-    let is_running = |wanted: Instance| {
-        node.replica_guard().as_ref().is_some_and(|replica| replica.incarnation == wanted.incarnation)
-    };
-    let service = node
-        .coordination
-        .services
-        .find(&header.service, header.instance.map(|instance| instance.registration));
-    service.filter(|_| header.instance.is_none_or(is_running)).ok_or_else(|| CallError::NoSuchService {
+    let registration = node.replica_guard().as_ref().and_then(|replica| match header.instance {
+        // The caller has seen the grant, perhaps before this node.
+        Some(wanted) => (wanted.incarnation == replica.incarnation).then_some(wanted.registration),
+        None => Some(
+            read::get::<ServiceRecord>(&replica.store.read(), (&*header.service, &node.name))
+                .ok()??
+                .registration,
+        ),
+    });
+    let found = registration
+        .and_then(|registration| node.coordination.services.begin_call(&header.service, registration));
+    found.ok_or_else(|| CallError::NoSuchService {
         name: header.service.to_string(),
         moved: header.instance.is_some(),
     })
@@ -147,7 +167,7 @@ fn find(node: &NodeShared, header: &RequestHeader) -> Result<Service, RawError> 
 /// Runs a handler until it returns or panics, its deadline has passed, or its node ends it.
 async fn run<F: Future<Output = Result<Vec<u8>, RawError>>>(
     context: CallContext,
-    ended: &mut watch::Receiver<()>,
+    [node, singleton]: &mut CallEnd,
     handler: impl FnOnce(CallContext) -> F,
 ) -> Result<Vec<u8>, RawError> {
     let (deadline, trace) = (context.deadline, context.trace.clone());
@@ -157,14 +177,15 @@ async fn run<F: Future<Output = Result<Vec<u8>, RawError>>>(
     let span = trace.as_deref().map_or_else(tracing::Span::none, |trace| {
         tracing::info_span!("call", service = &*context.service, trace)
     });
+    let ended = runtime::unless(node.changed(), singleton.changed());
     let handling = TRACE.scope(trace, async { handler(context).await }).instrument(span);
-    match std::panic::AssertUnwindSafe(runtime::until(deadline, runtime::unless(ended.changed(), handling)))
+    match std::panic::AssertUnwindSafe(runtime::until(deadline, runtime::unless(ended, handling)))
         .catch_unwind()
         .await
     {
         Ok(Some(Some(result))) => result,
         Ok(Some(None)) => {
-            Err(CallError::Unknown("its node has ended it, because it drains, is down or stops".to_owned()))
+            Err(CallError::Unknown("its node has ended it, at a drain, a stop or a hand-over".to_owned()))
         }
         Ok(None) => Err(CallError::Deadline),
         Err(_) => Err(CallError::Failed("its handler panicked; see the log of its node".to_owned())),
@@ -172,10 +193,14 @@ async fn run<F: Future<Output = Result<Vec<u8>, RawError>>>(
 }
 
 fn within_limit(result: Result<Vec<u8>, RawError>, limit: usize) -> Result<Vec<u8>, RawError> {
-    let bytes = match &result {
+    let bytes = reply_bytes(&result);
+    if bytes > limit { Err(CallError::TooLarge { bytes, limit, is_reply: true }) } else { result }
+}
+
+fn reply_bytes(result: &Result<Vec<u8>, RawError>) -> usize {
+    match result {
         Ok(reply) => reply.len(),
         Err(CallError::Remote(error)) => error.len(),
         Err(_) => 0,
-    };
-    if bytes > limit { Err(CallError::TooLarge { bytes, limit, is_reply: true }) } else { result }
+    }
 }

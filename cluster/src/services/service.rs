@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
@@ -38,6 +39,7 @@ pub struct ServiceBuilder {
     methods: Vec<Served>,
     limits: MailboxLimits,
     pub(super) message_bytes_max: usize,
+    pub(super) timeout_max: Duration,
 }
 
 struct Served {
@@ -119,6 +121,11 @@ impl ServiceBuilder {
         Self { message_bytes_max, ..self }
     }
 
+    /// The longest time from the arrival of a call to its end, whatever its caller allows. Default 10 minutes.
+    pub fn timeout_max(self, timeout_max: Duration) -> Self {
+        Self { timeout_max, ..self }
+    }
+
     /// The service.
     pub fn build(self) -> Service {
         Service { mailbox: Mailbox::new(self.limits), settings: Arc::new(self) }
@@ -132,6 +139,7 @@ impl Service {
             methods: Vec::new(),
             limits: MailboxLimits { concurrency: 256, calls: 4_096, bytes: 128 << 20 },
             message_bytes_max: 16 << 20,
+            timeout_max: Duration::from_secs(600),
         }
     }
 

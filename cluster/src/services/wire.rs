@@ -17,9 +17,11 @@ use tabularaft_store::Incarnation;
 
 use crate::error::CallError;
 use crate::rpc::confirmed;
+use crate::system_tables::limits::check_name;
 
 const VERSION: u8 = 1;
 const NAME: &str = "service";
+const TRACE_BYTES_MAX: usize = 1_024;
 /// The largest body that a service may allow.
 pub(crate) const BODY_BYTES_MAX: usize = 128 << 20;
 
@@ -92,6 +94,15 @@ impl Encoding {
     }
 }
 
+/// Both sides check the texts of a header: a mailbox counts only bodies.
+pub(crate) fn check(service: &str, subject: &RequestSubject, trace: Option<&str>) -> Result<(), String> {
+    check_name("service", service)?;
+    if let RequestSubject::Method { name, .. } = subject {
+        check_name("method", name)?;
+    }
+    crate::text::in_range("the length of the trace context", trace.map_or(0, str::len), 0, TRACE_BYTES_MAX)
+}
+
 /// What follows the body.
 pub(crate) fn trailer(header: &impl Serialize) -> Vec<u8> {
     let mut bytes =
@@ -108,4 +119,35 @@ pub(crate) fn split<H: DeserializeOwned>(message: &Bytes) -> Result<(H, Bytes), 
     let (body, header) = parts.ok_or("it has no header")?;
     let header = confirmed::decode(VERSION, |_| NAME, header).map_err(|error| error.to_string())?;
     Ok((header, message.slice(..body.len())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_has_its_bytes_and_one_that_is_cut_is_refused() {
+        let subject = RequestSubject::Method {
+            name: "get".into(),
+            version: Some(2),
+            encoding: Encoding::Json,
+            wants_reply: true,
+        };
+        let instance = Some(Instance { incarnation: Incarnation { node: 3, start: 4 }, registration: 5 });
+        let header = RequestHeader {
+            service: "db".into(),
+            subject,
+            instance,
+            timeout: Duration::from_secs(6),
+            trace: None,
+            link: 7,
+        };
+        let message = Bytes::from([b"body", &trailer(&header)[..]].concat());
+        assert_eq!(
+            message[..message.len() - 8],
+            b"body\x01\x07service\x02db\0\x03get\x01\x02\x01\x01\x01\x03\x04\x05\x06\0\0\x07"[..]
+        );
+        assert_eq!(split::<RequestHeader>(&message).unwrap().1, "body");
+        assert!((0..message.len()).all(|end| split::<RequestHeader>(&message.slice(..end)).is_err()));
+    }
 }

@@ -1,11 +1,14 @@
 //! What the task of a singleton is given.
 
+use std::sync::Arc;
+
 use tokio::sync::watch;
 
 use crate::error::RegisterError;
 use crate::locks::token::FencingToken;
 use crate::node::handle::Node;
 use crate::services::registration::{Offer, Registration};
+use crate::services::running_calls::RunningCalls;
 use crate::services::service::Service;
 
 /// What the task of a singleton is given each time it starts.
@@ -14,6 +17,7 @@ pub struct SingletonContext {
     pub(super) node: Node,
     pub(super) name: String,
     pub(super) token: FencingToken,
+    pub(super) calls: Arc<RunningCalls>,
     pub(super) stopping: watch::Receiver<bool>,
 }
 
@@ -38,7 +42,7 @@ impl SingletonContext {
     }
 
     /// Serves calls under the singleton's name, which it takes from the instance before. [`Node::proxy`] reaches it from any
-    /// node. Keep the registration in the task, so that both end together.
+    /// node. The service ends with the task: at a hand-over its calls get 4 s to finish under the token.
     ///
     /// # Errors
     ///
@@ -47,9 +51,11 @@ impl SingletonContext {
     /// # Cancel safety
     ///
     /// As [`Node::serve`].
-    pub async fn serve(&self, service: Service) -> Result<Registration, RegisterError> {
+    pub async fn serve(&self, service: Service) -> Result<(), RegisterError> {
+        let singleton = Some((self.token.number(), Arc::clone(&self.calls)));
         self.node
-            .serve(Offer { token: Some(self.token.number()), ..Offer::unique(&self.name) }, service)
+            .serve(Offer { singleton, ..Offer::unique(&self.name) }, service)
             .await
+            .map(Registration::keep)
     }
 }

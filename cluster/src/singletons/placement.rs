@@ -33,7 +33,7 @@ pub struct SingletonInfo {
 }
 
 impl SingletonInfo {
-    pub(super) fn of(view: &View, name: &str) -> Result<Self, ReadError> {
+    pub(crate) fn of(view: &View, name: &str) -> Result<Self, ReadError> {
         let running =
             LockInfo::named(view, &singleton_lock(name))?.filter(|lock| lock.lease != LeaseState::Expired);
         let pinned = read::get::<PinRecord>(view, name)?.map(|pin| pin.node);

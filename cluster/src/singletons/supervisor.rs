@@ -1,5 +1,6 @@
 //! The task that runs one singleton on this node whenever it belongs here.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -70,6 +71,7 @@ impl Supervisor {
             node: self.node.clone(),
             name: singleton.clone(),
             token: guard.token().clone(),
+            calls: Arc::default(),
             stopping,
         };
         tracing::info!(singleton, token = guard.token().number(), "a singleton starts on this node");
@@ -85,7 +87,7 @@ impl Supervisor {
             }
             None => tracing::warn!(singleton, "a singleton has lost its lock, and is dropped"),
         }
-        drop(stop);
+        drop((stop, self.end_service(&context)));
         runtime::within(RELEASE_TIMEOUT, guard.release()).await;
     }
 
@@ -94,6 +96,7 @@ impl Supervisor {
         while !*context.stopping.borrow() {
             let began = runtime::now();
             let ended = run_hook(Duration::MAX, async { (self.task)(context.clone()).await }).await;
+            self.end_service(context).await;
             if runtime::now() - began > BACKOFF_MAX {
                 pause = BACKOFF_MIN;
             }
@@ -103,6 +106,14 @@ impl Supervisor {
             runtime::within(pause, context.stopping()).await;
             pause = (pause * 2).min(BACKOFF_MAX);
         }
+    }
+
+    /// Refuses new calls at once. The future waits for the others, and ends them if it is dropped.
+    fn end_service(&self, context: &SingletonContext) -> impl Future<Output = ()> + use<> {
+        if self.node.inner.coordination.services.is_of_singleton(&context.name) {
+            drop(self.node.inner.withdraw_name(&context.name));
+        }
+        context.calls.finish()
     }
 
     /// `None`: that is not known at the moment, so nothing starts and nothing stops.
@@ -126,7 +137,7 @@ impl Supervisor {
     async fn until(&self, holds: impl Fn() -> bool) {
         let node = &self.node.inner;
         let (mut tables, mut stopped, mut withdrawn) = (
-            node.coordination.locks_changed.subscribe(),
+            node.coordination.sessions_changed.subscribe(),
             node.lifecycle.are_stopped.subscribe(),
             self.withdrawn.clone(),
         );
@@ -134,6 +145,7 @@ impl Supervisor {
         loop {
             let mut leadership = node.replica().map(|replica| replica.leadership.clone());
             leadership.iter_mut().for_each(watch::Receiver::mark_unchanged);
+            let mut lock = node.coordination.lock_watchers.subscribe(&singleton_lock(&self.record.name));
             if holds() {
                 return;
             }
@@ -141,6 +153,7 @@ impl Supervisor {
                 // Each arm only waits.
                 biased;
                 _ = tables.changed() => {}
+                _ = lock.changed() => {}
                 _ = stopped.changed() => {}
                 Ok(()) = withdrawn.changed() => {}
                 Some(()) = async { leadership?.changed().await.ok() } => {}

@@ -1,5 +1,6 @@
 //! The task that wakes those who wait for a system table, so that writes to other tables wake only this one task.
 
+use std::ops::Bound;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use tabularaft_store::{SystemState, TableView, View};
 use super::read;
 use super::records::{ComponentRecord, LockRecord, PinRecord, ServiceRecord, SessionRecord, SingletonRecord};
 use crate::error::ReadError;
+use crate::events::{Feed, Selector, SubscribeError};
 use crate::node::shared::NodeShared;
 use crate::runtime;
 
@@ -19,7 +21,7 @@ const POLL: Duration = Duration::from_millis(100);
 #[derive(Default)]
 struct LastSeen {
     members: Weak<SystemState>,
-    tables: [Weak<TableView>; 4],
+    tables: [Weak<TableView>; 3],
 }
 
 impl LastSeen {
@@ -38,7 +40,7 @@ fn replace<T>(seen: &mut Weak<T>, now: Option<&Arc<T>>) -> bool {
 }
 
 const REGISTRY: [&str; 3] = [ServiceRecord::TABLE, ComponentRecord::TABLE, SingletonRecord::TABLE];
-const LOCKS: [&str; 4] = [LockRecord::TABLE, SessionRecord::TABLE, SingletonRecord::TABLE, PinRecord::TABLE];
+const SESSIONS: [&str; 3] = [SessionRecord::TABLE, SingletonRecord::TABLE, PinRecord::TABLE];
 
 pub(super) async fn run(node: Arc<NodeShared>) {
     let (mut lifecycle, (_, mut reachability)) = (node.lifecycle.subscribe(), node.reachability.subscribe());
@@ -56,21 +58,44 @@ pub(super) async fn run(node: Arc<NodeShared>) {
 
 /// Returns if there is no replica, or a copy is being loaded.
 async fn follow(node: &NodeShared) -> Option<()> {
-    let (mut applied, mut registry, mut locks) =
+    let (mut applied, mut registry, mut sessions) =
         (node.replica()?.applied.clone(), LastSeen::default(), LastSeen::default());
+    let mut locks = None;
     loop {
         applied.borrow_and_update();
         let view = node.store_view().ok()?;
         node.coordination.registry_changed.send_if_modified(|()| registry.update(&view, &REGISTRY));
-        node.coordination.locks_changed.send_if_modified(|()| locks.update(&view, &LOCKS));
+        node.coordination.sessions_changed.send_if_modified(|()| sessions.update(&view, &SESSIONS));
         if REGISTRY
             .iter()
-            .chain(&LOCKS)
+            .chain(&SESSIONS)
             .any(|table| matches!(read::copy(&view, table), Err(ReadError::Loading(_))))
         {
             return None;
         }
+        if locks.as_mut().is_none_or(|feed| wake_changed(node, feed).is_err()) {
+            // Without a history it is not known which locks have changed.
+            locks = lock_changes(node, &view);
+            node.coordination.lock_watchers.wake_all();
+        }
         drop(view);
         applied.changed().await.ok()?;
     }
+}
+
+fn lock_changes(node: &NodeShared, view: &View) -> Option<Feed> {
+    let id = view.schema().table(LockRecord::TABLE)?.id;
+    Feed::begin(
+        &*node.replica()?,
+        Selector::Table { id, low: Bound::Unbounded, high: Bound::Unbounded },
+        view.applied(),
+    )
+    .ok()
+}
+
+fn wake_changed(node: &NodeShared, feed: &mut Feed) -> Result<(), SubscribeError> {
+    while let Some(selected) = feed.try_next()? {
+        selected.change.storage_key().inspect(|key| node.coordination.lock_watchers.wake(key));
+    }
+    Ok(())
 }

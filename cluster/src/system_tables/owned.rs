@@ -129,13 +129,14 @@ impl OwnedRecords {
         match outcome {
             Ok(()) => {}
             Err(WriteError::Rejected(why)) if !matches!(why, Rejection::NoSuchTable(_)) => {
-                let is_same =
-                    state.wanted.get(&id).map(|entry| &entry.value) == value.as_ref().map(|(value, _)| value);
-                if is_same && let Some(entry) = state.wanted.remove(&id) {
-                    entry.rejection.send_replace(Some(why));
-                    // An earlier form of it may be written.
-                    self.mark(&mut state, id);
+                let Some((refused, _)) = value else { return };
+                if state.wanted.get(&id).is_none_or(|entry| entry.value != refused) {
+                    // The waiters get the outcome of what is wanted by now.
+                    return self.mark(&mut state, id).extend(waiters);
                 }
+                state.wanted.remove(&id).inspect(|entry| drop(entry.rejection.send_replace(Some(why))));
+                // An earlier form of it may be written.
+                self.mark(&mut state, id);
             }
             Err(_) => return self.mark(&mut state, id).extend(waiters),
         }
@@ -169,9 +170,13 @@ impl OwnedRecord {
     /// Waits until the record's present form is committed, and applied on this node.
     pub(crate) async fn written(&self, timeout: Duration) -> Result<(), RegisterError> {
         let written = runtime::within(timeout, self.records.written(self.id.clone())).await;
-        match (self.rejection.borrow().clone(), written) {
+        let rejection = self.rejection.borrow().clone();
+        match (rejection, written) {
             (Some(why), _) => Err(why.into()),
-            (None, Some(written)) => written.map_err(|_| RegisterError::Stopped),
+            (None, Some(Ok(()))) => {
+                self.rejection.has_changed().map(drop).map_err(|_| RegisterError::Unregistered)
+            }
+            (None, Some(Err(_))) => Err(RegisterError::Stopped),
             (None, None) => Err(RegisterError::NoQuorum),
         }
     }

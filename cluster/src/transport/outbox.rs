@@ -172,6 +172,11 @@ impl Outbox {
         self.queue.lock().active_at
     }
 
+    pub(crate) fn queued_bytes(&self) -> usize {
+        let queue = self.queue.lock();
+        queue.frames_bytes + queue.large_bytes
+    }
+
     fn make_room(&self, how: impl FnOnce(&mut Queue)) {
         let mut queue = self.queue.lock();
         let was_full = !self.has_room_in(&queue, Order::Kept);

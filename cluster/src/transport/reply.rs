@@ -49,6 +49,11 @@ impl Reply {
         }
     }
 
+    /// How many bytes wait to be written on its connection.
+    pub(crate) fn queued_bytes(&self) -> usize {
+        self.outbox.as_ref().map_or(0, |outbox| outbox.queued_bytes())
+    }
+
     fn push_refusal(&mut self, refusal: &CallRefusal) {
         let payload = postcard::to_stdvec(refusal).unwrap_or_default();
         self.push(FrameKind::NoReply, payload.into());

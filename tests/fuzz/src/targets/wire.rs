@@ -12,9 +12,10 @@ pub(super) fn handshake(bytes: &[u8]) {
     decoders::handshake(bytes);
 }
 
-/// Requests on the calls lane.
+/// Requests on the calls lane, and the messages of services.
 pub(super) fn call(bytes: &[u8]) {
     decoders::call(bytes);
+    decoders::service_message(bytes);
 }
 
 /// Answers on the calls lane.

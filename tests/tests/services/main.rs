@@ -1,0 +1,11 @@
+//! Services, needs, locks and singletons, one behaviour at a time. Those with faults or times run in the simulation.
+
+#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by a panic")]
+
+mod calls;
+mod clients;
+mod harness;
+mod locks;
+mod names;
+mod needs;
+mod singletons;
