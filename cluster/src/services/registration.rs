@@ -182,7 +182,7 @@ async fn register(
     offer: Offer,
     service: Option<Service>,
 ) -> Result<Registration, RegisterError> {
-    let registration = begin(node, offer, service.as_ref())?;
+    let mut registration = begin(node, offer, service.as_ref())?;
     registration.record.written(node.config.write_timeout()).await?;
     Ok(registration)
 }

@@ -54,6 +54,8 @@ pub(crate) struct OwnedRecord {
     records: Arc<OwnedRecords>,
     id: RecordId,
     pub(crate) rejection: watch::Receiver<Option<Rejection>>,
+    /// Queued together with the change. Queued later, it could cause a second write.
+    written: oneshot::Receiver<()>,
 }
 
 impl OwnedRecords {
@@ -79,15 +81,16 @@ impl OwnedRecords {
         let entry = state.wanted.entry(id.clone()).or_insert_with(new);
         (entry.value, entry.handles) = (encoded(record), entry.handles + 1);
         let rejection = entry.rejection.subscribe();
-        self.mark(&mut state, id.clone());
-        Ok(OwnedRecord { records: Arc::clone(self), id, rejection })
+        let written = self.written(&mut state, id.clone());
+        Ok(OwnedRecord { records: Arc::clone(self), id, rejection, written })
     }
 
     /// No longer wants the record, whatever handles it has. The receiver resolves once it is deleted.
     pub(crate) fn remove<R: Record>(&self, key: impl KeyFor<R::Key>) -> oneshot::Receiver<()> {
         let id = (R::TABLE, Bytes::from(key.to_key().into_bytes()));
-        self.state.lock().wanted.remove(&id);
-        self.written(id)
+        let mut state = self.state.lock();
+        state.wanted.remove(&id);
+        self.written(&mut state, id)
     }
 
     /// Forgets all records. Those that are written stay until the leader deletes them.
@@ -95,9 +98,9 @@ impl OwnedRecords {
         *self.state.lock() = State::default();
     }
 
-    fn written(&self, id: RecordId) -> oneshot::Receiver<()> {
-        let ((sender, written), mut state) = (oneshot::channel(), self.state.lock());
-        let waiters = self.mark(&mut state, id);
+    fn written(&self, state: &mut State, id: RecordId) -> oneshot::Receiver<()> {
+        let (sender, written) = oneshot::channel();
+        let waiters = self.mark(state, id);
         waiters.retain(|waiter| !waiter.is_closed());
         waiters.push(sender);
         written
@@ -167,9 +170,9 @@ impl OwnedRecords {
 }
 
 impl OwnedRecord {
-    /// Waits until the record's present form is committed, and applied on this node.
-    pub(crate) async fn written(&self, timeout: Duration) -> Result<(), RegisterError> {
-        let written = runtime::within(timeout, self.records.written(self.id.clone())).await;
+    /// Waits until the record is committed, and applied on this node. It may be called once.
+    pub(crate) async fn written(&mut self, timeout: Duration) -> Result<(), RegisterError> {
+        let written = runtime::within(timeout, &mut self.written).await;
         let rejection = self.rejection.borrow().clone();
         match (rejection, written) {
             (Some(why), _) => Err(why.into()),
