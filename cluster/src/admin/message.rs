@@ -67,11 +67,15 @@ impl AdminRequest {
             Self::Reachability => "reachability",
             Self::DiscoveryStatus => "discovery-status",
             Self::Control(_) => "control",
+            Self::Coordination(_) => "coordination",
         }
     }
 
     /// Whether the request may be sent again when its reply was lost.
     pub fn is_read(&self) -> bool {
+        if let Self::Coordination(request) = self {
+            return request.may_repeat();
+        }
         matches!(
             self,
             Self::Status

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tabularaft_schema::TableName;
 
 use super::error::AdminError;
-use super::protocol::{AdminReply, OperationId, OperationStatus, Outcome};
+use super::operation_status::{OperationId, OperationStatus, Outcome};
 use crate::mutex::Mutex;
 use crate::progress::Progress;
 use crate::runtime;
@@ -49,11 +49,11 @@ impl Operations {
     }
 
     /// Answers with the progress of an operation.
-    pub(super) fn answer(&self, id: OperationId) -> Result<AdminReply, AdminError> {
+    pub(super) fn status(&self, id: OperationId) -> Result<OperationStatus, AdminError> {
         let progress = self.state.lock().known.get(&id.0).cloned();
         let unknown =
             || AdminError::not_found(format!("operation {} is not known to this node (any more)", id.0));
-        progress.map(AdminReply::Progress).ok_or_else(unknown)
+        progress.ok_or_else(unknown)
     }
 }
 

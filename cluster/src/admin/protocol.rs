@@ -17,8 +17,13 @@ use tabularaft_schema::{
 use tabularaft_store::ContentDigest;
 
 pub use super::control_request::ControlRequest;
-use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary, VerifyReport};
+pub use super::coordination_request::{
+    CoordinationReply, CoordinationRequest, JsonCall, LISTING_ITEMS_MAX, Listing, NameFilter, NeedsListing,
+    ProviderStatus,
+};
+use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary};
 use super::error::AdminError;
+pub use super::operation_status::{OperationId, OperationStatus, Outcome};
 pub use super::scans::{
     Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan, ScanRequest,
 };
@@ -31,7 +36,6 @@ use crate::discovery::DiscoveryStatus;
 use crate::failure_detector::reachability::Reachability;
 use crate::members::snapshot::Membership;
 use crate::membership::LocalData;
-use crate::progress::Progress;
 
 /// Version of the bytes made here; the first byte of every request and reply.
 ///
@@ -275,6 +279,8 @@ pub enum AdminRequest {
     DiscoveryStatus,
     /// An operation on its membership, its discovery or its drain.
     Control(ControlRequest),
+    /// About services, needs, locks or singletons.
+    Coordination(CoordinationRequest),
 }
 
 /// What a node answers.
@@ -343,6 +349,8 @@ pub enum AdminReply {
     Reachability(Reachability),
     /// Of [`AdminRequest::DiscoveryStatus`].
     DiscoveryStatus(DiscoveryStatus),
+    /// Of [`AdminRequest::Coordination`].
+    Coordination(CoordinationReply),
 }
 
 pub(super) type AdminResult = Result<AdminReply, AdminError>;
@@ -358,61 +366,4 @@ pub struct TableSwap {
     pub replaces: Option<TableId>,
     /// Options that it gets at the same time.
     pub options: Vec<TableOption>,
-}
-
-/// An operation on the answering node. Ids are not reused while the node runs; a finished operation is kept for a
-/// while.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct OperationId(pub u64);
-
-/// The progress of an operation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OperationStatus {
-    /// What is being done, in a few words for a human.
-    pub phase: String,
-    /// How much of this phase is done.
-    pub progress: Progress,
-    /// Present when the operation has ended.
-    pub finished: Option<Result<Outcome, AdminError>>,
-}
-
-impl OperationStatus {
-    pub(crate) fn running(phase: &str, progress: Progress) -> Self {
-        Self { phase: phase.to_owned(), progress, finished: None }
-    }
-}
-
-/// The result of an operation that succeeded.
-///
-/// Persistent: add, never change or reuse.
-#[non_exhaustive]
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
-    /// The operation has no result.
-    Done,
-    /// Of [`AdminRequest::Join`].
-    Joined {
-        /// False when the peer was the node itself, so that nothing changed.
-        changed: bool,
-        /// Files on the joined node's machine to which its former records were exported.
-        exported: Vec<String>,
-    },
-    /// Of [`AdminRequest::CopyTable`].
-    Copied {
-        /// Records of the copy.
-        records: u64,
-        /// Bytes of its encoded records and keys.
-        bytes: u64,
-        /// The digest both copies had at one log index, in hexadecimal.
-        digest: String,
-        /// The node it was copied from, if records were sent.
-        from: Option<NodeName>,
-    },
-    /// Of [`AdminRequest::Verify`].
-    Verified(VerifyReport),
-    /// Of [`AdminRequest::Remove`].
-    Removed {
-        /// False when it was the answering node itself, so that nothing changed.
-        changed: bool,
-    },
 }

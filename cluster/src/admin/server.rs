@@ -8,7 +8,7 @@ use tabularaft_schema::SchemaChange;
 
 use super::protocol::{AdminReply, AdminRequest, AdminResult};
 use super::table_changes::{self, changed};
-use super::{backups, indexes, members, records, status, verify, watch};
+use super::{backups, coordination, indexes, members, records, status, verify, watch};
 use crate::membership::outcome::RemoveOptions;
 use crate::node::shared::NodeShared;
 use crate::runtime;
@@ -45,6 +45,7 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::Reachability => members::reachability(node),
             Ask::DiscoveryStatus => Ok(AdminReply::DiscoveryStatus(node.formation.status.borrow().clone())),
             Ask::Control(request) => members::control(node, request),
+            Ask::Coordination(request) => coordination::answer(node, request).await,
             Ask::TableList => status::tables(node).map(AdminReply::Tables),
             Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
             Ask::TableCreate { def } => table_changes::create(node, def).await,
@@ -71,7 +72,7 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::Explain(scan) => records::explain(node, &scan),
             Ask::Watch(request) => watch::watch(node, request).await,
             Ask::Verify { content } => verify::start(node, content),
-            Ask::Progress { operation } => node.admin.operations.answer(operation),
+            Ask::Progress { operation } => node.admin.operations.status(operation).map(AdminReply::Progress),
             Ask::BackupBegin { tables, read } => backups::begin(node, tables, read).await,
             Ask::BackupRead { backup, part } => backups::read(node, backup, part).await,
             Ask::BackupEnd { backup } => backups::end(node, backup),

@@ -11,6 +11,7 @@ use super::document::{
     ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
     TableInfo, TableSummary,
 };
+use super::listings::missing_needs;
 use super::response::{no_table, replica};
 use crate::events::ClusterPosition;
 use crate::membership::{Candidate, why_no_vote};
@@ -43,7 +44,8 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         return Ok(without_cluster(node));
     }
     let replica = replica(node)?;
-    let (descriptions, presence) = futures::join!(describe_all(&replica), readiness::presence(&replica));
+    let (descriptions, presence, needs) =
+        futures::join!(describe_all(&replica), readiness::presence(&replica), missing_needs(node));
     let view = replica.store.view();
     let system = view.system();
     let status = replica.raft().map(crate::raft::RaftHandle::status);
@@ -94,7 +96,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         removed: removed_names(system),
         may_fail: there.checked_sub(voters.len() / 2 + 1).map(|more| more as u32),
         recoveries: recoveries(system),
-        warnings: warnings(node),
+        warnings: [warnings(node), needs].concat(),
     })
 }
 

@@ -13,6 +13,7 @@ use crate::replica::Replica;
 use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DescribedTable, DigestOf};
 use crate::runtime;
+use crate::write::Rejection;
 
 const POLL_MS: u64 = 50;
 /// How long a node may be unreachable while its copy is made.
@@ -127,8 +128,12 @@ pub(crate) async fn set_default_copy(
     Ok(())
 }
 
-/// A voter holds every table, since it may become the leader and decide on any of them.
+/// A voter holds every table, since it may become the leader and decide on any of them. Every node holds the
+/// system tables.
 fn may_be_without(replica: &Replica, target: &KnownMember, table: &TableName) -> Result<(), TableError> {
+    if replica.store.view().schema().table(table.as_str()).is_some_and(|table| table.def.is_system()) {
+        return Err(WriteError::from(Rejection::SystemTable { table: table.to_string() }).into());
+    }
     let on = &target.name;
     let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
     if voters.contains(&target.id) {

@@ -35,10 +35,23 @@ impl OpenTable {
         Self::on(connect(global).await?, table).await
     }
 
+    /// As [`OpenTable::open`], but refuses the store's own tables before any record is read.
+    pub(crate) async fn open_to_write(global: &GlobalArgs, table: &TableName) -> Outcome<Self> {
+        if table.check_not_reserved().is_err() {
+            return Err(Failure::new(format_args!(
+                "table {table}: names that begin with `{}` are those of the store's own tables, which can only be read",
+                TableName::RESERVED_PREFIX
+            )));
+        }
+        Self::open(global, table).await
+    }
+
     /// Asks the connected node for the definition of `table`.
     pub(crate) async fn on(client: AdminClient, table: &TableName) -> Outcome<Self> {
-        table.check_not_reserved().map_err(|error| Failure::of(&error))?;
         let info = client.table(table).await?;
+        if !info.def.is_system() {
+            table.check_not_reserved().map_err(|error| Failure::of(&error))?;
+        }
         let reference = TableRef { name: table.clone(), id: info.id };
         Ok(Self { client, info, reference })
     }

@@ -6,10 +6,14 @@ mod copies;
 mod demo;
 mod discovery;
 mod index;
+mod listing;
+mod locks;
 mod node;
 mod records;
 mod recover;
 mod secret;
+mod services;
+mod singletons;
 mod table;
 mod values;
 mod watch;
@@ -25,10 +29,14 @@ pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
 pub(crate) use discovery::DiscoveryCommand;
 pub(crate) use index::{AddIndexArgs, IndexCommand};
+pub(crate) use listing::ListingArgs;
+pub(crate) use locks::{BreakArgs, LocksCommand};
 pub(crate) use node::{NodeCommand, RunArgs};
 pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, LoadArgs, PutArgs, ScanArgs};
 pub(crate) use recover::RecoverArgs;
 pub(crate) use secret::SecretCommand;
+pub(crate) use services::{CallArgs, ServicesCommand};
+pub(crate) use singletons::SingletonsCommand;
 pub(crate) use table::{CreateArgs, Definition, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs};
 pub(crate) use watch::WatchArgs;
 
@@ -88,6 +96,17 @@ pub(crate) enum Command {
     /// Shows and steers how a node finds its cluster
     #[command(subcommand)]
     Discovery(DiscoveryCommand),
+    /// Shows, calls and watches services
+    #[command(subcommand)]
+    Services(ServicesCommand),
+    /// Shows what each component offers and needs, what is missing, and the start order
+    Needs(ListingArgs),
+    /// Shows and breaks locks
+    #[command(subcommand)]
+    Locks(LocksCommand),
+    /// Shows and moves singletons and jobs
+    #[command(subcommand)]
+    Singletons(SingletonsCommand),
     /// Shows and changes tables
     #[command(subcommand)]
     Table(TableCommand),

@@ -8,6 +8,7 @@ mod dump;
 mod in_flight;
 mod index;
 mod load;
+mod locks;
 mod node;
 mod node_run;
 mod records;
@@ -15,6 +16,8 @@ mod recover;
 mod restore;
 mod scan;
 mod secret;
+mod services;
+mod singletons;
 mod table;
 mod verify;
 mod watch;
@@ -34,6 +37,10 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::Discovery(command) => node::discovery(&global, command).await,
         Command::Secret(SecretCommand::New { file }) => secret::new(&file),
         Command::Cluster(command) => cluster::run(&global, command).await,
+        Command::Services(command) => services::run(&global, command).await,
+        Command::Needs(args) => services::needs(&global, &args).await,
+        Command::Locks(command) => locks::run(&global, command).await,
+        Command::Singletons(command) => singletons::run(&global, command).await,
         Command::Table(command) => table::run(&global, command).await,
         Command::Index(command) => index::run(&global, command).await,
         Command::CopyTable(args) => copy_table::copy(&global, &args).await,

@@ -13,7 +13,7 @@ use crate::session::OpenTable;
 
 /// Writes one record.
 pub(super) async fn put(global: &GlobalArgs, args: &PutArgs) -> Outcome {
-    let table = OpenTable::open(global, &args.table).await?;
+    let table = OpenTable::open_to_write(global, &args.table).await?;
     let text = if args.record == "-" { read_stdin()? } else { args.record.clone() };
     let record =
         RecordReader::new(&table.info).record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
@@ -53,7 +53,7 @@ pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
 
 /// Deletes the records under a key. It is no failure if there are none.
 pub(super) async fn delete(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
-    let table = OpenTable::open(global, &args.table).await?;
+    let table = OpenTable::open_to_write(global, &args.table).await?;
     let written = table.client.delete(&table.reference, table.key(&args.key)?).await?;
     match written.records {
         0 => output::print(&format!("there was no record with key {}\n", args.key)),

@@ -60,7 +60,7 @@ pub(crate) fn discovery_text(status: &DiscoveryStatus) -> String {
     if contacts.is_empty() { lines.text() } else { format!("{}\n{}", lines.text(), contacts.text()) }
 }
 
-fn cell(items: impl IntoIterator<Item = impl ToString>) -> String {
+pub(super) fn cell(items: impl IntoIterator<Item = impl ToString>) -> String {
     let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     if items.is_empty() { "-".to_owned() } else { items.join(",") }
 }

@@ -2,6 +2,7 @@
 
 mod backup;
 mod columns;
+mod coordination;
 mod members;
 mod progress;
 mod size;
@@ -17,6 +18,9 @@ use crate::failure::{Failure, Outcome};
 
 pub(crate) use backup::{backup_text, restore_text};
 pub(crate) use columns::Columns;
+pub(crate) use coordination::{
+    lock_text, locks_text, needs_text, placement_text, providers_text, services_text, singletons_text,
+};
 pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
 pub(crate) use size::{bytes, count, duration, records, tables};
@@ -31,6 +35,15 @@ pub(crate) fn print(text: &str) -> Outcome {
         .write_all(text.as_bytes())
         .and_then(|()| stdout.flush())
         .map_err(|error| Failure::on_stdout(&error))
+}
+
+/// Prints a document to stdout, as JSON or as its text.
+pub(crate) fn show<T: Serialize + ?Sized>(
+    json: bool,
+    document: &T,
+    text: impl FnOnce(&T) -> String,
+) -> Outcome {
+    if json { print_json(&document) } else { print(&text(document)) }
 }
 
 /// Prints one JSON document to stdout.

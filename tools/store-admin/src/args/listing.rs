@@ -1,0 +1,33 @@
+//! The flags that `services list`, `needs`, `locks list` and `singletons list` share.
+
+use clap::{Args, value_parser};
+use tabularaft::admin::protocol::{LISTING_ITEMS_MAX, NameFilter};
+
+use super::JsonFlag;
+
+/// Which names are listed.
+#[derive(Debug, Args)]
+pub(crate) struct ListingArgs {
+    /// Only names that begin with this
+    #[arg(long)]
+    prefix: Option<String>,
+    /// Only names after this one: continues a listing
+    #[arg(long, value_name = "NAME")]
+    after: Option<String>,
+    /// Stop after so many entries, at most 10000; the entries of one name stay together
+    #[arg(long, value_name = "N", default_value_t = 1_000)]
+    #[arg(value_parser = value_parser!(u32).range(1..=i64::from(LISTING_ITEMS_MAX)))]
+    limit: u32,
+    #[command(flatten)]
+    pub(crate) output: JsonFlag,
+}
+
+impl ListingArgs {
+    pub(crate) fn filter(&self) -> NameFilter {
+        NameFilter {
+            prefix: self.prefix.clone().unwrap_or_default(),
+            after: self.after.clone(),
+            limit: self.limit,
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! `singletons list|move`
+
+use crate::args::{GlobalArgs, SingletonsCommand};
+use crate::failure::{Context, Outcome};
+use crate::output;
+use crate::session::connect;
+
+pub(super) async fn run(global: &GlobalArgs, command: SingletonsCommand) -> Outcome {
+    let client = connect(global).await?;
+    match command {
+        SingletonsCommand::List(args) => {
+            output::show(args.output.json, &client.singletons(args.filter()).await?, output::singletons_text)
+        }
+        SingletonsCommand::Move { name, to, output: flag, .. } => {
+            client.move_singleton(&name, to.as_ref()).await?;
+            let moved =
+                client.singleton(&name).await.context("the move is done, but its result is not available")?;
+            output::show(flag.json, &moved, output::placement_text)
+        }
+    }
+}
