@@ -12,6 +12,9 @@
 //! [forming.md]: crate::guide::forming
 //! [member-events.md]: crate::guide::member_events
 //! [drain.md]: crate::guide::drain
+//! [services.md]: crate::guide::services
+//! [locks.md]: crate::guide::locks
+//! [singletons.md]: crate::guide::singletons
 //! [operations.md]: crate::guide::operations
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
@@ -61,3 +64,12 @@ pub mod member_events {}
 
 #[doc = include_str!("../guide/drain.md")]
 pub mod drain {}
+
+#[doc = include_str!("../guide/services.md")]
+pub mod services {}
+
+#[doc = include_str!("../guide/locks.md")]
+pub mod locks {}
+
+#[doc = include_str!("../guide/singletons.md")]
+pub mod singletons {}
