@@ -60,6 +60,10 @@ impl Backend {
 }
 
 impl Watch {
+    pub(super) fn note_read(&self, offset: u64, bytes: usize) {
+        self.watched().last_read = offset..offset.saturating_add(bytes as u64);
+    }
+
     pub(super) fn last_read(&self) -> Range<u64> {
         self.watched().last_read.clone()
     }
@@ -80,7 +84,7 @@ impl StorageBackend for Backend {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         if let Some(watch) = self.watch.upgrade() {
-            watch.watched().last_read = offset..offset.saturating_add(out.len() as u64);
+            watch.note_read(offset, out.len());
         }
         self.noted(self.file.read_exact_at(out, offset))
     }

@@ -40,11 +40,11 @@ pub(super) fn create(
     failure: &Arc<StoreFailure>,
 ) -> Result<Database, StoreError> {
     let watch = Arc::new(Watch::default());
-    let opened = verified(path, Backend::new(path, file, failure, &watch), cache_bytes);
+    let opened = verified(path, Backend::new(path, Arc::clone(&file), failure, &watch), cache_bytes);
     opened.map_err(|error| match watch.take_failure() {
         // An I/O error takes precedence over its consequences: the file may be intact at the next attempt.
         Some(failure) => StoreError::io("opening", path, failure),
-        None => located(error, &watch.last_read()),
+        None => located(error, || last_uncached_read(path, file).unwrap_or_else(|| watch.last_read())),
     })
 }
 
@@ -62,14 +62,22 @@ fn verified(path: &Path, backend: impl StorageBackend, cache_bytes: usize) -> Re
 }
 
 /// Verification ends at the first damaged page, so that is the one that was read last.
-fn located(error: StoreError, read: &Range<u64>) -> StoreError {
+fn located(error: StoreError, last_read: impl FnOnce() -> Range<u64>) -> StoreError {
     match error {
         StoreError::Damaged { file, what, why } => {
+            let read = last_read();
             let why = format!("{why}; noticed in bytes {} to {}", read.start, read.end);
             StoreError::Damaged { file, what, why }
         }
         error => error,
     }
+}
+
+/// Verifies again without a cache: a page that redb has used before it verifies it is not read a second time.
+fn last_uncached_read(path: &Path, file: Arc<dyn DiskFile>) -> Option<Range<u64>> {
+    let trial = Trial::new(file).ok()?;
+    let watch = Arc::clone(&trial.watch);
+    matches!(verified(path, trial, 0), Err(StoreError::Damaged { .. })).then(|| watch.last_read())
 }
 
 /// Runs something that reads the file. redb may panic on bytes that it cannot have written; the caller gets an

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use redb::{BackendError, StorageBackend};
 
+use super::backend::Watch;
 use crate::os::files::DiskFile;
 
 const BLOCK_BYTES: u64 = 4096;
@@ -16,6 +17,7 @@ const BLOCK_BYTES: u64 = 4096;
 pub(super) struct Trial {
     file: Arc<dyn DiskFile>,
     changed: Mutex<Changed>,
+    pub(super) watch: Arc<Watch>,
 }
 
 #[derive(Debug)]
@@ -30,7 +32,7 @@ impl Trial {
     pub(super) fn new(file: Arc<dyn DiskFile>) -> io::Result<Self> {
         let len = file.len()?;
         let changed = Changed { blocks: BTreeMap::new(), len, file_len: len };
-        Ok(Self { file, changed: Mutex::new(changed) })
+        Ok(Self { file, changed: Mutex::new(changed), watch: Arc::default() })
     }
 
     fn changed(&self) -> MutexGuard<'_, Changed> {
@@ -67,6 +69,7 @@ impl StorageBackend for Trial {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.watch.note_read(offset, out.len());
         let changed = self.changed();
         if offset.saturating_add(out.len() as u64) > changed.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
