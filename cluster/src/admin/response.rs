@@ -60,7 +60,7 @@ impl From<ReadError> for AdminError {
         let message = error.to_string();
         match error {
             ReadError::NoSuchTable(_) => AdminError::not_found(message),
-            ReadError::NoCopy(_) => AdminError::refused(message),
+            ReadError::NoCopy(_) | ReadError::NotMember { .. } => AdminError::refused(message),
             ReadError::Loading(_) | ReadError::NoLeader | ReadError::Behind { .. } | ReadError::Stopped => {
                 AdminError::not_ready(message)
             }

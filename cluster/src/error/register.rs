@@ -9,7 +9,7 @@ use crate::write::Rejection;
 #[non_exhaustive]
 pub enum RegisterError {
     /// The name is unique and has a holder, which may be this node; or it is a group, and was wanted as a unique name.
-    #[error("the name {name} is taken by {holder}; choose another one, or unregister it there")]
+    #[error("the name {name} is taken by {holder}; choose another one, or end it there and wait for that")]
     NameTaken {
         /// The name.
         name: String,
@@ -38,6 +38,9 @@ pub enum RegisterError {
     /// The node has stopped.
     #[error("this node has stopped")]
     Stopped,
+    /// The node was removed from its cluster.
+    #[error("this node was removed from its cluster; `store-admin cluster join` makes it a member again")]
+    NotMember,
 }
 
 impl From<Rejection> for RegisterError {
@@ -79,4 +82,9 @@ pub enum LockError {
     /// The node has stopped.
     #[error("this node has stopped")]
     Stopped,
+    /// The node was removed, or has left and is still alone. A lock of its own would not exclude its former cluster.
+    #[error(
+        "this node has left its cluster or was removed, and gets no lock; `store-admin cluster join` makes it a member again"
+    )]
+    NotMember,
 }

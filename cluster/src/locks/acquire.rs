@@ -140,9 +140,13 @@ impl Lock {
         Box::pin(async move {
             super::keeper::start(&self.node);
             let coordination = &self.node.coordination;
-            let session = || match coordination.is_closed() {
-                true => Some(Err(LockError::Stopped)),
-                false => coordination.session.lock().clone().filter(|session| session.is_valid()).map(Ok),
+            let session = || {
+                let valid = coordination.session.lock().clone().filter(|session| session.is_valid());
+                match valid {
+                    _ if coordination.is_closed() => Some(Err(LockError::Stopped)),
+                    None if self.node.has_left() => Some(Err(LockError::NotMember)),
+                    valid => valid.map(Ok),
+                }
             };
             loop {
                 match self.request_in(wait_for(&coordination.sessions_changed, session).await?, waits).await {

@@ -25,6 +25,7 @@ use crate::system_tables::read;
 use crate::system_tables::records::{LockRecord, SessionRecord};
 
 const RETRY: Duration = Duration::from_millis(100);
+const END_TIMEOUT: Duration = Duration::from_secs(1);
 const READS_PER_GRACE: u32 = 8;
 /// The holder uses this part of the grace period. The rest allows for clocks that run at different rates.
 const TRUSTED: f64 = 0.9;
@@ -35,9 +36,22 @@ pub(crate) fn start(node: &Arc<NodeShared>) {
     node.coordination.session_started.call_once(|| node.coordination.spawn(run(Arc::clone(node))));
 }
 
+/// Gives up all locks, before the node stops or leaves. If that is not committed in time, they pass on after their lease.
+pub(crate) async fn end_session(node: &NodeShared) {
+    let Some(session) = node.coordination.session.lock().take() else { return };
+    session.end();
+    node.coordination.wake_all();
+    runtime::within(END_TIMEOUT, node.write_system(expiry(session.id))).await;
+}
+
+fn expiry(id: u64) -> SystemOp {
+    SystemOp::Session { id, version: None, change: SessionChange::Expire }
+}
+
 async fn run(node: Arc<NodeShared>) {
     loop {
-        let Incarnation { node: node_id, start } = node.announced().await;
+        let Incarnation { node: node_id, start } =
+            wait_for(&node.coordination.sessions_changed, || entitled(&node)).await;
         let grace_ms = super::expiry::grace_ms(&node.config);
         let record = SessionRecord {
             id: runtime::random_id(),
@@ -53,15 +67,18 @@ async fn run(node: Arc<NodeShared>) {
             Err(error) => tracing::debug!(%error, "no lock session is open yet"),
         }
         // The leader would not end it while it hears from this incarnation.
-        while node
-            .write_system(SystemOp::Session { id: record.id, version: None, change: SessionChange::Expire })
-            .await
-            .is_err()
-        {
+        while node.write_system(expiry(record.id)).await.is_err() {
             runtime::sleep(RETRY).await;
         }
         runtime::sleep(RETRY).await;
     }
+}
+
+/// This incarnation, if it may have a session. A node that has left is a cluster of its own, where it would get each lock, and
+/// run each singleton a second time.
+fn entitled(node: &NodeShared) -> Option<Incarnation> {
+    let replica = node.replica()?;
+    (replica.own_status()?.is_active() && !node.has_left()).then_some(replica.incarnation)
 }
 
 async fn open(node: &NodeShared, record: &SessionRecord) -> Result<(), WriteError> {

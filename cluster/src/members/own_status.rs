@@ -103,8 +103,9 @@ impl Reconcile for OwnStatus {
         if replica.store.view().system().members.len() > 1
             && node.storage.identity().is_some_and(|own| own.left)
         {
-            let node = Arc::clone(&node);
-            let _ = runtime::blocking(move || node.storage.clear_left()).await;
+            let own = Arc::clone(&node);
+            let _ = runtime::blocking(move || own.storage.clear_left()).await;
+            node.coordination.wake_all();
         }
         let draining = node.lifecycle.is_draining();
         let has_minimum = || replica.config.membership.has_minimum(replica.store.view().system());

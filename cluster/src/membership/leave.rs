@@ -87,6 +87,7 @@ pub(crate) async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(
         begun => drop(begun?),
     }
     node.lifecycle.stop_services(Reason::Leave).await;
+    crate::locks::keeper::end_session(node).await;
     if let Err(error) = replica.set_own_status(MemberStatus::Exiting).await {
         tracing::debug!(%error, "this node leaves without the status exiting");
     }

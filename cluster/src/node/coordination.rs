@@ -84,17 +84,15 @@ impl Coordination {
         self.lock_watchers.wake_all();
     }
 
-    /// Ends all tasks, calls and locks. Returns the id of the session, which is still in the log.
-    pub(crate) async fn close(&self) -> Option<u64> {
+    /// Ends all calls, tasks and registrations.
+    pub(crate) async fn close(&self) {
         self.services.close();
         self.services.calls.finish().await;
         let tasks = self.tasks.lock().take();
-        tasks?.shutdown().await;
-        let session = self.session.lock().take().inspect(|session| session.end());
+        tasks.unwrap_or_default().shutdown().await;
         self.owned.clear();
 
         self.wake_all();
-        session.map(|session| session.id)
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::local::{LocalName, LocalServices};
 use super::running_calls::RunningCalls;
 use super::service::Service;
-use crate::error::RegisterError;
+use crate::error::{ReadError, RegisterError};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 use crate::runtime;
@@ -79,7 +79,8 @@ impl Registration {
     }
 
     /// Waits until the node no longer has the name. [`RegisterError::NameTaken`]: another node took it while this one was
-    /// away. `None`: it was unregistered, or the node has stopped.
+    /// away. `None`: it was unregistered, or the node has stopped. A node that was removed answers no calls, and learns
+    /// whether it has lost the name when it joins again.
     ///
     /// # Cancel safety
     ///
@@ -182,6 +183,9 @@ async fn register(
     offer: Offer,
     service: Option<Service>,
 ) -> Result<Registration, RegisterError> {
+    if matches!(node.store_view(), Err(ReadError::NotMember { .. })) {
+        return Err(RegisterError::NotMember);
+    }
     let mut registration = begin(node, offer, service.as_ref())?;
     registration.record.written(node.config.write_timeout()).await?;
     Ok(registration)

@@ -24,10 +24,7 @@ impl RunningCalls {
         let calls = std::mem::take(&mut *self.0.lock());
         async move {
             if runtime::within(FINISH_TIMEOUT, calls.closed()).await.is_none() {
-                tracing::warn!(
-                    calls = calls.receiver_count(),
-                    "calls have not finished in time, and are ended"
-                );
+                tracing::warn!("calls have not finished in time, and are ended");
             }
         }
     }

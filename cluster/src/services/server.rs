@@ -147,15 +147,18 @@ fn find(node: &NodeShared, header: &RequestHeader) -> Result<(Service, CallEnd),
     if node.lifecycle.is_down() {
         return Err(CallError::NodeDown(node.name.to_string()));
     }
-    let registration = node.replica_guard().as_ref().and_then(|replica| match header.instance {
-        // The caller has seen the grant, perhaps before this node.
-        Some(wanted) => (wanted.incarnation == replica.incarnation).then_some(wanted.registration),
-        None => Some(
-            read::get::<ServiceRecord>(&replica.store.read(), (&*header.service, &node.name))
-                .ok()??
-                .registration,
-        ),
-    });
+    let registration =
+        node.replica_guard().as_ref().filter(|replica| replica.removal().is_none()).and_then(|replica| {
+            match header.instance {
+                // The caller has seen the grant, perhaps before this node.
+                Some(wanted) => (wanted.incarnation == replica.incarnation).then_some(wanted.registration),
+                None => Some(
+                    read::get::<ServiceRecord>(&replica.store.read(), (&*header.service, &node.name))
+                        .ok()??
+                        .registration,
+                ),
+            }
+        });
     let found = registration
         .and_then(|registration| node.coordination.services.begin_call(&header.service, registration));
     found.ok_or_else(|| CallError::NoSuchService {

@@ -12,7 +12,6 @@ use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;
-use crate::system_tables::op::{SessionChange, SystemOp};
 
 /// How long a stopping node waits until its status is in the log. The quorum may have stopped before it.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(300);
@@ -48,14 +47,8 @@ impl NodeShared {
         if self.replica().is_some() {
             self.lifecycle.prepare_regardless(reason).await;
         }
-        if let Some(id) = self.coordination.close().await {
-            // If this fails, the locks pass on after their lease.
-            runtime::within(
-                HAND_OVER_TIMEOUT,
-                self.write_system(SystemOp::Session { id, version: None, change: SessionChange::Expire }),
-            )
-            .await;
-        }
+        self.coordination.close().await;
+        crate::locks::keeper::end_session(self).await;
         if let Some(replica) = self.replica() {
             self.leave_or_stay(&replica, leaves).await;
         }

@@ -56,7 +56,7 @@ impl SingletonInfo {
                     "it is not up"
                 }
                 Some(_) if record.paused => "its services are stopped",
-                Some(_) if !has_session => "it has no contact with the leader",
+                Some(_) if !has_session => "it has no contact with the leader, or has left its cluster",
                 Some(member) => {
                     versions
                         .insert(record.node.clone(), member.labels.app_version.as_deref().map(version_order));

@@ -13,6 +13,7 @@ use crate::node::handle::Node;
 use crate::runtime;
 use crate::shutdown::hooks::run_hook;
 use crate::system_tables::owned::OwnedRecord;
+use crate::system_tables::read::name_key;
 use crate::system_tables::records::{SingletonRecord, singleton_lock};
 
 /// The pause before a task starts again doubles from the minimum to the maximum. A run that lasts longer resets it.
@@ -36,6 +37,12 @@ impl Supervisor {
     pub(super) async fn run(self, candidacy: OwnedRecord) {
         runtime::unless(self.report_pauses(), self.compete()).await;
         drop(candidacy);
+        // A lock that never changes again would keep its subscription.
+        self.node
+            .inner
+            .coordination
+            .lock_watchers
+            .wake(name_key(&singleton_lock(&self.record.name)).as_bytes());
         self.node.inner.coordination.singletons.names.lock().remove(&self.record.name);
     }
 

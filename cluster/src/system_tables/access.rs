@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::{Record, SchemaChange, TableDef};
-use tabularaft_store::{Incarnation, MemberStatus, View};
+use tabularaft_store::{MemberStatus, View};
 
 use super::changes;
 use super::op::SystemOp;
@@ -34,20 +34,25 @@ impl NodeShared {
         self.coordination.owned.insert(record)
     }
 
+    /// The newest view, unless the node was removed: then the names and locks in it are out of date for good.
     pub(crate) fn store_view(&self) -> Result<Arc<View>, ReadError> {
-        Ok(self.replica_guard().as_ref().ok_or(ReadError::Stopped)?.store.view())
+        let replica = self.replica_guard();
+        let replica = replica.as_ref().ok_or(ReadError::Stopped)?;
+        replica.removal().map_or_else(
+            || Ok(replica.store.view()),
+            |reason| Err(ReadError::NotMember { reason: reason.to_owned() }),
+        )
     }
 
     /// Waits until this node is a member whose incarnation is in the log, and not down.
-    pub(crate) async fn announced(&self) -> Incarnation {
+    pub(crate) async fn announced(&self) {
         let own = || {
             self.replica().filter(|replica| {
                 replica.removal().is_none()
                     && replica.own_status().is_some_and(|status| status != MemberStatus::Down)
             })
         };
-        crate::node::coordination::wait_for(&self.coordination.registry_changed, || Some(own()?.incarnation))
-            .await
+        crate::node::coordination::wait_for(&self.coordination.registry_changed, || own().map(drop)).await;
     }
 
     pub(crate) async fn create_system_table(&self, def: TableDef) -> Result<(), WriteError> {

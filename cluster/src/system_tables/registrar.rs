@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tabularaft_store::RowRef;
 
 use super::op::SystemOp;
-use super::owned::DirtyRecord;
+use super::owned::{DirtyRecord, RecordId};
 use super::read;
 use crate::error::WriteError;
 use crate::node::shared::NodeShared;
@@ -46,13 +46,23 @@ pub(super) async fn run(node: Arc<NodeShared>) {
     }
 }
 
-async fn write_batch(node: &NodeShared, batch: Vec<DirtyRecord>) {
+async fn write_batch(node: &NodeShared, mut batch: Vec<DirtyRecord>) {
     let tables: BTreeMap<_, _> =
         batch.iter().filter_map(|record| Some((record.id.0, record.value.as_ref()?.1))).collect();
     node.announced().await;
     for table_def in tables.into_values() {
         // The writes fail too then.
         let _ = node.create_system_table(table_def()).await;
+    }
+    // All earlier writes are applied here, so a record that the view lacks needs no deletion.
+    let is_absent = |(table, key): &RecordId| {
+        node.store_view().is_ok_and(|view| {
+            read::copy(&view, table)
+                .is_ok_and(|copy| copy.is_none_or(|copy| matches!(copy.get(key), Ok(None))))
+        })
+    };
+    for record in batch.extract_if(.., |record| record.value.is_none() && is_absent(&record.id)) {
+        node.coordination.owned.complete(record, Ok(()));
     }
     let writes: Vec<_> = batch
         .iter()

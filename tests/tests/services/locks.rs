@@ -236,3 +236,21 @@ async fn a_holder_that_answers_the_leader_but_cannot_call_it_loses_its_lock() {
     let _next = nodes[0].lock("l").acquire(MINUTE).await.unwrap();
     assert!(!guard.is_held());
 }
+
+#[test]
+fn a_node_that_leaves_frees_its_locks_and_has_no_lock_and_no_singleton_until_it_joins() {
+    let mut cluster = cluster(3);
+    let (_guard, next) = (hold(&mut cluster, 2), queue(&mut cluster, 1));
+    cluster.run(2, async move |node| {
+        let _singleton = node.singleton("s", async |_| Ok(())).unwrap();
+        let lock = node.lock("l");
+        assert_eq!(tokio::join!(lock.acquire(MINUTE), node.leave()).0.unwrap_err(), LockError::NotMember);
+        tokio::time::sleep(ms(1_000)).await;
+        assert!(next.is_finished() && node.singletons().unwrap()[0].running.is_none());
+        node.join("127.0.0.1:7100").await.unwrap();
+        tokio::time::sleep(ms(1_000)).await;
+        assert!(
+            node.lock("other").try_acquire().await.is_ok() && node.singletons().unwrap()[0].running.is_some()
+        );
+    });
+}

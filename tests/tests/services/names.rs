@@ -98,10 +98,8 @@ fn names_follow_their_node_through_a_leave_and_a_join_and_references_do_not() {
     cluster.run(2, async |node| {
         node.leave().await.unwrap();
         assert_eq!(node.proxy("db").call(SLEEP, &0).await, Ok(2));
-        let guard = node.lock("alone").try_acquire().await.unwrap();
-        node.join("127.0.0.1:7100").await.expect("names and locks are no local data");
-        assert!(!guard.is_held());
-        drop(node.lock("alone").try_acquire().await.unwrap());
+
+        node.join("127.0.0.1:7100").await.expect("names are no local data");
     });
     cluster.run(0, async move |node| {
         assert_eq!(node.proxy("db").call(SLEEP, &0).await, Ok(2));
@@ -178,7 +176,8 @@ fn names_metadata_settings_and_their_number_are_taken_up_to_their_limits() {
         assert_eq!(node.offer("more".into()).await.unwrap_err(), RegisterError::TooMany { limit: 2_500 });
         let before = node.applied().0;
         drop(all);
-        node.unregister("z").await.unwrap();
+        // It is the last in the order of the keys.
+        node.unregister("999").await.unwrap();
         assert_eq!(node.table::<ServiceRecord>().unwrap().count(), Ok(1));
         assert!(node.applied().0 - before < 100, "{} entries", node.applied().0 - before);
     });
@@ -221,5 +220,28 @@ fn a_refusal_is_not_missed_when_the_registration_changes_while_it_is_asked_for()
             let (first, second) = tokio::join!(node.offer("db".into()), change);
             assert_eq!((first.is_ok(), second.is_ok()), (false, unregisters));
         }
+    });
+}
+
+#[test]
+fn a_removed_node_neither_resolves_nor_registers_nor_answers() {
+    let mut cluster = cluster(3);
+    let _db = Ledger::default().serve(&mut cluster, 2, "db");
+    let options = tabularaft::RemoveOptions { live: true, force: false };
+    cluster.run(0, async move |node| node.remove(&"n3@localhost".parse().unwrap(), options).await).unwrap();
+    cluster.wait_until("it knows", |cluster| {
+        matches!(
+            cluster.with_node(2, |node| node.resolve("db")),
+            Err(tabularaft::ReadError::NotMember { .. })
+        )
+    });
+    assert_eq!(
+        cluster.run(2, async |node| node.offer("late".into()).await).unwrap_err(),
+        RegisterError::NotMember
+    );
+    cluster.run(0, async |node| {
+        node.address_book().set("x", "127.0.0.3:7100").unwrap();
+        let proxy = node.proxy(tabularaft::calls::Target::at("x", "db")).fail_fast();
+        assert!(matches!(proxy.call(SLEEP, &0).await, Err(CallError::NoSuchService { .. })));
     });
 }

@@ -111,7 +111,7 @@ pub(crate) fn lock_text(lock: &LockInfo) -> String {
 }
 
 pub(crate) fn singletons_text(listing: &Listing<SingletonInfo>) -> String {
-    let heading = ["SINGLETON", "NODE", "TOKEN", "AGE", "PINNED", "ELIGIBLE", "EXCLUDED"];
+    let heading = ["SINGLETON", "NODE", "TOKEN", "AGE", "LEASE", "PINNED", "ELIGIBLE", "EXCLUDED"];
     let mut columns = Columns::new(heading).right(&[2]);
     for singleton in &listing.items {
         let lock = singleton.running.as_ref();
@@ -120,6 +120,7 @@ pub(crate) fn singletons_text(listing: &Listing<SingletonInfo>) -> String {
             cell(lock.map(|lock| &lock.holder)),
             cell(lock.map(|lock| lock.token)),
             cell(lock.map(|lock| age(lock.since_unix_ms))),
+            cell(lock.map(|lock| word(&lock.lease))),
             if singleton.on_leader { "leader".into() } else { cell(&singleton.pinned) },
             cell(&singleton.eligible),
             cell(singleton.excluded.iter().map(|(node, why)| format!("{node} ({why})"))),
