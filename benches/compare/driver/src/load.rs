@@ -6,8 +6,8 @@ use compare_lines::{Failure, Figures, Line};
 
 use crate::compare::{SceneResult, Settings, WorkloadResult, step};
 use crate::peers::{Cluster, Peer, mnesia, tabularaft};
-use crate::process::Process;
 use crate::workload::{Contender, Measure, Workload};
+use compare_lines::process::Process;
 
 const TABLE: &str = "item";
 const PEERS: [Peer; 2] = [Peer::Tabularaft, Peer::Mnesia];

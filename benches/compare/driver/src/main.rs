@@ -19,7 +19,6 @@ mod compare;
 mod load;
 mod peers;
 mod plan;
-mod process;
 mod report;
 mod workload;
 

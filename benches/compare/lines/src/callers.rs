@@ -11,7 +11,7 @@ use crate::Failure;
 use crate::figures::Figures;
 use crate::line::Line;
 
-/// Calls that begin in this time are not counted.
+/// Calls that end in this time are not counted.
 const WARM_UP: Duration = Duration::from_millis(200);
 /// Latencies are kept to 1 %, up to a minute.
 const DIGITS: u8 = 2;
@@ -75,8 +75,8 @@ async fn call_until<C: Caller>(mut caller: C, count_from: Instant, until: Instan
         }
         caller.call().await?;
         let ended = Instant::now();
-        // Counted when they end in time, so that a call under way at the end is not counted for nothing.
-        if began >= count_from && ended <= until {
+        // Only the end counts. Otherwise one call of each caller is lost, which is much if calls are slow.
+        if ended >= count_from && ended <= until {
             nanos.saturating_record((ended - began).as_nanos() as u64);
         }
     }

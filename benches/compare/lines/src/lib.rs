@@ -5,6 +5,7 @@ pub mod callers;
 pub mod content;
 pub mod figures;
 pub mod line;
+pub mod process;
 pub mod served;
 
 pub use figures::Figures;

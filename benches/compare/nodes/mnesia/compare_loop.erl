@@ -1,19 +1,22 @@
 %% Callers in a closed loop, as in src/callers.rs: calls that are timed one by one, and short ones that are counted.
 -module(compare_loop).
--export([timed/3, counted/3, random/1]).
+-export([timed/3, timed/4, counted/3, random/1]).
 
 -define(WARM_UP_NS, 200000000).
 -define(CHUNK, 64).
 
 %% Callers call Call(State) -> State. {PerSecond, P50Micros, P99Micros, Restarts}
 timed(Command, Init, Call) ->
+    timed(Command, Init, Call, fun() -> mnesia:system_info(transaction_restarts) end).
+
+timed(Command, Init, Call, CountRestarts) ->
     Length = length_ns(Command),
-    Before = mnesia:system_info(transaction_restarts),
+    Before = CountRestarts(),
     CountFrom = erlang:monotonic_time(nanosecond) + ?WARM_UP_NS,
     Until = CountFrom + Length,
     Nanos = lists:append(callers(Command, fun(I) -> timed_until(Call, Init(I), CountFrom, Until, []) end)),
     Sorted = list_to_tuple(lists:sort(Nanos)),
-    Restarts = mnesia:system_info(transaction_restarts) - Before,
+    Restarts = CountRestarts() - Before,
     {length(Nanos) / (Length / 1.0e9), quantile(Sorted, 0.5), quantile(Sorted, 0.99), Restarts}.
 
 timed_until(Call, State, CountFrom, Until, Nanos) ->
@@ -24,7 +27,7 @@ timed_until(Call, State, CountFrom, Until, Nanos) ->
         true ->
             Next = Call(State),
             Ended = erlang:monotonic_time(nanosecond),
-            Counts = Began >= CountFrom andalso Ended =< Until,
+            Counts = Ended >= CountFrom andalso Ended =< Until,
             timed_until(Call, Next, CountFrom, Until, if Counts -> [Ended - Began | Nanos]; true -> Nanos end)
     end.
 

@@ -72,6 +72,12 @@ serve("copy", #{"peer" := Peer, "table" := Name} = Command) ->
 serve("drop-copy", #{"table" := Name}) ->
     {atomic, ok} = mnesia:del_table_copy(list_to_atom(Name), node()),
     done;
+%% For `run calls`, without Mnesia. With a timeout erpc starts a process for the call, on its own node too.
+serve("echo", #{"peer" := Peer} = Command) ->
+    {Node, Bytes} = {list_to_atom(Peer), number("bytes", Command)},
+    Request = binary:copy(<<"v">>, Bytes),
+    Call = fun(_) -> Bytes = byte_size(erpc:call(Node, erlang, hd, [[Request]], 10000)) end,
+    figures(compare_loop:timed(Command, fun(I) -> I end, Call, fun() -> 0 end));
 serve("stop", _) ->
     _ = mnesia:stop(),
     done;

@@ -8,8 +8,8 @@ use etcd_client::Client;
 use tokio::process::{Child, Command};
 
 use super::free_ports;
-use crate::process::Process;
 use compare_lines::Failure;
+use compare_lines::process::Process;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

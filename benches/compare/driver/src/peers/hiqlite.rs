@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use super::free_ports;
-use crate::process::Process;
 use compare_lines::Failure;
+use compare_lines::process::Process;
 
 /// Starts the nodes, which find each other, and waits until they are healthy.
 ///

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use tokio::process::Command;
 
-use crate::process::Process;
 use compare_lines::Failure;
 use compare_lines::Line;
+use compare_lines::process::Process;
 
 /// Emulators that wait for work would otherwise spin and take the other nodes' time: Mnesia's best setting on few cores.
 const EMULATOR: &str = "+sbwt none +sbwtdcpu none +sbwtdio none";

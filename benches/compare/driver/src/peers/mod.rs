@@ -12,9 +12,9 @@ use clap::ValueEnum;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 
-use crate::process::Process;
 use compare_lines::Failure;
 use compare_lines::Line;
+use compare_lines::process::Process;
 
 /// A store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::process::Process;
 use compare_lines::Failure;
 use compare_lines::Line;
+use compare_lines::process::Process;
 
 /// Starts the nodes, one process each, and joins them.
 ///

@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
-use compare_lines::Failure;
-use compare_lines::Line;
+use crate::Failure;
+use crate::Line;
 
 /// No command takes longer; a node that does not answer has failed.
 const PATIENCE: Duration = Duration::from_secs(180);
@@ -93,6 +93,18 @@ impl Process {
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
         let kilobytes = resident.and_then(|line| line.trim().strip_suffix(" kB")).ok_or("no VmRSS")?;
         Ok(kilobytes.trim().parse::<u64>()? * 1024)
+    }
+
+    /// The CPU time that the process has used, in steps of 10 ms.
+    ///
+    /// # Errors
+    ///
+    /// When the process is gone.
+    pub fn cpu_seconds(&self) -> Result<f64, Failure> {
+        let process = self.child.id().ok_or("the process has ended")?;
+        let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
+        let (_, fields) = stat.rsplit_once(") ").ok_or("no name in stat")?;
+        fields.split(' ').skip(11).take(2).map(|ticks| Ok(ticks.parse::<f64>()? / 100.0)).sum()
     }
 
     async fn reply(&mut self) -> Result<Line, Failure> {
