@@ -248,15 +248,14 @@ impl Caller {
         !self.fails_fast && !self.destination.origin.connections.book.0.borrow().fails_fast
     }
 
-    async fn send_by(&self, route: &Route, request: &Outgoing) -> Result<SentRequest, Obstacle> {
+    async fn send_by(&self, route: &Route, request: &mut Outgoing) -> Result<SentRequest, Obstacle> {
         let link = self.destination.origin.connections.link(&route.address);
         // Otherwise all requests that wait for a service would be sent and refused, and only the last could be repeated.
         if route.instance.is_none()
             && self.destination.verified.load(Ordering::Relaxed) != link.id
             && self.waits()
         {
-            let ping =
-                self.start(route, Arc::clone(&link), request, RequestSubject::Ping, &Bytes::new()).await?;
+            let ping = self.start(route, Arc::clone(&link), request, RequestSubject::Ping).await?;
             ping.reply().await.map_err(|error| {
                 Obstacle::Transient(if error.may_have_run() {
                     CallError::NotSent(format!("the connection to {} has ended", route.address))
@@ -266,18 +265,18 @@ impl Caller {
             })?;
             self.destination.verified.store(link.id, Ordering::Relaxed);
         }
-        self.start(route, link, request, request.subject.clone(), &request.body).await
+        self.start(route, link, request, request.subject.clone()).await
     }
 
     async fn start(
         &self,
         route: &Route,
         link: Arc<PeerLink>,
-        request: &Outgoing,
+        request: &mut Outgoing,
         subject: RequestSubject,
-        body: &Bytes,
     ) -> Result<SentRequest, Obstacle> {
         let Destination { origin, target, .. } = &*self.destination;
+        let body = if let RequestSubject::Ping = subject { &mut Bytes::new() } else { &mut request.body };
         let header = || RequestHeader {
             service: Arc::clone(&target.service),
             subject,
@@ -305,8 +304,10 @@ impl Caller {
             } else {
                 Order::Stream(self.stream.id)
             };
-            let started =
-                connection.start([&body[..], &wire::trailer(&header())].concat().into(), order).await;
+            // The body shares the buffer of the message. It is copied only if an earlier attempt still holds that.
+            let (bytes, message) = (body.len(), wire::join(std::mem::take(body).into(), &header()));
+            *body = message.slice(..bytes);
+            let started = connection.start(message, order).await;
             PendingReply::Remote(started.map_err(|error| Obstacle::Transient(from_transport(&error)))?)
         };
         Ok(SentRequest { reply, counted: CountedRequest::new(link, body.len()) })

@@ -49,12 +49,9 @@ impl Responder {
                 } else {
                     result
                 };
-                let (mut body, error) =
+                let (body, error) =
                     result.map_or_else(|error| (Vec::new(), Some(error)), |body| (body, None));
-                let trailer = wire::trailer(&ReplyHeader { error, took });
-                body.reserve_exact(trailer.len());
-                body.extend(trailer);
-                reply.send(body.into());
+                reply.send(wire::join(body, &ReplyHeader { error, took }));
             }
         }
     }

@@ -4,7 +4,7 @@
 //! body | header | length of the header (4 bytes, little-endian)
 //! ```
 //!
-//! The header comes last, so that an encoded reply needs no copy.
+//! The header comes last, so that an encoded body needs no copy.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -101,6 +101,14 @@ pub(crate) fn check(service: &str, subject: &RequestSubject, trace: Option<&str>
         check_name("method", name)?;
     }
     crate::text::in_range("the length of the trace context", trace.map_or(0, str::len), 0, TRACE_BYTES_MAX)
+}
+
+/// A message, in the buffer of its body.
+pub(crate) fn join(mut body: Vec<u8>, header: &impl Serialize) -> Bytes {
+    let trailer = trailer(header);
+    body.reserve_exact(trailer.len());
+    body.extend(trailer);
+    body.into()
 }
 
 /// What follows the body.

@@ -3,16 +3,17 @@
 //! Each side proves that it has the secret by the first message it sends, and both get keys that only this connection
 //! has: a secret that leaks later does not open recorded connections.
 
-use std::sync::Arc;
+use std::sync::{Arc, RwLock};
 
 use snow::params::NoiseParams;
+use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
 use snow::{Builder, HandshakeState};
 
 use super::Secret;
 use super::record::Protection;
 
 /// Persistent: belongs to the protocol version.
-const PATTERN: &str = "Noise_NNpsk0_25519_ChaChaPoly_BLAKE2s";
+const PATTERN: &str = "Noise_NNpsk0_25519_AESGCM_BLAKE2s";
 
 /// The size of both messages: an ephemeral key and an authentication tag.
 pub(crate) const MESSAGE_BYTES: usize = 48;
@@ -55,9 +56,10 @@ pub(crate) fn answer(
 
 fn builder<'a>(secret: &'a Secret, prologue: &'a [u8]) -> Result<Builder<'a>, snow::Error> {
     let params: NoiseParams = PATTERN.parse()?;
-    Builder::new(params).psk(0, secret.bytes())?.prologue(prologue)
+    let resolver = FallbackResolver::new(Box::new(RingResolver), Box::new(DefaultResolver));
+    Builder::with_resolver(params, Box::new(resolver)).psk(0, secret.bytes())?.prologue(prologue)
 }
 
 fn protection(state: HandshakeState) -> Result<Protection, snow::Error> {
-    Ok(Protection::Noise(Arc::new(state.into_stateless_transport_mode()?)))
+    Ok(Protection::Noise(Arc::new(RwLock::new(state.into_stateless_transport_mode()?))))
 }

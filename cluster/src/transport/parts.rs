@@ -6,12 +6,14 @@
 //! ```
 //!
 //! In each direction of a connection only one message at a time is sent in parts, so the receiver keeps at most
-//! one unfinished message. The size of a message is not announced: the receiver buffers only what has arrived.
-
-use bytes::BytesMut;
+//! one unfinished message. The size of a message is not announced: the receiver expects that of the previous one,
+//! since a buffer that grows is copied.
 
 use super::Closed;
 use super::frame::{FRAME_BYTES_MAX, Frame, FrameKind};
+
+/// The most that is reserved for parts that have not arrived.
+const EXPECTED_BYTES_MAX: usize = 16 << 20;
 
 /// Cuts the next frame off a message that is on its way out. Also returns whether it is the last one.
 pub(crate) fn next_frame(message: &mut Frame) -> (Frame, bool) {
@@ -26,13 +28,15 @@ pub(crate) fn next_frame(message: &mut Frame) -> (Frame, bool) {
 #[derive(Debug)]
 pub(crate) struct Incoming {
     /// The message of which parts have arrived, but not the last one.
-    unfinished: Option<(u64, BytesMut)>,
+    unfinished: Option<(u64, Vec<u8>)>,
+    /// The size of the last message that came in parts.
+    previous_bytes: usize,
     message_bytes_max: usize,
 }
 
 impl Incoming {
     pub(crate) fn new(message_bytes_max: usize) -> Self {
-        Self { unfinished: None, message_bytes_max }
+        Self { unfinished: None, previous_bytes: 0, message_bytes_max }
     }
 
     /// Takes the next frame; returns a whole message, or any frame that belongs to none.
@@ -55,13 +59,19 @@ impl Incoming {
             }
             (Some(_), FrameKind::Part) => Err(Closed::Damaged { what: "parts of two messages at once" }),
             (None, FrameKind::Part) => {
-                self.unfinished = Some((frame.id, BytesMut::from(frame.payload)));
+                let mut arrived =
+                    Vec::with_capacity(self.previous_bytes.min(EXPECTED_BYTES_MAX) + FRAME_BYTES_MAX);
+                arrived.extend_from_slice(&frame.payload);
+                self.unfinished = Some((frame.id, arrived));
                 Ok(None)
             }
             (Some((id, _)), FrameKind::Request | FrameKind::Reply) if *id == frame.id => {
                 let (id, mut arrived) = self.unfinished.take().expect("it was just looked at");
                 arrived.extend_from_slice(&frame.payload);
-                Ok(Some(Frame { kind: frame.kind, id, payload: arrived.freeze() }))
+                // Limits count the length of a message, so it must not hold much more.
+                arrived.shrink_to(2 * bytes);
+                self.previous_bytes = bytes;
+                Ok(Some(Frame { kind: frame.kind, id, payload: arrived.into() }))
             }
             _ => Ok(Some(frame)),
         }

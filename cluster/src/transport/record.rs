@@ -10,7 +10,7 @@
 //! the next record. The length is not authenticated, but a changed one makes the tag of the record fail. Records
 //! are numbered (the Noise nonce), so none can be left out, repeated or moved unnoticed.
 
-use std::sync::Arc;
+use std::sync::{Arc, RwLock};
 
 use bytes::{Buf, BytesMut};
 use snow::StatelessTransportState;
@@ -22,12 +22,17 @@ const BODY_BYTES_MAX: usize = 65_535;
 const LENGTH_BYTES: usize = 2;
 const NOISE_TAG_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 4;
+/// After so many records a direction gets its next key, by Noise's `Rekey`. That is at most 256 MiB; TLS allows an
+/// AES-GCM key about 360 GiB (RFC 8446, 5.5).
+const RECORDS_PER_KEY: u64 = 4_096;
+const NOT_POISONED: &str = "replacing a key does not panic";
 
 /// What keeps the bytes of a connection from being read or changed.
 #[derive(Clone)]
 pub(crate) enum Protection {
-    /// Encryption and authentication with keys that only this connection has.
-    Noise(Arc<StatelessTransportState>),
+    /// Encryption and authentication with keys that only this connection has. One sealer and one opener share
+    /// them, and each replaces the key of its own direction.
+    Noise(Arc<RwLock<StatelessTransportState>>),
     /// Detects accidental damage, not attacks; on loopback only.
     Checksum,
 }
@@ -69,8 +74,13 @@ impl Sealer {
                 out.resize(start + body_bytes, 0);
                 let (_, body) = out.split_at_mut(start);
                 noise
+                    .read()
+                    .expect(NOT_POISONED)
                     .write_message(self.number, plain, body)
                     .expect("the record has its size, and u64 numbers suffice");
+                if is_last_of_key(self.number) {
+                    noise.write().expect(NOT_POISONED).rekey_outgoing();
+                }
             }
             Protection::Checksum => {
                 out.extend_from_slice(plain);
@@ -117,11 +127,18 @@ impl Opener {
         match &self.protection {
             Protection::Noise(noise) => {
                 let start = plain.len();
-                plain.resize(start + plain_bytes, 0);
+                // Without room for the tag snow allocates a buffer, and copies once more.
+                plain.resize(start + body.len(), 0);
                 let (_, into) = plain.split_at_mut(start);
                 noise
+                    .read()
+                    .expect(NOT_POISONED)
                     .read_message(self.number, body, into)
                     .map_err(|_| Closed::Damaged { what: "a record does not decrypt" })?;
+                plain.truncate(start + plain_bytes);
+                if is_last_of_key(self.number) {
+                    noise.write().expect(NOT_POISONED).rekey_incoming();
+                }
             }
             Protection::Checksum => {
                 let (content, checksum) = body.split_at(plain_bytes);
@@ -133,5 +150,38 @@ impl Opener {
         }
         self.number += 1;
         Ok(())
+    }
+}
+
+fn is_last_of_key(number: u64) -> bool {
+    number % RECORDS_PER_KEY == RECORDS_PER_KEY - 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transport::{Secret, noise};
+
+    #[test]
+    fn each_direction_replaces_its_key_after_4096_records() {
+        let secret = Secret::generate().unwrap();
+        let (initiator, offer) = noise::offer(&secret, b"").unwrap();
+        let (answer, listener) = noise::answer(&secret, b"", &offer).unwrap();
+        let dialer = initiator.conclude(&answer).unwrap();
+        for (from, to) in [(&dialer, &listener), (&listener, &dialer)] {
+            let (mut sealer, mut opener) = (Sealer::new(from.clone()), Opener::new(to.clone()));
+            let mut changes = Vec::new();
+            for number in 0..9_000 {
+                let (mut record, mut plain) = (Vec::new(), BytesMut::new());
+                sealer.seal(b"text", &mut record);
+                opener.open(&mut record.as_slice().into(), &mut plain).unwrap();
+                assert_eq!(plain, "text");
+                // It opens a second time unless its key is gone.
+                let mut again = Opener { protection: to.clone(), number };
+                changes
+                    .extend(again.open(&mut record.as_slice().into(), &mut plain).is_err().then_some(number));
+            }
+            assert_eq!(changes, [4_095, 8_191]);
+        }
     }
 }

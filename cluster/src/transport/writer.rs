@@ -15,11 +15,15 @@ use crate::runtime;
 /// Sealed bytes are written from this size on, even if more frames wait: it bounds the buffer of a connection.
 const WRITE_BYTES: usize = 128 * 1024;
 
+/// Unused bytes before the plain ones. On some AMD processors a copy takes 19 times as long if its target is 1 to 31
+/// bytes further into a page than its source. Without this gap the header and the record length would cause that.
+const GAP_BYTES: usize = 512;
+
 /// Seals frames into records and writes them, all that wait with one system call.
 pub(crate) struct FrameWriter<W> {
     sink: W,
     sealer: Sealer,
-    /// Frame bytes of the record that is being filled.
+    /// The gap, and the frame bytes of the record that is being filled.
     plain: Vec<u8>,
     /// Finished records that are not written yet.
     sealed: Vec<u8>,
@@ -27,7 +31,7 @@ pub(crate) struct FrameWriter<W> {
 
 impl<W: AsyncWrite + Unpin> FrameWriter<W> {
     pub(crate) fn new(sink: W, sealer: Sealer) -> Self {
-        Self { sink, sealer, plain: Vec::new(), sealed: Vec::new() }
+        Self { sink, sealer, plain: vec![0; GAP_BYTES], sealed: Vec::new() }
     }
 
     /// Writes one frame at once.
@@ -81,11 +85,11 @@ impl<W: AsyncWrite + Unpin> FrameWriter<W> {
 
     async fn add_bytes(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
-            let room = self.sealer.capacity() - self.plain.len();
+            let room = GAP_BYTES + self.sealer.capacity() - self.plain.len();
             let (now, later) = bytes.split_at(room.min(bytes.len()));
             self.plain.extend_from_slice(now);
             bytes = later;
-            if self.plain.len() == self.sealer.capacity() {
+            if now.len() == room {
                 self.seal();
                 if self.sealed.len() >= WRITE_BYTES {
                     self.write().await?;
@@ -96,15 +100,15 @@ impl<W: AsyncWrite + Unpin> FrameWriter<W> {
     }
 
     async fn flush(&mut self) -> io::Result<()> {
-        if !self.plain.is_empty() {
+        if self.plain.len() > GAP_BYTES {
             self.seal();
         }
         self.write().await
     }
 
     fn seal(&mut self) {
-        self.sealer.seal(&self.plain, &mut self.sealed);
-        self.plain.clear();
+        self.sealer.seal(self.plain.split_at(GAP_BYTES).1, &mut self.sealed);
+        self.plain.truncate(GAP_BYTES);
     }
 
     async fn write(&mut self) -> io::Result<()> {
