@@ -18,7 +18,7 @@ use serde_json::{Value as Json, json};
 use crate::checker::{Mop, Outcome, Txn};
 
 /// The environment variable that names the folder for histories.
-const HISTORY_DIR: &str = "HISTORY_DIR";
+pub(crate) const HISTORY_DIR: &str = "HISTORY_DIR";
 
 /// A history that is being written.
 pub struct History {

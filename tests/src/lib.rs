@@ -4,6 +4,7 @@
 //! of [`workload`] write meanwhile and know afterwards which records must exist; the clients of
 //! [`list_append_clients`] record a [`history`] for the [`checker`]; [`Callers`] run the [`classics`]. [`binary`]
 //! is for tests of real processes, [`fleet`] lets these find each other, and [`chaos`] injects faults into them.
+//! The trials of [`services`] run both on processes and in the [simulation](sim).
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 pub mod binary;
@@ -22,6 +23,7 @@ mod node_dir;
 pub mod process;
 pub mod relay;
 pub mod reserved_port;
+pub mod services;
 pub mod silence;
 pub mod sim;
 mod skipped;

@@ -23,9 +23,13 @@ impl OwnedChild {
     ///
     /// When there is no such program.
     pub fn spawn(command: &mut Command) -> io::Result<Self> {
+        Self::with_input(command, Stdio::null())
+    }
+
+    pub(crate) fn with_input(command: &mut Command, input: Stdio) -> io::Result<Self> {
         let output = NamedTempFile::new()?;
         let file = || File::options().append(true).open(&output);
-        let child = command.stdin(Stdio::null()).stdout(file()?).stderr(file()?).spawn()?;
+        let child = command.stdin(input).stdout(file()?).stderr(file()?).spawn()?;
         Ok(Self { child, output, command: format!("{command:?}") })
     }
 
@@ -33,7 +37,7 @@ impl OwnedChild {
         Pid::from_child(&self.child)
     }
 
-    pub(super) fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         kill_process(self.pid(), signal).expect("the process has not been waited for");
     }
 

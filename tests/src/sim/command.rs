@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use tabularaft::simulation::Mutation;
 
 use super::event_counts::EventCounts;
+use super::fleet::service_trials;
 use super::fleet::trials::{TRIALS, Trial};
 use super::log_output;
-use super::mutations::{MUTATIONS, SEEDS_MAX, hunt, mutation_named};
+use super::mutations::{MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::run::{Failure, Plan, Report};
 
 const USAGE: &str = "\
@@ -21,7 +22,8 @@ usage: cargo xtask sim [--seed N | --seeds A..B | --minutes M | --mutations [BUG
   --minutes M     runs one seed after the other for so long, from a seed that the clock gives
   --mutations     puts one known bug after the other back, or only the one named, and looks whether it is found
                   within 300 seeds, counted from the first of --seeds
-  --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, lossy-hour, lossy-day
+  --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, lossy-hour, lossy-day;
+                  or as one of `cargo xtask services`: services (its `faults`), leaders, singleton
   --history FILE  writes what clients asked and were told, as JSON lines
   --trace         says what was done to the cluster, also when nothing was found
   --log FILTER    prints what the nodes log, with the simulated time: `tabularaft=debug`
@@ -104,7 +106,7 @@ fn parse(arguments: &[String]) -> Option<Wish> {
             "--mutations" => {
                 wish.mutations = match words.next_if(|word| !word.starts_with("--")) {
                     Some(name) => vec![mutation_named(name)?],
-                    None => MUTATIONS.map(|(bug, _)| bug).to_vec(),
+                    None => all_mutations().collect(),
                 };
             }
             _ => return None,
@@ -117,6 +119,10 @@ fn parse(arguments: &[String]) -> Option<Wish> {
 fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> {
     let mut missed = Vec::new();
     for &bug in bugs {
+        if MUTATIONS.iter().all(|(known, _)| *known != bug) {
+            println!("{bug:?}: found with the first seed: {}", service_trials::catch(first_seed, bug)?);
+            continue;
+        }
         match hunt(bug, first_seed..first_seed + SEEDS_MAX) {
             Some(failure) => {
                 let seeds = failure.seed - first_seed + 1;
@@ -247,10 +253,10 @@ mod tests {
 
     #[test]
     fn mutations_are_all_bugs_or_the_one_that_is_named() {
-        assert_eq!(parse(&words("--mutations")).unwrap().mutations.len(), MUTATIONS.len());
+        assert_eq!(parse(&words("--mutations")).unwrap().mutations.len(), all_mutations().count());
         let wish = parse(&words("--mutations FenceOff --seeds 3..9")).unwrap();
         assert_eq!((wish.mutations, wish.seeds.start), (vec![Mutation::FenceOff], 3));
-        assert_eq!(parse(&words("--mutations --trace")).unwrap().mutations.len(), MUTATIONS.len());
+        assert_eq!(parse(&words("--mutations --trace")).unwrap().mutations.len(), all_mutations().count());
         assert!(parse(&words("--mutations NoSuchBug")).is_none());
         assert!(parse(&words("--trace")).unwrap().mutations.is_empty());
     }

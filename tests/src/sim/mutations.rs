@@ -5,6 +5,7 @@ use std::ops::Range;
 use tabularaft::simulation::Mutation;
 
 use super::run::{Failure, Plan};
+use crate::services::trials::WEAKENED;
 
 /// Every bug must be found within this many seeds.
 pub const SEEDS_MAX: u64 = 300;
@@ -28,9 +29,14 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::MemoryDropped, Some(1)),
 ];
 
+/// Those bugs, and the ones that the workload of services finds.
+pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
+    MUTATIONS.into_iter().map(|(bug, _)| bug).chain(WEAKENED.map(|(bug, ..)| bug))
+}
+
 /// The bug with this name in the code.
 pub(super) fn mutation_named(name: &str) -> Option<Mutation> {
-    MUTATIONS.into_iter().map(|(bug, _)| bug).find(|bug| format!("{bug:?}") == name)
+    all_mutations().find(|bug| format!("{bug:?}") == name)
 }
 
 /// The first failure that a bug leads to within these seeds, at a seed that passes without the bug.

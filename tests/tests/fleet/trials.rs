@@ -1,9 +1,10 @@
-//! Short forms of the trials of `cargo xtask form`.
+//! Short forms of the trials of `cargo xtask form` and `cargo xtask services`.
 
 use std::time::Duration;
 
 use tabularaft_tests::fleet::formation::{self, Freeze};
 use tabularaft_tests::fleet::{detection, leader_of, rolling, start_cluster};
+use tabularaft_tests::services::{Fault, on_processes, trials};
 
 /// EK-37, DI-6
 #[test]
@@ -34,4 +35,11 @@ fn a_starved_node_accuses_nobody() {
 #[test]
 fn a_rolling_restart_of_five_nodes_fails_and_loses_no_write() {
     rolling::run(5);
+}
+
+/// SV-1, SV-5, SV-7, SV-9, LK-1, LK-6, EK-61, AT-3
+#[test]
+fn names_calls_and_locks_stay_correct_while_the_holder_is_paused_cut_off_and_killed() {
+    let mut driver = on_processes(2_400, None).unwrap();
+    println!("{}", trials::faults(&mut driver, 0, &[Fault::Partition, Fault::Kill], 0).unwrap());
 }

@@ -24,6 +24,7 @@ usage: cargo xtask COMMAND
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
   chaos   [--minutes M] [--seed N] [--history DIR]: real node processes, killed, paused, cut off under load; all checked
   form    [form|rolling|hang|starve] [--runs N]: real node processes form a cluster, restart, hang or starve; with figures
+  services TRIAL: names, calls, locks and singletons on real node processes; lists its trials without one
   sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--history FILE] [--trace] [--log FILTER]
 ";
 
@@ -39,6 +40,7 @@ fn main() -> ExitCode {
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["chaos", words @ ..] => trials::run("chaos", words),
         ["form", words @ ..] => trials::form(words),
+        ["services", words @ ..] => trials::run("services", words),
         ["sim", words @ ..] => trials::run("simulate", words),
         _ => {
             eprint!("{USAGE}");

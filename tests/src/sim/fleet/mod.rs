@@ -3,6 +3,7 @@
 mod harness;
 mod observer;
 mod registry;
+pub(super) mod service_trials;
 pub(super) mod trials;
 
 #[cfg(test)]

@@ -6,6 +6,8 @@ use tabularaft::discovery::Form;
 use tabularaft::{DetectorMethod, DowningStrategy, LabelOverride, MemberEventKind, Node, RemovalReason};
 
 use super::harness::Fleet;
+use super::service_trials;
+use crate::services::trials::{faults, leaders, singleton};
 use crate::sim::network::Host;
 use crate::sim::random::Random;
 
@@ -13,11 +15,14 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 4] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 7] = [
     ("formation", formation),
     ("membership", membership),
     ("lossy-hour", |seed| lossy(seed, 3_600_000)),
     ("lossy-day", |seed| lossy(seed, 86_400_000)),
+    ("services", |seed| service_trials::run(seed, |driver| faults(driver, seed, &[], 45))),
+    ("leaders", |seed| service_trials::run(seed, |driver| leaders(driver, seed, 60))),
+    ("singleton", |seed| service_trials::run(seed, |driver| singleton(driver, 2))),
 ];
 
 /// Ten nodes with `expect(10)`, or in every fourth run `expect(6)`, start at random times under faults. The discovery
