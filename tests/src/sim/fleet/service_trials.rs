@@ -42,8 +42,9 @@ pub(super) fn run(
 
 /// Returns what the checker of this bug says.
 pub(in crate::sim) fn catch(seed: u64, bug: Mutation) -> Result<String, String> {
-    let mut driver = Driver::new(Simulated::new(seed), LEASE_MS);
-    driver.timeout_ms = 2 * LEASE_MS;
+    let mut driver = Driver::new(Simulated::new(seed), LEASE_MS / 2);
+    // A missing name is reported only after this time.
+    driver.timeout_ms = 6_000;
     simulation::mutate(bug);
     trials::catch(&mut driver, seed, bug)
 }
