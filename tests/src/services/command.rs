@@ -11,7 +11,7 @@ usage: cargo xtask services TRIAL [--seconds S] [--runs N] [--count N] [--seed N
 Three node processes with a lease of 5 s. Run it on an idle machine, and as root for partitions.
   faults         300 s of names, calls, 30 contenders for a lock and a singleton under faults: the history is correct,
                  and no waiter waits for a dead holder longer than the lease plus one election
-  mutations      the same with each of six weakened builds: its checker catches it
+  mutations      the same with each of six weakened builds: its checker catches it; keep the default lease
   leaders        60 s in which the leader changes each second: leases of dead holders end within two periods
   failover       10 leader kills with 100,000 held locks: the median gap is at most the longest of 10 without
   singleton      5 crashes, pauses, partitions (gap: at most the lease plus one election), drains, upgrades (500 ms)

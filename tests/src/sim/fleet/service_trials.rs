@@ -42,9 +42,11 @@ pub(super) fn run(
 
 /// Returns what the checker of this bug says.
 pub(in crate::sim) fn catch(seed: u64, bug: Mutation) -> Result<String, String> {
-    let mut driver = Driver::new(Simulated::new(seed), LEASE_MS / 2);
+    // A short lease saves time. But it ends before a read without a quorum gives up, which would hide that one bug.
+    let lease_ms = if bug == Mutation::LeaseUnconfirmed { LEASE_MS } else { LEASE_MS / 2 };
+    let mut driver = Driver::new(Simulated::new(seed), lease_ms);
     // A missing name is reported only after this time.
-    driver.timeout_ms = 6_000;
+    driver.timeout_ms = lease_ms + 4_000;
     simulation::mutate(bug);
     trials::catch(&mut driver, seed, bug)
 }
