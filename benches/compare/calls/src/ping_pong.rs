@@ -61,8 +61,9 @@ struct Callers(Cipher);
 
 impl Served for Callers {
     async fn serve(&mut self, command: &Line) -> Result<Line, Failure> {
-        let (request, (opened, echoes)) = (crate::payload(command)?, mpsc::channel());
-        for _ in 0..command.number::<usize>("callers")? {
+        let count = command.number::<usize>("callers")?;
+        let (request, (opened, echoes)) = (crate::payload(command)?, mpsc::sync_channel(count));
+        for _ in 0..count {
             let mut stream = TcpStream::connect(command.text("peer")?).await?;
             stream.write_u32(request.len().try_into()?).await?;
             let socket = Socket::open(stream, self.0, true).await?;
