@@ -7,12 +7,17 @@ use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-const IDS: [(&str, &[RangeInclusive<u8>]); 5] = [
+const IDS: [(&str, &[RangeInclusive<u8>]); 10] = [
     ("EK", &[1..=8, 10..=21, 30..=37, 40..=63]),
     ("EM", &[1..=9]),
     ("AK", &[1..=18]),
     ("SB", &[0..=6]),
     ("AT", &[1..=8]),
+    ("SK", &[1..=19]),
+    ("BE", &[1..=7]),
+    ("SV", &[1..=15]),
+    ("LK", &[1..=8]),
+    ("SG", &[1..=6]),
 ];
 
 fn root() -> PathBuf {
@@ -48,7 +53,8 @@ fn tests_in(path: &str) -> Vec<(String, String)> {
 
 fn is_id(word: &str) -> bool {
     word.split_once('-').is_some_and(|(kind, number)| {
-        ["EK", "EM", "AK", "SB", "AT", "DI", "ME"].contains(&kind) && number.parse::<u8>().is_ok()
+        ["EK", "EM", "AK", "SB", "AT", "DI", "ME", "SK", "BE", "SV", "LK", "SG"].contains(&kind)
+            && number.parse::<u8>().is_ok()
     })
 }
 

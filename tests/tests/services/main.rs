@@ -1,6 +1,6 @@
 //! Services, needs, locks and singletons, one behaviour at a time. Those with faults or times run in the simulation.
 
-#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by a panic")]
+#![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
 
 mod calls;
 mod clients;

@@ -206,3 +206,29 @@ fn a_diskless_cluster_keeps_its_data_when_a_prepared_shutdown_is_called_off() {
     fleet.until_up(3);
     assert!(fleet.has(0, "before"));
 }
+
+/// SG-5
+#[test]
+fn singletons_go_to_the_first_upgraded_node_and_spread_again_only_after_the_last() {
+    let (mut fleet, _) = Fleet::formed(3, |config| config.app_version = Some("1.9".to_owned()));
+    let compete = async |node: tabularaft::Node| {
+        for name in ["a", "b", "c", "d", "e", "f", "g", "h"] {
+            node.singleton(name, async |_| Ok(())).unwrap().keep();
+        }
+    };
+    let holders = |fleet: &mut Fleet| {
+        fleet.pass(1_000);
+        fleet.node(0).locks().unwrap().iter().map(|lock| lock.holder.name().to_owned()).collect::<String>()
+    };
+    (0..3).for_each(|host| fleet.run(host, compete));
+    let spread = holders(&mut fleet);
+    assert!(spread.contains("n1") && spread.contains("n2"), "{spread}");
+    fleet.config.app_version = Some("1.10".to_owned());
+    for (host, expected) in [(2, "n3".repeat(8)), (1, "n3".repeat(8)), (0, spread)] {
+        fleet.run(host, async |node| node.shutdown().await);
+        fleet.world.machine(host).kill();
+        fleet.start(host);
+        fleet.run(host, compete);
+        assert_eq!(holders(&mut fleet), expected);
+    }
+}
