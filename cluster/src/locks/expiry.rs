@@ -74,12 +74,11 @@ impl Reconcile for SessionExpiry {
             return Next::OnChange;
         };
         let (now, heartbeat_ms) = (runtime::now(), replica.config.heartbeat_ms);
-        let mut silent = self.liveness.observe(
-            now,
-            replica.term(),
-            &raft.last_contacts(),
-            runtime::ms(SILENT_HEARTBEATS * heartbeat_ms),
-        );
+        let contacts = raft.last_contacts();
+        let mut silent_for = |ms| self.liveness.observe(now, replica.term(), &contacts, runtime::ms(ms));
+        let mut silent = silent_for(SILENT_HEARTBEATS * heartbeat_ms);
+        // The election has used up part of the lease, and the node that it has replaced is the likely one not to answer.
+        silent.extend(silent_for(heartbeat_ms).into_iter().filter(|node| contacts.get(node) == Some(&None)));
         // Leaders may change faster than any of them notices a silence.
         silent.extend(self.node.upgrade().into_iter().flat_map(|node| node.reachability.unreachable()));
         // A node that answers this leader but cannot call it has given its locks up, and cannot say so.
