@@ -12,13 +12,18 @@ pub fn failover(driver: &mut Driver, runs: u64, locks: u64) -> Result<Report, St
     const WITH: &str = "ms of the write gap with locks";
     driver.begin(None)?;
     driver.ask(0, Command::PlainWrites)?;
-    for (what, count) in [(WITHOUT, 0), (WITH, locks)] {
+    for (what, exit, count) in [
+        (WITHOUT, "ms until the killed process is gone, without locks", 0),
+        (WITH, "ms until the killed process is gone, with locks", locks),
+    ] {
         driver.ask(0, Command::TakeLocks(count))?;
         for leader in (1..NODES).cycle().take(runs as usize) {
             driver.ask(leader, Command::Lead)?;
             driver.pass(2_000)?;
             let writes = writes_during(driver, |driver| {
-                driver.inject(leader, Fault::Kill)?;
+                // The kernel frees the memory of a process before it closes its sockets, so this time is part of the gap.
+                let (signalled, gone) = (driver.now(), driver.inject(leader, Fault::Kill)?);
+                driver.report.add_times(exit, [gone - signalled]);
                 driver.pass(1_000)
             })?;
             driver.report.add_times(what, writes.into_iter().max());
