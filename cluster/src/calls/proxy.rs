@@ -141,7 +141,7 @@ impl Proxy {
     }
 
     /// Queues a call whose reply is not wanted. It runs at most once. The queue holds 1,024 messages or 16 MiB until their
-    /// handlers have ended; this waits for room.
+    /// handlers have ended; this waits for room, and the message takes its place in the order only then.
     ///
     /// # Errors
     ///

@@ -15,16 +15,21 @@ use crate::simulation::{self, Mutation};
 
 /// What one read for replication returns at most; a follower that is far behind needs several.
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The same for a read that does not continue the one before. A new leader finds the end of each follower's log by a
+/// binary search. Its probes carry entries that the follower nearly always has, and no write is committed meanwhile.
+const PROBE_BYTES_MAX: usize = 8 * 1024;
 
 /// The adapter: a handle on the log, shared with every replication task.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     log: RaftLog,
+    /// Where the last read for replication has ended. Each follower has its own reader.
+    read_until: u64,
 }
 
 impl LogStore {
     pub(crate) fn new(log: RaftLog) -> Self {
-        Self { log }
+        Self { log, read_until: 0 }
     }
 
     fn range(&self, range: impl RangeBounds<u64>) -> std::ops::Range<u64> {
@@ -91,7 +96,10 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        self.read(self.range(start..end), READ_BYTES_MAX)
+        let bytes_max = if start == self.read_until { READ_BYTES_MAX } else { PROBE_BYTES_MAX };
+        let entries = self.read(self.range(start..end), bytes_max)?;
+        self.read_until = start + entries.len() as u64;
+        Ok(entries)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
