@@ -5,11 +5,23 @@ use serde_reflection::{ContainerFormat, Format, Named, Registry, Tracer, TracerC
 
 use crate::text::joined;
 
+const PASSES_MAX: usize = 1_024;
+
 /// `None` if the type checks its values, or needs a format that describes itself.
 pub(super) fn shape_of<T: DeserializeOwned>() -> Option<String> {
-    let mut tracer = Tracer::new(TracerConfig::default().is_human_readable(true));
-    let (format, _) = tracer.trace_simple_type::<T>().ok()?;
-    Some(Printer { types: &tracer.registry_unchecked(), within: Vec::new() }.format(&format))
+    // Each pass finds one more variant of the nested enums whose names are known.
+    let trace = |known: &Registry| {
+        let mut tracer = Tracer::new(TracerConfig::default().is_human_readable(true));
+        for _ in 0..PASSES_MAX {
+            let (format, _) = tracer.trace_simple_type::<T>().ok()?;
+            if known.keys().filter_map(|name| tracer.check_incomplete_enum(name)).count() == 0 {
+                return Some((format, tracer.registry_unchecked()));
+            }
+        }
+        None
+    };
+    let (format, types) = trace(&trace(&Registry::new())?.1)?;
+    Some(Printer { types: &types, within: Vec::new() }.format(&format))
 }
 
 struct Printer<'r> {
@@ -47,14 +59,20 @@ impl<'r> Printer<'r> {
             ContainerFormat::TupleStruct(items) => inner.tuple(items),
             ContainerFormat::Struct(fields) => inner.fields(fields),
             ContainerFormat::Enum(variants) => {
+                // An enum that was not traced to its end has provisional numbers.
+                let rest = if variants.keys().any(|number| *number as usize >= variants.len()) {
+                    " | …"
+                } else {
+                    ""
+                };
                 joined(variants.values().map(|Named { name, value }| inner.variant(name, value)), " | ")
+                    + rest
             }
         })
     }
 
     fn variant(&self, name: &str, format: &VariantFormat) -> String {
         match format {
-            // Of a nested enum only the first variant is traced.
             VariantFormat::Variable(variable) => variable
                 .borrow()
                 .as_ref()
@@ -100,7 +118,7 @@ mod tests {
         assert_eq!(shape_of::<Color>().unwrap(), r#""None" | {Gray: u8}"#);
         assert_eq!(
             shape_of::<Tree>().unwrap(),
-            r#"{label: [string, u64]?, children: [Tree, …], color: "None" | Gray …}"#
+            r#"{label: [string, u64]?, children: [Tree, …], color: "None" | {Gray: u8}}"#
         );
         assert_eq!(shape_of::<serde_json::Value>(), None);
     }
