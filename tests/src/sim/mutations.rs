@@ -26,7 +26,7 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::CopiesTrusted, None),
     (Mutation::FoundingGivenUp, Some(0)),
     (Mutation::EntriesClosedByRequests, Some(0)),
-    (Mutation::MemoryDropped, Some(1)),
+    (Mutation::MemoryDropped, Some(7)),
 ];
 
 /// Those bugs, and the ones that the workload of services finds.
