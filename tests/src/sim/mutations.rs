@@ -1,6 +1,7 @@
 //! Bugs put back on purpose: each must be found within [`SEEDS_MAX`] seeds, or the simulation proves nothing.
 
 use std::ops::Range;
+use std::sync::OnceLock;
 
 use tabularaft::simulation::Mutation;
 
@@ -44,6 +45,13 @@ pub(super) fn mutation_named(name: &str) -> Option<Mutation> {
 pub fn hunt(bug: Mutation, mut seeds: Range<u64>) -> Option<Failure> {
     seeds.find_map(|seed| {
         let failure = Plan::new(seed).with_bug(bug).run().err()?;
-        Plan::new(seed).run().is_ok().then_some(failure)
+        passes(seed).then_some(failure)
     })
+}
+
+/// Whether a seed passes without a bug. Several bugs are found by the same seeds, so each of the first ones runs once.
+fn passes(seed: u64) -> bool {
+    static OUTCOMES: [OnceLock<bool>; SEEDS_MAX as usize] = [const { OnceLock::new() }; SEEDS_MAX as usize];
+    let run = || Plan::new(seed).run().is_ok();
+    OUTCOMES.get(seed as usize).map_or_else(run, |outcome| *outcome.get_or_init(run))
 }
