@@ -39,7 +39,7 @@ pub use index::keys::IndexKeys;
 pub use index::values::IndexValues;
 pub use key::encoded::Key;
 pub use key::field_types::KeyField;
-pub use key::lookup::KeyFor;
+pub use key::lookup::{CompoundKey, KeyFor};
 pub use module::boot_hook::Boot;
 pub use module::copy_hook::CopyModes;
 pub use module::fingerprint::{Fingerprint, fingerprint};

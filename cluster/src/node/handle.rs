@@ -118,6 +118,12 @@ impl Node {
         Table::open(Arc::clone(&self.inner), self.inner.config.write_timeout())
     }
 
+    /// Whether all tables of this node can be read, and writes have a leader. It needs no network.
+    /// [`Node::wait_for_tables`] says what is missing.
+    pub fn is_ready(&self) -> bool {
+        self.inner.replica().is_some_and(|replica| readiness::is_ready(&self.inner, &replica, &[]))
+    }
+
     /// Waits until these tables can be read here, and writes have a leader.
     ///
     /// # Errors
@@ -248,6 +254,19 @@ impl Node {
     /// The index up to which this node has applied the log.
     pub fn applied(&self) -> LogIndex {
         self.inner.replica().map_or(LogIndex(0), |replica| replica.store.view().applied_index())
+    }
+
+    /// Waits until this node has applied the log up to `index`. With the [`Node::applied`] of another member, the reads
+    /// here then see what that one has written. It sends no message.
+    ///
+    /// # Errors
+    /// [`ReadError::Behind`] after the timeout; others if this node is not a running member.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn wait_applied(&self, index: LogIndex, timeout: Duration) -> Result<(), ReadError> {
+        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
+        replica.read_index().ok_or(ReadError::NoLeader)?.wait_for(index, runtime::after(timeout)).await
     }
 
     /// Stops the node: shutdown hooks, then Raft, then the last checkpoint, then the log, then the listener.

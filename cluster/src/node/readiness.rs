@@ -48,7 +48,7 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
 }
 
 /// Whether these tables can be read here (an empty list: all of them), and writes have a leader.
-fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) -> bool {
+pub(crate) fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) -> bool {
     let is_led = || match replica.hearing() {
         Hearing::LeadsMajority => replica.is_leading(),
         hearing => matches!(hearing, Hearing::Majority(_)),

@@ -2,13 +2,11 @@
 
 use std::ops::{Bound, RangeBounds};
 
-use tabularaft_schema::{Key, KeyFor, Record};
+use tabularaft_schema::{Key, KeyFor};
 
 /// The bounds on storage keys that hold exactly the records whose keys lie in the range. Keys are prefix-free, so
 /// everything that starts with a key, as a bag's records do, is under that key.
-pub(crate) fn key_bounds<R: Record, K: KeyFor<R::Key>>(
-    range: &impl RangeBounds<K>,
-) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
+pub(crate) fn key_bounds<T, K: KeyFor<T>>(range: &impl RangeBounds<K>) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
     let low = match range.start_bound() {
         Bound::Included(key) => Bound::Included(key.to_key().into_bytes()),
         Bound::Excluded(key) => {

@@ -94,7 +94,7 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`].
     pub fn range<K: KeyFor<R::Key>>(&self, range: impl RangeBounds<K>) -> Result<Records<R>, ReadError> {
-        let (low, high) = key_bounds::<R, K>(&range);
+        let (low, high) = key_bounds::<R::Key, K>(&range);
         self.records(low, high)
     }
 

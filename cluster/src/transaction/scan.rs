@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 
 use bytes::Bytes;
-use tabularaft_schema::{Key, KeyFor, Record};
+use tabularaft_schema::{CompoundKey, Key, KeyFor, Record};
 
 use super::reading::{Reading, Span};
 use crate::error::ReadError;
@@ -50,8 +50,39 @@ impl<'t, R: Record> Scan<'t, R> {
     }
 
     /// Only records whose keys lie in the range.
-    pub fn range<K: KeyFor<R::Key>>(mut self, range: impl RangeBounds<K>) -> Self {
-        let (low, high) = key_bounds::<R, K>(&range);
+    pub fn range<K: KeyFor<R::Key>>(self, range: impl RangeBounds<K>) -> Self {
+        self.between(key_bounds(&range))
+    }
+
+    /// Only the records whose first key field lies in the range, whatever their other key fields are.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use serde::{Deserialize, Serialize};
+    /// # use tabularaft::{Node, Record};
+    /// #[derive(Record, Serialize, Deserialize)]
+    /// #[record(table = "letter", kind = "ordered-set", copy = "ram")]
+    /// struct Letter { #[key] to: String, #[key] number: u64, text: bytes::Bytes }
+    ///
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// # node.create_table::<Letter>().await?;
+    /// for (to, number) in [("an", 9), ("ann", 0), ("ann", 1), ("anna", 0)] {
+    ///     node.table::<Letter>()?.insert(&Letter { to: to.into(), number, text: "hi".into() }).await?;
+    /// }
+    /// let view = node.view()?;
+    /// let letters = view.table::<Letter>()?;
+    /// assert_eq!(letters.scan().leading("ann"..="ann").size()?, (2, 16));
+    /// assert_eq!(letters.scan().leading("ann "..).first()?.unwrap().to, "anna");
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    pub fn leading<T, K: KeyFor<T>>(self, range: impl RangeBounds<K>) -> Self
+    where
+        R::Key: CompoundKey<Leading = T>,
+    {
+        self.between(key_bounds(&range))
+    }
+
+    fn between(mut self, (low, high): (Bound<Vec<u8>>, Bound<Vec<u8>>)) -> Self {
         (self.span.low, self.span.high) = (low.map(Bytes::from), high.map(Bytes::from));
         self
     }
@@ -105,12 +136,21 @@ impl<'t, R: Record> Scan<'t, R> {
     ///
     /// As [`Scan::records`].
     pub fn count(self) -> Result<u64, ReadError> {
-        let mut count = 0;
-        self.visit(&mut |_| {
-            count += 1;
+        Ok(self.size()?.0)
+    }
+
+    /// How many records there are, and how many bytes they have when encoded. None is decoded.
+    ///
+    /// # Errors
+    /// As [`Scan::records`].
+    pub fn size(self) -> Result<(u64, u64), ReadError> {
+        let (mut records, mut bytes) = (0, 0);
+        self.visit(&mut |record| {
+            records += 1;
+            bytes += record.len() as u64;
             Ok(())
         })?;
-        Ok(count)
+        Ok((records, bytes))
     }
 
     /// Folds all records into one value.
@@ -129,8 +169,12 @@ impl<'t, R: Record> Scan<'t, R> {
     }
 
     /// The first record of the scan.
-    pub(super) fn first(self) -> Result<Option<R>, ReadError> {
-        Ok(self.limit(1).records()?.pop())
+    ///
+    /// # Errors
+    /// As [`Scan::records`].
+    pub fn first(self) -> Result<Option<R>, ReadError> {
+        let limit = self.limit.min(1);
+        self.limit(limit).fold(None, |_, record| Some(record))
     }
 
     fn visit(self, visit: &mut dyn FnMut(&[u8]) -> Result<(), ReadError>) -> Result<(), ReadError> {

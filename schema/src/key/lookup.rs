@@ -82,8 +82,18 @@ impl_borrowed! {
     [u8; N] => Vec<u8>, const N;
 }
 
+/// The key of a record with several key fields: a tuple.
+pub trait CompoundKey {
+    /// The type of the first key field.
+    type Leading;
+}
+
 macro_rules! impl_tuple {
     ($($part:ident $query:ident $place:tt),+) => {
+        impl<$($part),+> CompoundKey for ($($part,)+) {
+            type Leading = A;
+        }
+
         impl<$($part, $query: KeyFor<$part>),+> KeyFor<($($part,)+)> for ($($query,)+) {
             fn append_key(&self, key: &mut Vec<u8>) {
                 $(self.$place.append_key(key);)+

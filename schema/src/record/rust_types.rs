@@ -47,7 +47,7 @@ use crate::record::field_type::FieldType;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a field of a record",
     label = "not a field type of a table",
-    note = "fields may be bool, u16, u32, u64, usize, i16, i32, i64, isize, f64, String, Box<str>, Arc<str>, NodeName, Vec<u8>, and Option<T>, Vec<T>, BTreeMap<String, T>, HashMap<String, T> of these",
+    note = "fields may be bool, u16, u32, u64, usize, i16, i32, i64, isize, f64, String, Box<str>, Arc<str>, NodeName, Vec<u8>, Bytes, and Option<T>, Vec<T>, BTreeMap<String, T>, HashMap<String, T> of these",
     note = "write u16 instead of u8, i16 instead of i8, f64 instead of f32; nested structs are not supported"
 )]
 pub trait FieldShape {
@@ -76,7 +76,7 @@ impl_shape! {
     I64: i16, i32, i64, isize;
     F64: f64;
     String: String, Box<str>, Arc<str>, NodeName, TableName;
-    Bytes: Vec<u8>;
+    Bytes: Vec<u8>, bytes::Bytes;
 }
 
 impl<T: FieldShape> FieldShape for Option<T> {
