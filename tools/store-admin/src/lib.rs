@@ -11,6 +11,7 @@ mod commands;
 #[doc(hidden)]
 pub mod decoders;
 mod failure;
+mod log_output;
 mod ndjson;
 mod node_file;
 mod output;
@@ -24,11 +25,20 @@ use std::process::ExitCode;
 
 use args::Cli;
 use failure::Failure;
+pub use log_output::log_to_stderr;
 
 /// The whole program: reads the command line and runs the command.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    let failure = match commands::run(Cli::read()).await {
+    run(std::env::args_os().collect()).await
+}
+
+/// Runs a command line, whose first word is the name of the program. Wrong usage ends the process with 2.
+///
+/// # Cancel safety
+/// A change that was sent to a node goes on there.
+pub async fn run(arguments: Vec<std::ffi::OsString>) -> ExitCode {
+    let failure = match commands::run(Cli::read(arguments)).await {
         Ok(()) | Err(Failure::BrokenPipe) => return ExitCode::SUCCESS,
         Err(failure) => failure,
     };

@@ -159,8 +159,8 @@ pub(crate) struct JsonFlag {
 
 impl Cli {
     /// Reads the command line, or ends the process with what is wrong with it and exit code 2.
-    pub(crate) fn read() -> Self {
-        let matches = negatives_are_values(Self::command()).get_matches();
+    pub(crate) fn read(arguments: Vec<std::ffi::OsString>) -> Self {
+        let matches = negatives_are_values(Self::command()).get_matches_from(arguments);
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 }

@@ -1,17 +1,14 @@
 //! `node run`
 
 use std::convert::Infallible;
-use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use tabularaft::{Node, NodeBuilder, NodeConfig, NotReady, StartError};
 use tokio::signal::unix::{SignalKind, signal};
-use tracing::Level;
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::prelude::*;
 
 use crate::args::{GlobalArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
+use crate::log_output::log_to_stderr;
 use crate::node_file;
 use crate::output;
 use crate::session::read_secret;
@@ -152,25 +149,6 @@ fn waits_for(not_ready: &NotReady) -> String {
 fn say(line: &str) {
     if output::print(line).is_err() {
         tracing::warn!(line = line.trim_end(), "a line could not be written to stdout");
-    }
-}
-
-/// Logs what `RUST_LOG` selects: a level, and levels for modules, such as `info,tabularaft::raft=debug`.
-fn log_to_stderr() {
-    // The Raft library logs each of its steps at level info.
-    let default = || Targets::new().with_default(Level::INFO).with_target("openraft", Level::WARN);
-    let chosen = std::env::var("RUST_LOG").map_or_else(|_| Ok(default()), |filter| filter.parse());
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
-        .with_ansi(io::stderr().is_terminal())
-        // Reporting a failed write to a closed stderr would panic.
-        .log_internal_errors(false);
-    tracing_subscriber::registry()
-        .with(lines)
-        .with(chosen.as_ref().map_or_else(|_| default(), Clone::clone))
-        .init();
-    if let Err(error) = chosen {
-        tracing::warn!(%error, "RUST_LOG is ignored: write it like info,tabularaft::raft=debug");
     }
 }
 

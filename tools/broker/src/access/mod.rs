@@ -1,0 +1,5 @@
+//! Who may connect, to which topics, and how fast.
+
+pub(crate) mod acl;
+pub(crate) mod passwords;
+pub(crate) mod rate;

@@ -1,0 +1,141 @@
+//! The parts of a running broker that its tasks share.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Instant;
+
+use rand::seq::IteratorRandom;
+use tabularaft::services::Availability;
+use tabularaft::{Node, ReadError, Record};
+use tokio::sync::Semaphore;
+
+use crate::access::acl::Action;
+use crate::access::passwords::Passwords;
+use crate::chunks::chunks;
+use crate::clients::client::Client;
+use crate::clients::registry::Registry;
+use crate::config::Config;
+use crate::metrics::{Counters, Snapshot};
+use crate::reason::Reason;
+use crate::routing::forwarder::Forwarder;
+use crate::routing::route_writer::RouteWriter;
+use crate::routing::service::{SERVER_REFERENCE, SERVICE};
+use crate::status::Status;
+use crate::store::messages::{self, Write};
+use crate::store::routes::Routes;
+use crate::store::sessions::Sessions;
+use crate::store::tables::{Channel, FilterRoute, InFlight, Queued, Retained, Route, Session, Subscription};
+use crate::{clock, store};
+
+/// How many sessions begin at once, and how many end. The store puts their writes into common log entries, and no
+/// other write waits behind more than these.
+pub(crate) const SESSION_WRITES_MAX: usize = 512;
+
+pub(crate) struct Broker {
+    pub(crate) config: Config,
+    pub(crate) node: Node,
+    pub(crate) routes: Routes,
+    pub(crate) sessions: Sessions,
+    pub(crate) route_writer: RouteWriter,
+    pub(crate) forwarder: Forwarder,
+    pub(crate) clients: Registry,
+    pub(crate) passwords: Passwords,
+    pub(crate) status: Arc<Status>,
+    pub(crate) counters: Arc<Counters>,
+    pub(crate) opening: Semaphore,
+    pub(crate) closing: Semaphore,
+    /// Orders this broker's queued messages. It starts at random, so that the keys of brokers differ.
+    pub(crate) serial: AtomicU64,
+    started_at: Instant,
+}
+
+impl Broker {
+    /// The node must have the tables.
+    pub(crate) fn new(
+        config: Config,
+        node: Node,
+        passwords: Passwords,
+        status: Arc<Status>,
+    ) -> Result<Self, ReadError> {
+        let counters = Arc::<Counters>::default();
+        Ok(Self {
+            routes: Routes::open(&node)?,
+            sessions: Sessions::open(&node)?,
+            route_writer: RouteWriter::new(&node),
+            forwarder: Forwarder::new(node.clone(), Arc::clone(&counters)),
+            clients: Registry::default(),
+            opening: Semaphore::new(SESSION_WRITES_MAX),
+            closing: Semaphore::new(SESSION_WRITES_MAX),
+            serial: AtomicU64::new(rand::random::<u64>() >> 1),
+            started_at: Instant::now(),
+            config,
+            node,
+            passwords,
+            status,
+            counters,
+        })
+    }
+
+    /// Commits in order, and in one transaction if that holds them.
+    pub(crate) async fn commit(&self, holder: Option<&Channel>, writes: &[Write]) -> Result<(), Reason> {
+        for chunk in chunks(writes, bytes_of) {
+            // Boxed, since each idle connection would otherwise carry the room for it.
+            Box::pin(self.status.unless_lost(messages::commit(&self.node, holder, chunk))).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn allows(&self, client: &Client, action: Action, topic: &str) -> bool {
+        self.config.acl.allows(action, &client.id, client.user.as_deref(), topic)
+    }
+
+    pub(crate) fn is_banned(&self, client: &Client) -> Result<bool, ReadError> {
+        let is_banned = |subject: String| store::access::is_banned(&self.node, &subject, clock::unix_ms());
+        client.ban_subjects().try_fold(false, |any, subject| Ok(any || is_banned(subject)?))
+    }
+
+    /// Another broker, for a client that this one sends away.
+    pub(crate) fn server_reference(&self, reason: Reason) -> Option<String> {
+        let peers = (reason == Reason::Moved).then(|| self.node.providers(SERVICE))?.ok()?.into_iter();
+        let available =
+            peers.filter(|peer| peer.state == Availability::Available && peer.node != *self.node.name());
+        available.choose(&mut rand::rng())?.metadata.remove(SERVER_REFERENCE)
+    }
+
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        Snapshot {
+            ready: self.status.why_not_ready().is_none().into(),
+            uptime_seconds: self.started_at.elapsed().as_secs(),
+            connections: self.clients.len() as u64,
+            subscriptions: self.route_writer.subscribers().len() as u64,
+            cluster_connections: self.count::<Channel>(),
+            cluster_sessions: self.count::<Session>(),
+            cluster_subscriptions: self.count::<Subscription>(),
+            cluster_routes: self.count::<Route>() + self.count::<FilterRoute>(),
+            cluster_retained: self.count::<Retained>(),
+            cluster_queued: self.count::<Queued>(),
+            cluster_in_flight: self.count::<InFlight>(),
+            applied_index: self.node.applied().0,
+            ..Snapshot::of(&self.counters)
+        }
+    }
+
+    /// 0 while the table is being loaded.
+    pub(crate) fn count<R: Record>(&self) -> u64 {
+        self.node.view().and_then(|view| view.table::<R>()?.count()).unwrap_or(0)
+    }
+}
+
+/// The bytes that a client chooses, in key and record.
+fn bytes_of(write: &Write) -> usize {
+    let filter =
+        |pattern: &str, group: &Option<String>| pattern.len() + group.as_ref().map_or(0, String::len);
+    match write {
+        Write::Retain(message) => message.bytes() + 2 * message.topic.len(),
+        Write::Subscribe(row) => 2 * filter(&row.pattern, &row.group) + row.client.len(),
+        Write::Unsubscribe((pattern, _, group)) => filter(pattern, group),
+        Write::Enqueue { delivery, .. } => delivery.message.bytes() + 4 * delivery.terms.identifiers.len(),
+        Write::Track(packet) => packet.delivery.as_ref().map_or(0, |delivery| delivery.len()),
+        Write::Dequeue(_) | Write::Untrack(_) => 0,
+    }
+}

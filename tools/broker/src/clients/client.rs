@@ -1,0 +1,32 @@
+//! One connected client.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tokio::sync::SetOnce;
+
+use super::mailbox::Mailbox;
+use crate::mqtt::packet::Version;
+
+pub(crate) struct Client {
+    pub(crate) id: Arc<str>,
+    /// A random number that names this connection in the store.
+    pub(crate) connection: u64,
+    pub(crate) user: Option<String>,
+    pub(crate) address: SocketAddr,
+    pub(crate) version: Version,
+    pub(crate) connected_at_ms: u64,
+    pub(crate) mailbox: Mailbox,
+    /// Set when the connection has released its client id, or has failed to.
+    pub(crate) ended: SetOnce<()>,
+}
+
+impl Client {
+    /// The keys under which the client may be banned.
+    pub(crate) fn ban_subjects(&self) -> impl Iterator<Item = String> {
+        let user = self.user.as_ref().map(|user| format!("user:{user}"));
+        [format!("client:{}", self.id), format!("address:{}", self.address.ip().to_canonical())]
+            .into_iter()
+            .chain(user)
+    }
+}

@@ -1,0 +1,13 @@
+//! The wall clock, by which messages, sessions and bans expire. Brokers need clocks that agree within about a second.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Milliseconds since 1970.
+pub(crate) fn unix_ms() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
+}
+
+/// The time that is `seconds` after `unix_ms`.
+pub(crate) fn after(unix_ms: u64, seconds: u32) -> u64 {
+    unix_ms.saturating_add(u64::from(seconds) * 1_000)
+}

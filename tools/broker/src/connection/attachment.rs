@@ -1,0 +1,197 @@
+//! What ties a connection to the store: the claim on its client id, and its session.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft::calls::Target;
+
+use super::session_rules;
+use crate::broker::Broker;
+use crate::clients::client::Client;
+use crate::clock;
+use crate::mqtt::message::{Will, from_field};
+use crate::publish::publish_wills;
+use crate::reason::Reason;
+use crate::routing::service::{Peer, SERVICE};
+use crate::status::Quorum;
+use crate::store::tables::{Channel, Session};
+
+/// How long a take-over waits for the connection before it. That one is fenced by the claim in any case.
+const EVICT_TIMEOUT: Duration = Duration::from_secs(1);
+const CLAIM_ATTEMPTS_MAX: usize = 16;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+pub(super) struct Attachment<'a> {
+    pub(super) broker: &'a Broker,
+    pub(super) client: Arc<Client>,
+    pub(super) channel: Channel,
+    /// As it is to be stored when the connection ends. A DISCONNECT changes its will and its expiry.
+    pub(super) session: Session,
+    /// The id of the session, if its subscriptions and packets are in the store.
+    pub(super) durable: Option<u64>,
+    /// `None` while the connection is served without a quorum.
+    pub(super) epoch: Option<u64>,
+    /// A claim was sent, so the store may have it.
+    has_claimed: bool,
+    is_open: bool,
+}
+
+impl<'a> Attachment<'a> {
+    pub(super) fn new(broker: &'a Broker, client: Arc<Client>, session: Session) -> Self {
+        let channel = Channel {
+            client: session.client.clone(),
+            node: broker.node.name().clone(),
+            connection: client.connection,
+        };
+        Self {
+            broker,
+            client,
+            channel,
+            session,
+            durable: None,
+            epoch: None,
+            has_claimed: false,
+            is_open: false,
+        }
+    }
+
+    /// Takes the client id from any connection that has it. Returns whether a session is resumed.
+    pub(super) async fn open(&mut self, clean_start: bool) -> Result<bool, Reason> {
+        let broker = self.broker;
+        let can_write = broker.status.can_write().await?;
+        if !can_write
+            && (self.session.expiry_s > 0
+                || broker.sessions.stored.get(&self.channel.client)?.is_some_and(|old| old.expiry_s > 0))
+        {
+            return Err(Reason::Unavailable);
+        }
+        broker.clients.insert(&self.client).await;
+        // A drain that begins after this check finds the client in the registry.
+        broker.status.suspension().map_or(Ok(()), Err)?;
+        let is_resumed = can_write && {
+            let slot = broker.opening.acquire().await;
+            broker.status.unless_lost(self.take_over()).await?;
+            let (is_resumed, will) = self.store_session(clean_start).await?;
+            drop(slot);
+            publish_wills(broker, will.into_iter().collect()).await;
+            is_resumed
+        };
+        self.durable = (is_resumed || self.session.expiry_s > 0).then_some(self.session.id);
+        self.durable.inspect(|session| broker.clients.attach(*session, &self.client));
+        self.is_open = true;
+        Ok(is_resumed)
+    }
+
+    async fn take_over(&mut self) -> Result<(), Reason> {
+        for _ in 0..CLAIM_ATTEMPTS_MAX {
+            if let Some(reason) = self.client.mailbox.take_signals().close {
+                return Err(if reason == Reason::TakenOver { Reason::Busy } else { reason });
+            }
+            let expected = match self.broker.sessions.channels.get_versioned(&self.channel.client)? {
+                Some(holder) if !self.evict(&holder.record).await => holder.version,
+                _ => 0,
+            };
+            if self.acquire(expected).await? {
+                return Ok(());
+            }
+            self.broker.routes.catch_up().await?;
+        }
+        Err(Reason::Busy)
+    }
+
+    /// Whether the holder has ended in order.
+    async fn evict(&self, holder: &Channel) -> bool {
+        let peer = || {
+            Peer(
+                self.broker
+                    .node
+                    .proxy(Target::at(holder.node.as_str(), SERVICE))
+                    .fail_fast()
+                    .timeout(EVICT_TIMEOUT),
+            )
+        };
+        holder.node != self.channel.node && peer().evict(holder).await == Ok(true)
+    }
+
+    async fn acquire(&mut self, expected: u64) -> Result<bool, Reason> {
+        self.has_claimed = true;
+        let epoch = self.broker.sessions.acquire(&self.channel, expected).await?;
+        self.epoch = epoch.or(self.epoch);
+        Ok(epoch.is_some())
+    }
+
+    async fn store_session(&mut self, clean_start: bool) -> Result<(bool, Option<Will>), Reason> {
+        let Broker { sessions, status, .. } = self.broker;
+        // The claim is applied here, and it fences all others, so this local read is up to date.
+        if !session_rules::needs_record(&self.session) && !sessions.stored.contains(&self.channel.client)? {
+            return Ok((false, None));
+        }
+        let open = |slot: &mut Option<Session>| {
+            slot.take_if(|old| old.id == self.session.id);
+            session_rules::open(slot, &self.session, clean_start, clock::unix_ms())
+        };
+        let (resumed, will) = status.unless_lost(sessions.update(self.holder(), false, open)).await?;
+        self.session.id = resumed.unwrap_or(self.session.id);
+        Ok((resumed.is_some(), will))
+    }
+
+    /// After a partition: claims the client id if it is free. A connection on the side of the quorum wins.
+    pub(super) async fn reassert(&mut self) -> Result<(), Reason> {
+        let (broker, slot) = (self.broker, self.broker.opening.acquire().await);
+        let expected = match broker.sessions.channels.get_versioned(&self.channel.client)? {
+            Some(holder) if holder.record.connection == self.channel.connection => return Ok(()),
+            Some(holder) if holder.record.node != self.channel.node => return Err(Reason::TakenOver),
+            // Another connection may have used the session meanwhile.
+            _ if self.durable.is_some() => return Err(Reason::Unavailable),
+            holder => holder.map_or(0, |holder| holder.version),
+        };
+        if !self.acquire(expected).await? {
+            return Ok(());
+        }
+        if broker.sessions.stored.get(&self.channel.client)?.is_some_and(|other| other.expiry_s > 0) {
+            return Err(Reason::TakenOver);
+        }
+        let (_, will) = self.store_session(true).await?;
+        drop(slot);
+        publish_wills(broker, will.into_iter().collect()).await;
+        Ok(())
+    }
+
+    /// Releases the client id, and publishes the will if it is due. Without a quorum it waits for one, and a new
+    /// connection of the client does not wait for it.
+    pub(super) async fn close(&self) {
+        let mut is_released = self.release().await;
+        self.broker.clients.remove(&self.client, self.durable);
+        while !is_released {
+            tokio::time::sleep(RETRY_PAUSE).await;
+            self.broker.status.until(Quorum::Present).await;
+            is_released = self.release().await;
+        }
+    }
+
+    async fn release(&self) -> bool {
+        let Broker { sessions, status, closing, .. } = self.broker;
+        let close = |slot: &mut Option<Session>| {
+            if let Some(stored) = slot.as_mut().filter(|stored| stored.id == self.session.id) {
+                stored.clone_from(&self.session);
+                stored.will.take_if(|_| !self.is_open);
+            }
+            session_rules::advance(slot, clock::unix_ms())
+        };
+        let will = if self.has_claimed {
+            let _slot = closing.acquire().await;
+            match Box::pin(status.unless_lost(sessions.update(self.holder(), true, close))).await {
+                Ok(will) => will,
+                Err(reason) => return reason == Reason::TakenOver,
+            }
+        } else {
+            self.session.will.as_deref().filter(|_| self.is_open).and_then(from_field)
+        };
+        publish_wills(self.broker, will.into_iter().collect()).await;
+        true
+    }
+
+    fn holder(&self) -> (&str, Option<u64>) {
+        (&self.channel.client, Some(self.channel.connection))
+    }
+}

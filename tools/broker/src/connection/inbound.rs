@@ -1,0 +1,138 @@
+//! Messages from a client: its aliases, its quota, and the packet ids of QoS 2.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::attachment::Attachment;
+use super::wire::Wire;
+use crate::access::acl::Action;
+use crate::mqtt::message::Message;
+use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
+use crate::mqtt::topic;
+use crate::publish::{Publication, publish};
+use crate::reason::Reason;
+use crate::store::messages::Write;
+use crate::store::tables::InFlight;
+
+#[derive(Default)]
+pub(super) struct Inbound {
+    aliases: BTreeMap<u16, String>,
+    /// The ids of QoS 2 that wait for their PUBREL.
+    unreleased: BTreeSet<u16>,
+    /// How many of them an earlier connection has left. The quota of a client begins again with each connection.
+    restored: usize,
+    /// Messages that have arrived together are published together.
+    batch: Vec<Publication>,
+    ids: Vec<u16>,
+    /// How many of the batch have QoS 1.
+    unacknowledged: usize,
+}
+
+impl Inbound {
+    pub(super) fn new(in_flight: &[InFlight]) -> Self {
+        let unreleased: BTreeSet<_> =
+            in_flight.iter().filter(|packet| packet.is_incoming).map(|packet| packet.id).collect();
+        Self { restored: unreleased.len(), unreleased, ..Self::default() }
+    }
+
+    pub(super) fn is_duplicate(&self, id: u16, message: &Message) -> bool {
+        message.qos == 2 && self.unreleased.contains(&id)
+    }
+
+    /// A duplicate is answered at once, so the batch must have been flushed before it.
+    pub(super) fn push(
+        &mut self,
+        of: &Attachment<'_>,
+        wire: &mut Wire<'_>,
+        id: u16,
+        alias: Option<u16>,
+        mut message: Message,
+    ) -> Result<(), Reason> {
+        let (broker, limits) = (of.broker, &of.broker.config.limits);
+        match alias {
+            Some(alias) if !(1..=limits.topic_aliases_max).contains(&alias) => {
+                return Err(Reason::TopicAliasInvalid);
+            }
+            Some(alias) if message.topic.is_empty() => {
+                message.topic.clone_from(self.aliases.get(&alias).ok_or(Reason::ProtocolError)?)
+            }
+            Some(alias) => drop(self.aliases.insert(alias, message.topic.clone())),
+            None => {}
+        }
+        if !topic::is_within_limits(&message.topic, limits.topic_bytes_max.into()) {
+            return Err(Reason::TopicInvalid);
+        }
+        if self.is_duplicate(id, &message) {
+            return wire.send(&Outgoing::Ack { kind: Ack::Pubrec, id, code: 0 });
+        }
+        let is_at_quota = self.unacknowledged + self.unreleased.len()
+            >= usize::from(limits.receive_maximum) + self.restored;
+        match message.qos {
+            0 => {}
+            _ if is_at_quota && of.client.version == Version::V5 => return Err(Reason::ReceiveMaximum),
+            1 => self.unacknowledged += 1,
+            _ => drop(self.unreleased.insert(id)),
+        }
+        let refusal =
+            (!broker.allows(&of.client, Action::Publish, &message.topic)).then_some(Reason::NotAuthorized);
+        refusal.inspect(|reason| broker.counters.messages_dropped.add(*reason, 1));
+        message.publisher = Arc::clone(&of.client.id);
+        self.batch.push(Publication { message: Arc::new(message), refusal });
+        self.ids.push(id);
+        Ok(())
+    }
+
+    /// Publishes the batch, and answers. A packet id is stored with the queued messages, so none is queued twice.
+    pub(super) async fn flush(
+        &mut self,
+        of: &Attachment<'_>,
+        wire: &mut Wire<'_>,
+        writes: &mut Vec<Write>,
+    ) -> Result<(), Reason> {
+        if self.batch.is_empty() {
+            return Ok(());
+        }
+        let (mut batch, ids, before) =
+            (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids), writes.len());
+        self.unacknowledged = 0;
+        of.broker.counters.messages_received.add(batch.len());
+        publish(of.broker, &mut batch, writes).await.inspect_err(|_| writes.truncate(before))?;
+        for (Publication { message, refusal }, id) in batch.into_iter().zip(ids).filter(|(_, id)| *id != 0) {
+            let code = match (refusal, of.client.version) {
+                (Some(reason), Version::V5) => reason.code(),
+                // MQTT 3.1.1 cannot refuse a message. Its client sends this one again, perhaps to another node.
+                (Some(Reason::Unavailable), Version::V3) => return Err(Reason::Unavailable),
+                _ => 0,
+            };
+            if message.qos == 2 && code != 0 {
+                self.unreleased.remove(&id);
+            } else if let Some(session) = of.durable.filter(|_| message.qos == 2) {
+                writes.push(Write::Track(InFlight {
+                    session,
+                    is_incoming: true,
+                    id,
+                    order: 0,
+                    delivery: None,
+                }));
+            }
+            wire.send(&Outgoing::Ack {
+                kind: if message.qos == 2 { Ack::Pubrec } else { Ack::Puback },
+                id,
+                code,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The answer to a PUBREL.
+    pub(super) fn release(
+        &mut self,
+        id: u16,
+        durable: Option<u64>,
+        writes: &mut Vec<Write>,
+    ) -> Outgoing<'static> {
+        let is_known = self.unreleased.remove(&id);
+        writes.extend(durable.filter(|_| is_known).map(|session| Write::Untrack((session, true, id))));
+        Outgoing::Ack { kind: Ack::Pubcomp, id, code: if is_known { 0 } else { ID_NOT_FOUND } }
+    }
+}

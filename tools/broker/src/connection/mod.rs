@@ -1,0 +1,15 @@
+//! The task of one client, from its CONNECT to the end of its session.
+//!
+//! It works in rounds: handle the packets that have arrived, take messages to send, commit what both have changed, and
+//! only then write to the socket. So no client sees anything of a durable session that the store does not have.
+
+mod attachment;
+mod inbound;
+mod outbound;
+mod round;
+pub(crate) mod session_rules;
+mod subscriptions;
+mod task;
+pub(crate) mod wire;
+
+pub(crate) use task::{Arrival, serve};

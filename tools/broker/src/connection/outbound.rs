@@ -1,0 +1,147 @@
+//! Messages to a client: their packet ids, and how many may be unacknowledged.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::attachment::Attachment;
+use super::wire::Wire;
+use crate::access::acl::Action;
+use crate::clock;
+use crate::mqtt::message::{Delivery, from_field, to_field};
+use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing};
+use crate::reason::Reason;
+use crate::store::messages::Write;
+use crate::store::tables::InFlight;
+
+pub(super) struct Outbound {
+    durable: Option<u64>,
+    window: usize,
+    /// What each packet id waits for; it has those of `to_resend` too.
+    awaited: BTreeMap<u16, Ack>,
+    /// What an earlier connection has left unacknowledged. Without a message it is a PUBREL.
+    to_resend: VecDeque<(u16, Option<Delivery>)>,
+    last_id: u16,
+    last_order: u64,
+}
+
+impl Outbound {
+    pub(super) fn new(durable: Option<u64>, window: u16, mut in_flight: Vec<InFlight>) -> Self {
+        in_flight.retain(|packet| !packet.is_incoming);
+        in_flight.sort_by_key(|packet| packet.order);
+        let (last_id, last_order) = in_flight.last().map_or((0, 0), |packet| (packet.id, packet.order));
+        let to_resend: VecDeque<_> = in_flight
+            .iter()
+            .map(|packet| (packet.id, packet.delivery.as_deref().and_then(from_field)))
+            .collect();
+        let awaited = to_resend.iter().map(|(id, delivery)| (*id, answer_to(delivery.as_ref()))).collect();
+        Self { durable, window: window.into(), awaited, to_resend, last_id, last_order }
+    }
+
+    /// How many new messages may get a packet id.
+    pub(super) fn room(&self) -> usize {
+        if self.to_resend.is_empty() { self.window.saturating_sub(self.awaited.len()) } else { 0 }
+    }
+
+    pub(super) fn resend(
+        &mut self,
+        of: &Attachment<'_>,
+        wire: &mut Wire<'_>,
+        writes: &mut Vec<Write>,
+    ) -> Result<(), Reason> {
+        while self.awaited.len() - self.to_resend.len() < self.window && !wire.is_backlogged() {
+            match self.to_resend.pop_front() {
+                Some((id, None)) => wire.send(&Outgoing::Ack { kind: Ack::Pubrel, id, code: 0 })?,
+                Some((id, Some(delivery))) if !transmit(of, wire, id, true, &delivery) => {
+                    self.forget(id, writes)
+                }
+                Some(_) => {}
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Above QoS 0 there must be room.
+    pub(super) fn send(
+        &mut self,
+        of: &Attachment<'_>,
+        wire: &mut Wire<'_>,
+        delivery: &Delivery,
+        writes: &mut Vec<Write>,
+    ) {
+        if delivery.message.expires_at_ms.is_some_and(|at_ms| at_ms < clock::unix_ms()) {
+            return of.broker.counters.messages_dropped.add(Reason::Expired, 1);
+        }
+        let id = if delivery.terms.qos == 0 { 0 } else { self.free_id() };
+        if transmit(of, wire, id, false, delivery) && id != 0 {
+            self.track(id, Some(delivery), writes);
+        }
+    }
+
+    /// Returns the PUBREL for a PUBREC. An unknown id is no error: a client may repeat an answer after a reconnect.
+    pub(super) fn acknowledge(
+        &mut self,
+        kind: Ack,
+        id: u16,
+        is_failure: bool,
+        writes: &mut Vec<Write>,
+    ) -> Result<Option<Outgoing<'static>>, Reason> {
+        let pubrel = |code| {
+            (kind == Ack::Pubrec && !is_failure).then_some(Outgoing::Ack { kind: Ack::Pubrel, id, code })
+        };
+        self.to_resend.retain(|(other, _)| *other != id);
+        match (self.awaited.get(&id), kind) {
+            (None, _) => return Ok(pubrel(ID_NOT_FOUND)),
+            (Some(Ack::Pubrec | Ack::Pubcomp), Ack::Pubrec) if !is_failure => self.track(id, None, writes),
+            (Some(awaited), _) if *awaited == kind => self.forget(id, writes),
+            (Some(_), _) => return Err(Reason::ProtocolError),
+        }
+        Ok(pubrel(0))
+    }
+
+    fn free_id(&mut self) -> u16 {
+        loop {
+            self.last_id = self.last_id.checked_add(1).unwrap_or(1);
+            if !self.awaited.contains_key(&self.last_id) {
+                return self.last_id;
+            }
+        }
+    }
+
+    fn track(&mut self, id: u16, delivery: Option<&Delivery>, writes: &mut Vec<Write>) {
+        self.awaited.insert(id, answer_to(delivery));
+        self.last_order += 1;
+        if let Some(session) = self.durable {
+            writes.push(Write::Track(InFlight {
+                session,
+                is_incoming: false,
+                id,
+                order: self.last_order,
+                delivery: delivery.map(to_field),
+            }));
+        }
+    }
+
+    fn forget(&mut self, id: u16, writes: &mut Vec<Write>) {
+        self.awaited.remove(&id);
+        writes.extend(self.durable.map(|session| Write::Untrack((session, false, id))));
+    }
+}
+
+fn answer_to(delivery: Option<&Delivery>) -> Ack {
+    delivery.map_or(Ack::Pubcomp, |delivery| if delivery.terms.qos == 2 { Ack::Pubrec } else { Ack::Puback })
+}
+
+/// False if the client may not have the message, or cannot take its size.
+fn transmit(of: &Attachment<'_>, wire: &mut Wire<'_>, id: u16, dup: bool, delivery: &Delivery) -> bool {
+    let is_allowed = of.broker.allows(&of.client, Action::Subscribe, &delivery.message.topic);
+    let sent = if is_allowed {
+        wire.send(&Outgoing::Publish { id, dup, delivery })
+    } else {
+        Err(Reason::NotAuthorized)
+    };
+    match sent {
+        Ok(()) => of.broker.counters.messages_sent.add(1),
+        Err(reason) => of.broker.counters.messages_dropped.add(reason, 1),
+    }
+    sent.is_ok()
+}

@@ -1,0 +1,269 @@
+//! The rounds of an accepted connection.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::attachment::Attachment;
+use super::inbound::Inbound;
+use super::outbound::Outbound;
+use super::subscriptions::Subscriptions;
+use super::wire::Wire;
+use crate::access::rate::RateLimit;
+use crate::mqtt::message::from_field;
+use crate::mqtt::packet::{Ack, Incoming, Outgoing};
+use crate::reason::Reason;
+use crate::status::Quorum;
+use crate::store::messages::{self, Write};
+
+/// Packets of one round, in each direction.
+const ROUND_PACKETS_MAX: usize = 256;
+/// After so many packets the subscribers get the thread, so that one fast publisher does not fill their mailboxes.
+const YIELD_AFTER_PACKETS: usize = 16;
+
+pub(super) struct Connection<'c, 'a> {
+    attachment: &'c mut Attachment<'a>,
+    wire: &'c mut Wire<'a>,
+    inbound: Inbound,
+    outbound: Outbound,
+    subscriptions: Subscriptions,
+    /// What this round has changed.
+    writes: Vec<Write>,
+    /// This round has a SUBACK that must wait for the other brokers.
+    needs_sync: bool,
+    has_queued: bool,
+    rate: Option<RateLimit>,
+    silence_max: Option<Duration>,
+    heard_at: Instant,
+}
+
+impl<'c, 'a> Connection<'c, 'a> {
+    pub(super) fn restore(
+        attachment: &'c mut Attachment<'a>,
+        wire: &'c mut Wire<'a>,
+        window: u16,
+        keep_alive_s: u16,
+    ) -> Result<Self, Reason> {
+        let Attachment { broker, durable, .. } = *attachment;
+        let (subscriptions, in_flight) =
+            durable.map(|session| broker.sessions.restore(session)).transpose()?.unwrap_or_default();
+        Ok(Self {
+            attachment,
+            wire,
+            inbound: Inbound::new(&in_flight),
+            outbound: Outbound::new(durable, window, in_flight),
+            subscriptions: Subscriptions::new(subscriptions),
+            writes: Vec::new(),
+            needs_sync: false,
+            has_queued: true,
+            rate: broker.config.limits.messages_per_second_max.map(RateLimit::new),
+            silence_max: (keep_alive_s > 0).then(|| Duration::from_millis(1_500) * keep_alive_s.into()),
+            heard_at: Instant::now(),
+        })
+    }
+
+    pub(super) async fn run(&mut self) -> Result<Infallible, Reason> {
+        // It is only moved forward when it fires, so a packet costs no change of the runtime's timers.
+        let mut timer = std::pin::pin!(tokio::time::sleep(Duration::MAX));
+        self.wire.release();
+        loop {
+            let (packets, has_more_to_send) = self.round().await?;
+            let has_input = self.wire.settle().await;
+            let paused_until = self.paused_until();
+            let has_more_to_send = has_more_to_send && !self.wire.is_backlogged();
+            if packets >= YIELD_AFTER_PACKETS || has_more_to_send {
+                tokio::task::yield_now().await;
+            }
+            let wake_at = self.deadline().map(|(at, _)| at).into_iter().chain(paused_until).min();
+            if let Some(at) = wake_at.filter(|at| *at < timer.deadline() || timer.is_elapsed()) {
+                timer.as_mut().reset(at);
+            }
+            // All arms only wait. The socket comes first, so that what has arrived counts before a take-over or a deadline.
+            tokio::select! {
+                biased;
+                exchanged = self.wire.exchange(!has_input) => exchanged?,
+                () = self.attachment.client.mailbox.changed.notified() => {}
+                () = std::future::ready(()), if has_more_to_send || (has_input && paused_until.is_none()) => {}
+                () = &mut timer, if wake_at.is_some() => {}
+            }
+            if let Some((_, reason)) = self.deadline().filter(|(at, reason)| {
+                *at <= Instant::now() && (*reason == Reason::SlowConsumer || !self.wire.has_packet())
+            }) {
+                return Err(reason);
+            }
+        }
+    }
+
+    /// Returns how many packets have arrived, and whether messages are left that could be sent.
+    async fn round(&mut self) -> Result<(usize, bool), Reason> {
+        // What came before a DISCONNECT or a bad packet is still published and committed.
+        let received = self.receive().await;
+        let published = self.publish().await;
+        let signals = self.attachment.client.mailbox.take_signals();
+        self.has_queued |= signals.has_queued;
+        let packets = received.and_then(|packets| published.and(signals.close.map_or(Ok(packets), Err)));
+        // Retained messages are read only when the new subscription is routed.
+        let outcome = packets.and_then(|packets| Ok((packets, self.needs_sync || self.send_messages()?)));
+        self.commit().await?;
+        if matches!(outcome, Ok((1.., _))) {
+            self.heard_at = Instant::now();
+        }
+        if signals.is_unclaimed && outcome.is_ok() {
+            Box::pin(self.attachment.reassert()).await?;
+        }
+        outcome
+    }
+
+    async fn receive(&mut self) -> Result<usize, Reason> {
+        let mut packets = 0;
+        while packets < ROUND_PACKETS_MAX
+            && self.paused_until().is_none()
+            && let Some(packet) = self.wire.receive()?
+        {
+            packets += 1;
+            // Packets take effect in their order.
+            match &packet {
+                Incoming::Publish { .. } if self.needs_sync => self.commit().await?,
+                Incoming::Publish { id, message, .. } if !self.inbound.is_duplicate(*id, message) => {}
+                Incoming::Ack { kind, .. } if *kind != Ack::Pubrel => {}
+                _ => self.publish().await?,
+            }
+            let is_stored_unsubscribe =
+                matches!(packet, Incoming::Unsubscribe { .. }) && self.attachment.durable.is_some();
+            if matches!(packet, Incoming::Subscribe { .. }) || is_stored_unsubscribe {
+                self.needs_sync |= self.attachment.broker.status.can_write().await?;
+            }
+            self.handle(packet)?;
+        }
+        Ok(packets)
+    }
+
+    fn handle(&mut self, packet: Incoming) -> Result<(), Reason> {
+        let Self { attachment, wire, inbound, outbound, subscriptions, writes, .. } = self;
+        match packet {
+            Incoming::Connect(_) => Err(Reason::ProtocolError),
+            Incoming::Publish { id, alias, message } => {
+                self.rate.iter_mut().for_each(|rate| rate.count(Instant::now()));
+                inbound.push(attachment, wire, id, alias, message)
+            }
+            Incoming::Ack { kind: Ack::Pubrel, id, .. } => {
+                wire.send(&inbound.release(id, attachment.durable, writes))
+            }
+            Incoming::Ack { kind, id, is_failure } => outbound
+                .acknowledge(kind, id, is_failure, writes)?
+                .map_or(Ok(()), |pubrel| wire.send(&pubrel)),
+            Incoming::Subscribe { id, requests } => {
+                let codes: Vec<_> = requests
+                    .iter()
+                    .map(|request| subscriptions.add(attachment, request, self.needs_sync, writes))
+                    .collect();
+                wire.send(&Outgoing::SubAck { id, codes: &codes })
+            }
+            Incoming::Unsubscribe { id, filters } => {
+                let codes: Vec<_> =
+                    filters.iter().map(|filter| subscriptions.remove(attachment, filter, writes)).collect();
+                wire.send(&Outgoing::UnsubAck { id, codes: &codes })
+            }
+            Incoming::Ping => wire.send(&Outgoing::Pong),
+            Incoming::Disconnect { with_will, session_expiry_s } => {
+                let (session, expiry_s_max) =
+                    (&mut attachment.session, attachment.broker.config.limits.session_expiry_s_max);
+                match session_expiry_s.map(|seconds| seconds.min(expiry_s_max)) {
+                    Some(1..) if session.expiry_s == 0 => return Err(Reason::ProtocolError),
+                    expiry_s => session.expiry_s = expiry_s.unwrap_or(session.expiry_s),
+                }
+                session.will.take_if(|_| !with_will);
+                Err(Reason::Normal)
+            }
+        }
+    }
+
+    async fn publish(&mut self) -> Result<(), Reason> {
+        self.inbound.flush(self.attachment, self.wire, &mut self.writes).await
+    }
+
+    /// Sends what was in flight, then retained, queued and live messages. Returns whether it has stopped early.
+    fn send_messages(&mut self) -> Result<bool, Reason> {
+        self.outbound.resend(self.attachment, self.wire, &mut self.writes)?;
+        let may_dequeue = self.may_dequeue();
+        if let Some(session) = self.attachment.durable.filter(|_| may_dequeue) {
+            self.send_queued(session)?;
+        }
+        for _ in 0..ROUND_PACKETS_MAX {
+            let has_room = self.outbound.room() > 0;
+            let delivery = match self.subscriptions.is_replaying() {
+                _ if self.wire.is_backlogged() => break,
+                true if has_room => self.subscriptions.replay_step(self.attachment)?,
+                true => return Ok(false),
+                false => match self.attachment.client.mailbox.pop(has_room) {
+                    None => return Ok(self.may_dequeue()),
+                    delivery => delivery,
+                },
+            };
+            if let Some(delivery) = delivery {
+                self.outbound.send(self.attachment, self.wire, &delivery, &mut self.writes);
+            }
+        }
+        Ok(true)
+    }
+
+    fn may_dequeue(&self) -> bool {
+        self.attachment.durable.is_some()
+            && self.has_queued
+            && self.outbound.room() > 0
+            && !self.subscriptions.is_replaying()
+            && !self.wire.is_backlogged()
+            && self.attachment.broker.status.quorum() == Quorum::Present
+    }
+
+    /// Moves messages from the queue to the packets in flight.
+    fn send_queued(&mut self, session: u64) -> Result<(), Reason> {
+        let rows = messages::queued(
+            &self.attachment.broker.node,
+            session,
+            self.outbound.room().min(ROUND_PACKETS_MAX),
+        )?;
+        self.has_queued = !rows.is_empty();
+        for row in rows {
+            if let Some(delivery) = from_field(&row.delivery) {
+                self.outbound.send(self.attachment, self.wire, &delivery, &mut self.writes);
+            }
+            self.writes.push(Write::Dequeue((session, row.index, row.serial)));
+            if self.wire.is_backlogged() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self) -> Result<(), Reason> {
+        let Attachment { broker, durable, ref channel, .. } = *self.attachment;
+        let (writes, needs_sync) = (std::mem::take(&mut self.writes), std::mem::take(&mut self.needs_sync));
+        let mut committed = broker.commit(durable.and(Some(channel)), &writes).await;
+        if needs_sync && committed.is_ok() {
+            committed = broker.route_writer.sync().await;
+        }
+        committed.map(|()| self.wire.release()).inspect_err(|_| self.wire.discard())
+    }
+
+    fn paused_until(&self) -> Option<Instant> {
+        self.rate.as_ref()?.blocked_until(Instant::now())
+    }
+
+    fn deadline(&self) -> Option<(Instant, Reason)> {
+        let timeout = Duration::from_millis(self.attachment.broker.config.limits.packet_timeout_ms.into());
+        let deadlines = [
+            self.silence_max.map(|silence| (self.heard_at + silence, Reason::KeepAlive)),
+            self.wire.reading_since.map(|since| (since + timeout, Reason::Timeout)),
+            self.wire.writing_since.map(|since| (since + timeout, Reason::SlowConsumer)),
+        ];
+        deadlines.into_iter().flatten().min_by_key(|(at, _)| *at)
+    }
+}
+
+impl Drop for Connection<'_, '_> {
+    fn drop(&mut self) {
+        self.subscriptions.end(self.attachment);
+    }
+}

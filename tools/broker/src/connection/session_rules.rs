@@ -1,0 +1,84 @@
+//! What a connect and the passing of time do to a stored session. These run inside transactions, so the one that takes a
+//! will out of a session is the only one that publishes it.
+
+use crate::clock;
+use crate::mqtt::message::{Will, from_field};
+use crate::mqtt::packet::NEVER;
+use crate::store::tables::Session;
+
+/// For a session without a connection: starts its clock, takes its will when that is due, and ends it when it has expired.
+pub(crate) fn advance(slot: &mut Option<Session>, now_ms: u64) -> Option<Will> {
+    let session = slot.as_mut()?;
+    let since_ms = *session.offline_since_ms.get_or_insert(now_ms);
+    let has_passed =
+        |seconds| seconds == 0 || (seconds != NEVER && clock::after(since_ms, seconds) <= now_ms);
+    let has_expired = has_passed(session.expiry_s);
+    let will = session
+        .will
+        .as_deref()
+        .and_then(from_field::<Will>)
+        .filter(|will| has_expired || has_passed(will.delay_s));
+    session.will.take_if(|_| will.is_some());
+    slot.take_if(|_| has_expired);
+    will
+}
+
+/// Returns the id of the session if it is resumed, and the will of the connection before if that is due.
+/// Another user does not resume a session: that would give it the first one's messages.
+pub(super) fn open(
+    slot: &mut Option<Session>,
+    new: &Session,
+    clean_start: bool,
+    now_ms: u64,
+) -> (Option<u64>, Option<Will>) {
+    if let Some(old) = slot.as_mut().filter(|old| clean_start || old.user != new.user) {
+        old.expiry_s = 0;
+    }
+    let will = advance(slot, now_ms);
+    let resumed = slot.as_ref().map(|old| old.id);
+    *slot = (resumed.is_some() || needs_record(new))
+        .then(|| Session { id: resumed.unwrap_or(new.id), ..new.clone() });
+    (resumed, will)
+}
+
+pub(super) fn needs_record(session: &Session) -> bool {
+    session.expiry_s > 0 || session.will.is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mqtt::message::{Message, to_field};
+
+    fn offline(expiry_s: u32, delay_s: u32) -> Option<Session> {
+        let will = Some(to_field(&Will { message: Message::default(), delay_s, expiry_s: None }));
+        Some(Session { id: 1, expiry_s, will, offline_since_ms: Some(0), ..Session::default() })
+    }
+
+    #[test]
+    fn a_will_is_due_once_after_its_delay_or_at_the_end_of_its_session() {
+        for (expiry_s, delay_s) in [(5, 2), (2, 5), (NEVER, 2)] {
+            let mut slot = offline(expiry_s, delay_s);
+            assert_eq!(
+                [1_999, 2_000, 2_001].map(|now| advance(&mut slot, now).is_some()),
+                [false, true, false]
+            );
+            assert_eq!(slot.is_some(), expiry_s > 2);
+        }
+    }
+
+    #[test]
+    fn only_the_same_user_resumes_a_session_and_only_that_cancels_its_will() {
+        let open = |user: Option<&str>, clean_start, now_ms| {
+            let new = Session { id: 2, user: user.map(str::to_owned), ..Session::default() };
+            let (resumed, will) = open(&mut offline(5, 2), &new, clean_start, now_ms);
+            (resumed, will.is_some())
+        };
+        assert_eq!(open(None, false, 1_999), (Some(1), false));
+        assert_eq!(open(None, false, 4_999), (Some(1), true));
+        assert_eq!(
+            [open(None, false, 5_000), open(None, true, 0), open(Some("eve"), false, 0)],
+            [(None, true); 3]
+        );
+    }
+}

@@ -1,0 +1,140 @@
+//! The subscriptions of one client, and the retained messages that it has yet to get for them.
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+
+use super::attachment::Attachment;
+use crate::access::acl::Action;
+use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
+use crate::mqtt::packet::{SendRetained, SubscribeRequest};
+use crate::mqtt::topic::{self, Filter};
+use crate::reason::Reason;
+use crate::store::messages::{self, Write};
+use crate::store::tables::Subscription;
+
+const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
+
+pub(super) struct Subscriptions {
+    filters: HashSet<Filter>,
+    /// One for each filter at most.
+    replays: VecDeque<Replay>,
+}
+
+/// A position among the retained messages. They are read as the client takes them, so their number needs no limit.
+struct Replay {
+    filter: Filter,
+    options: Options,
+    from: String,
+    to: String,
+}
+
+impl Subscriptions {
+    pub(super) fn new(stored: Vec<Subscription>) -> Self {
+        let filters =
+            stored.into_iter().map(|Subscription { pattern, group, .. }| Filter { pattern, group }).collect();
+        Self { filters, replays: VecDeque::new() }
+    }
+
+    /// Returns the code for the SUBACK.
+    pub(super) fn add(
+        &mut self,
+        of: &Attachment<'_>,
+        request: &SubscribeRequest,
+        can_write: bool,
+        writes: &mut Vec<Write>,
+    ) -> u8 {
+        let (filter, options) = match self.check(of, &request.filter, can_write) {
+            Ok(filter) => (filter, request.options),
+            Err(reason) => {
+                of.broker.counters.subscribes_refused.add(reason, 1);
+                return reason.code();
+            }
+        };
+        if let Some(session) = of.durable {
+            let (Filter { pattern, group }, client) = (filter.clone(), of.channel.client.clone());
+            writes.push(Write::Subscribe(Subscription {
+                pattern,
+                session,
+                group,
+                client,
+                options: to_field(&options),
+            }));
+        } else {
+            of.broker.route_writer.change(|subscribers| subscribers.insert(&filter, &of.client, options));
+        }
+        let is_new = self.filters.insert(filter.clone());
+        let wants_retained = request.send_retained == SendRetained::Always
+            || (request.send_retained == SendRetained::IfNew && is_new);
+        if wants_retained && filter.group.is_none() {
+            if !is_new {
+                self.replays.retain(|replay| replay.filter != filter);
+            }
+            let (from, to) = topic::span(&filter.pattern);
+            self.replays.push_back(Replay { filter, options, from, to });
+        }
+        options.qos
+    }
+
+    fn check(&self, of: &Attachment<'_>, text: &str, can_write: bool) -> Result<Filter, Reason> {
+        let limits = &of.broker.config.limits;
+        match Filter::parse(text).filter(|_| topic::is_within_limits(text, limits.topic_bytes_max.into())) {
+            None => Err(Reason::FilterInvalid),
+            Some(filter) if !of.broker.allows(&of.client, Action::Subscribe, &filter.pattern) => {
+                Err(Reason::NotAuthorized)
+            }
+            Some(filter)
+                if self.filters.len() >= limits.subscriptions_max as usize
+                    && !self.filters.contains(&filter) =>
+            {
+                Err(Reason::SubscriptionLimit)
+            }
+            Some(filter) if !can_write && (of.durable.is_some() || filter.group.is_some()) => {
+                Err(Reason::Unavailable)
+            }
+            Some(filter) => Ok(filter),
+        }
+    }
+
+    /// Returns the code for the UNSUBACK.
+    pub(super) fn remove(&mut self, of: &Attachment<'_>, text: &str, writes: &mut Vec<Write>) -> u8 {
+        let Some(filter) = Filter::parse(text) else { return Reason::FilterInvalid.code() };
+        if !self.filters.remove(&filter) {
+            return NO_SUBSCRIPTION_EXISTED;
+        }
+        self.replays.retain(|replay| replay.filter != filter);
+        match of.durable {
+            Some(session) => writes.push(Write::Unsubscribe((filter.pattern, session, filter.group))),
+            None => of.broker.route_writer.change(|subscribers| subscribers.remove(&filter, &of.client)),
+        }
+        0
+    }
+
+    /// Removes those that end with the connection.
+    pub(super) fn end(&self, of: &Attachment<'_>) {
+        for filter in self.filters.iter().filter(|_| of.durable.is_none()) {
+            of.broker.route_writer.change(|subscribers| subscribers.remove(filter, &of.client));
+        }
+    }
+
+    pub(super) fn is_replaying(&self) -> bool {
+        !self.replays.is_empty()
+    }
+
+    /// Looks at one retained message, and returns it if it matches.
+    pub(super) fn replay_step(&mut self, of: &Attachment<'_>) -> Result<Option<Delivery>, Reason> {
+        let Some(replay) = self.replays.front_mut() else { return Ok(None) };
+        let Some(row) = messages::first_retained(&of.broker.node, &replay.from, &replay.to)? else {
+            self.replays.pop_front();
+            self.replays.shrink_to(2 * self.replays.len());
+            return Ok(None);
+        };
+        let message = topic::covers(&replay.filter.pattern, &row.topic)
+            .then(|| from_field::<Message>(&row.message))
+            .flatten();
+        replay.from = row.topic + "\0";
+        Ok(message.and_then(|message| {
+            let terms = Terms { retain: true, ..replay.options.terms(&message, &of.client.id)? };
+            Some(Delivery { message: Arc::new(message), terms })
+        }))
+    }
+}

@@ -1,0 +1,171 @@
+//! A connection from its first byte to its end.
+
+use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+
+use super::attachment::Attachment;
+use super::round::Connection;
+use super::wire::{Stream, Wire};
+use crate::access::acl::Action;
+use crate::broker::Broker;
+use crate::clients::client::Client;
+use crate::clock;
+use crate::mqtt::message::to_field;
+use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
+use crate::mqtt::topic;
+use crate::reason::Reason;
+use crate::store::tables::Session;
+
+/// A connection as a listener hands it over.
+pub(crate) struct Arrival {
+    pub(crate) stream: Box<dyn Stream>,
+    pub(crate) address: SocketAddr,
+    /// The common name of a verified client certificate.
+    pub(crate) certified_user: Option<String>,
+    /// The limit of the listener that it exceeds.
+    pub(crate) refusal: Option<Reason>,
+}
+
+/// The beginning and the end are boxed, so that an idle connection does not carry their state.
+pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
+    let Arrival { stream, address, certified_user, refusal } = arrival;
+    let mut wire = Wire::new(stream, broker.config.limits.packet_bytes_max, &broker.counters);
+    let (mut attachment, mut is_accepted) = (None, false);
+    let connection = async {
+        let mut connect = Box::pin(read_connect(broker, &mut wire)).await?;
+        refusal.or(broker.status.suspension()).map_or(Ok(()), Err)?;
+        let admitted =
+            Box::pin(admit(broker, &mut connect, wire.encoder.version, address, certified_user)).await?;
+        let mut connection = Box::pin(accept(attachment.insert(admitted), &mut wire, connect)).await?;
+        is_accepted = true;
+        broker.counters.connects.add(1);
+        connection.run().await
+    };
+    // After a panic the client id is released, and the will published, as after any other end.
+    let Err(reason) = AssertUnwindSafe(connection).catch_unwind().await.unwrap_or(Err(Reason::Internal));
+    let client = attachment.as_ref().map(|attachment| &*attachment.client.id);
+    tracing::debug!(client, %address, reason = reason.name(), is_accepted, "a connection has ended");
+    Box::pin(finish(broker, wire, attachment, reason, is_accepted)).await;
+}
+
+async fn read_connect(broker: &Broker, wire: &mut Wire<'_>) -> Result<Box<Connect>, Reason> {
+    let first = async {
+        loop {
+            match wire.receive()? {
+                Some(Incoming::Connect(connect)) => return Ok(connect),
+                Some(_) => return Err(Reason::ProtocolError),
+                None => wire.exchange(true).await?,
+            }
+        }
+    };
+    let connect =
+        tokio::time::timeout(connect_timeout(broker), first).await.map_err(|_| Reason::Timeout)??;
+    wire.encoder.packet_bytes_max = connect.packet_bytes_max.map_or(usize::MAX, |bytes| bytes as usize);
+    wire.encoder.aliases_max = connect.topic_aliases_max.min(broker.config.limits.topic_aliases_max);
+    Ok(connect)
+}
+
+/// Checks who the client is. Until it has passed, it affects no other connection.
+async fn admit<'a>(
+    broker: &'a Broker,
+    connect: &mut Connect,
+    version: Version,
+    address: SocketAddr,
+    certified_user: Option<String>,
+) -> Result<Attachment<'a>, Reason> {
+    let (limits, connection) = (&broker.config.limits, rand::random());
+    if connect.client.len() > limits.client_id_bytes_max.into() {
+        return Err(Reason::ClientIdInvalid);
+    }
+    let id =
+        if connect.client.is_empty() { format!("auto{connection:016x}") } else { connect.client.clone() };
+    let (mailbox, ended) = Default::default();
+    let user = certified_user.clone().or_else(|| connect.user.clone());
+    let mut client = Client {
+        id: id.as_str().into(),
+        connection,
+        user,
+        address,
+        version,
+        connected_at_ms: clock::unix_ms(),
+        mailbox,
+        ended,
+    };
+    // This comes first, so that a banned client costs no hash.
+    if broker.is_banned(&client)? {
+        return Err(Reason::Banned);
+    }
+    if certified_user.is_none() {
+        client.user = broker.passwords.authenticate(&broker.node, connect, connect_timeout(broker)).await?;
+    }
+    if let Some(will) = &mut connect.will {
+        will.message.publisher = Arc::clone(&client.id);
+        if !topic::is_within_limits(&will.message.topic, limits.topic_bytes_max.into()) {
+            return Err(Reason::TopicInvalid);
+        }
+        if !broker.allows(&client, Action::Publish, &will.message.topic) {
+            return Err(Reason::NotAuthorized);
+        }
+    }
+    let session = Session {
+        client: id,
+        id: connection,
+        user: client.user.clone(),
+        expiry_s: connect.session_expiry_s.min(limits.session_expiry_s_max),
+        will: connect.will.as_ref().map(to_field),
+        offline_since_ms: None,
+    };
+    Ok(Attachment::new(broker, Arc::new(client), session))
+}
+
+async fn accept<'c, 'a>(
+    attachment: &'c mut Attachment<'a>,
+    wire: &'c mut Wire<'a>,
+    connect: Box<Connect>,
+) -> Result<Connection<'c, 'a>, Reason> {
+    let limits = &attachment.broker.config.limits;
+    let is_exceeded =
+        |most: &u16| wire.encoder.version == Version::V5 && !(1..=*most).contains(&connect.keep_alive_s);
+    let keep_alive_s = limits.keep_alive_s_max.filter(is_exceeded);
+    let session_present = attachment.open(connect.clean_start).await?;
+    wire.send(&Outgoing::Accept(Accept {
+        session_present,
+        assigned_client: connect.client.is_empty().then_some(&attachment.client.id),
+        keep_alive_s,
+        session_expiry_s: Some(attachment.session.expiry_s)
+            .filter(|granted| *granted != connect.session_expiry_s),
+        receive_maximum: limits.receive_maximum,
+        packet_bytes_max: limits.packet_bytes_max,
+        topic_aliases_max: limits.topic_aliases_max,
+        epoch: attachment.epoch,
+    }))?;
+    let window = limits.in_flight_max.min(connect.receive_maximum.unwrap_or(u16::MAX));
+    Connection::restore(attachment, wire, window, keep_alive_s.unwrap_or(connect.keep_alive_s))
+}
+
+async fn finish(
+    broker: &Broker,
+    wire: Wire<'_>,
+    attachment: Option<Attachment<'_>>,
+    reason: Reason,
+    is_accepted: bool,
+) {
+    let reference = broker.server_reference(reason);
+    let server_reference = reference.as_deref();
+    let (counter, last) = match is_accepted {
+        true => (&broker.counters.disconnects, Outgoing::Disconnect { reason, server_reference }),
+        false => (&broker.counters.connects_refused, Outgoing::Refuse { reason, server_reference }),
+    };
+    counter.add(reason, 1);
+    let last = (!matches!(reason, Reason::Normal | Reason::ConnectionLost)).then_some(last);
+    let release = futures::future::OptionFuture::from(attachment.as_ref().map(Attachment::close));
+    futures::future::join(wire.close(last), release).await;
+}
+
+fn connect_timeout(broker: &Broker) -> Duration {
+    Duration::from_millis(broker.config.limits.connect_timeout_ms.into())
+}

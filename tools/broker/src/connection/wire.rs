@@ -1,0 +1,205 @@
+//! The byte stream of a client as packets. An idle connection holds no buffer.
+
+use std::future::poll_fn;
+use std::mem::MaybeUninit;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::time::Instant;
+
+use crate::metrics::Counters;
+use crate::mqtt::decode::Frame;
+use crate::mqtt::encode::Encoder;
+use crate::mqtt::packet::{Incoming, Outgoing, Version};
+use crate::reason::Reason;
+
+const READ_BYTES: usize = 16 << 10;
+/// With so much unwritten, no further message is taken for the client.
+const BACKLOG_BYTES: usize = 64 << 10;
+/// How long a closing connection waits for its client to read the last packet.
+const LINGER: Duration = Duration::from_secs(2);
+
+/// TCP, TLS or WebSocket.
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
+
+pub(super) struct Wire<'a> {
+    stream: Box<dyn Stream>,
+    pub(super) encoder: Encoder,
+    counters: &'a Counters,
+    packet_bytes_max: u32,
+    has_version: bool,
+    input: Vec<u8>,
+    parsed: usize,
+    /// `written <= released <= output.len()`; what follows `released` waits for a commit.
+    output: Vec<u8>,
+    written: usize,
+    released: usize,
+    /// Since when a packet has been incomplete.
+    pub(super) reading_since: Option<Instant>,
+    /// Since when the client has read nothing.
+    pub(super) writing_since: Option<Instant>,
+}
+
+impl<'a> Wire<'a> {
+    pub(super) fn new(stream: Box<dyn Stream>, packet_bytes_max: u32, counters: &'a Counters) -> Self {
+        Self {
+            stream,
+            counters,
+            packet_bytes_max,
+            encoder: Encoder::new(Version::V3),
+            has_version: false,
+            input: Vec::new(),
+            parsed: 0,
+            output: Vec::new(),
+            written: 0,
+            released: 0,
+            reading_since: None,
+            writing_since: None,
+        }
+    }
+
+    /// The next packet among the bytes that have been read.
+    pub(super) fn receive(&mut self) -> Result<Option<Incoming>, Reason> {
+        let unparsed = self.input.get(self.parsed..).unwrap_or_default();
+        let Some(frame) = Frame::first(unparsed, self.packet_bytes_max)? else {
+            return Ok(None);
+        };
+        if !std::mem::replace(&mut self.has_version, true) {
+            self.encoder.version = frame.version()?;
+        }
+        self.parsed += frame.bytes;
+        self.reading_since = None;
+        frame.decode(self.encoder.version).map(Some)
+    }
+
+    /// Frees what has been parsed, and starts the clock of an incomplete packet.
+    fn compact(&mut self) {
+        if self.parsed > 0 {
+            self.input = self.input.split_off(std::mem::take(&mut self.parsed));
+        }
+        if !self.input.is_empty() {
+            self.reading_since.get_or_insert_with(Instant::now);
+        }
+    }
+
+    /// Ends a round: writes what the socket takes without waiting. Returns whether a packet is left to receive.
+    pub(super) async fn settle(&mut self) -> bool {
+        poll_fn(|context| {
+            self.write(context);
+            Poll::Ready(())
+        })
+        .await;
+        let has_packet = self.has_packet();
+        if !has_packet {
+            self.compact();
+        }
+        has_packet
+    }
+
+    /// The packet is held back until [`Wire::release`].
+    pub(super) fn send(&mut self, packet: &Outgoing<'_>) -> Result<(), Reason> {
+        let bytes = self.encoder.encode(packet)?;
+        if self.output.is_empty() {
+            self.output = bytes
+        } else {
+            self.output.extend_from_slice(&bytes)
+        }
+        Ok(())
+    }
+
+    pub(super) fn release(&mut self) {
+        self.released = self.output.len();
+    }
+
+    pub(super) fn discard(&mut self) {
+        self.output.truncate(self.released);
+    }
+
+    /// Whether [`Wire::receive`] would return a packet or an error.
+    pub(super) fn has_packet(&self) -> bool {
+        !matches!(
+            Frame::first(self.input.get(self.parsed..).unwrap_or_default(), self.packet_bytes_max),
+            Ok(None)
+        )
+    }
+
+    pub(super) fn is_backlogged(&self) -> bool {
+        self.output.len() >= BACKLOG_BYTES
+    }
+
+    /// Writes, and returns when bytes have arrived or a backlog is gone. Cancel-safe.
+    pub(super) async fn exchange(&mut self, wants_input: bool) -> Result<(), Reason> {
+        poll_fn(|context| {
+            let was_backlogged = self.is_backlogged();
+            self.write(context);
+            // Messages alone never fill this much, so a client that writes before it reads is not blocked.
+            let has_room = self.output.len() < 2 * BACKLOG_BYTES + self.packet_bytes_max as usize;
+            match if wants_input && has_room { self.poll_read(context) } else { Poll::Pending } {
+                Poll::Pending if was_backlogged && !self.is_backlogged() => Poll::Ready(Ok(())),
+                read => read,
+            }
+        })
+        .await
+    }
+
+    /// Drops what was not released, and sends a last packet. It then reads on: closing with unread input resets the
+    /// connection, and the client might lose that packet.
+    pub(super) async fn close(mut self, last: Option<Outgoing<'_>>) {
+        self.discard();
+        let _ = last.map(|packet| self.send(&packet));
+        self.release();
+        let linger = async {
+            poll_fn(|context| self.poll_flush(context)).await?;
+            self.stream.shutdown().await?;
+            while poll_fn(|context| self.poll_read(context)).await.is_ok() {
+                self.input.clear();
+            }
+            std::io::Result::Ok(())
+        };
+        let _ = tokio::time::timeout(LINGER, linger).await;
+    }
+
+    /// An error only drops the output. The packets that the client has sent before are still read, and then its end.
+    fn write(&mut self, context: &mut Context<'_>) {
+        if self.released == 0 {
+            return;
+        }
+        if self.poll_flush(context).is_pending() {
+            self.writing_since.get_or_insert_with(Instant::now);
+            return;
+        }
+        self.output = self.output.split_off(self.released);
+        (self.written, self.released, self.writing_since) = (0, 0, None);
+    }
+
+    fn poll_flush(&mut self, context: &mut Context<'_>) -> Poll<std::io::Result<()>> {
+        while let Some(unwritten @ [_, ..]) = self.output.get(self.written..self.released) {
+            let bytes = ready!(Pin::new(&mut self.stream).poll_write(context, unwritten))?;
+            if bytes == 0 {
+                return Poll::Ready(Err(std::io::ErrorKind::WriteZero.into()));
+            }
+            self.counters.bytes_sent.add(bytes);
+            self.written += bytes;
+            self.writing_since = None;
+        }
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Reason>> {
+        let mut space = [MaybeUninit::uninit(); READ_BYTES];
+        let mut buffer = ReadBuf::uninit(&mut space);
+        let read = ready!(Pin::new(&mut self.stream).poll_read(context, &mut buffer));
+        self.input.extend_from_slice(buffer.filled());
+        self.counters.bytes_received.add(buffer.filled().len());
+        Poll::Ready(match read.map_err(|error| error.kind()) {
+            Ok(()) if !buffer.filled().is_empty() => Ok(()),
+            Err(std::io::ErrorKind::InvalidData) => Err(Reason::MalformedPacket),
+            Err(std::io::ErrorKind::FileTooLarge) => Err(Reason::PacketTooLarge),
+            _ => Err(Reason::ConnectionLost),
+        })
+    }
+}

@@ -1,0 +1,23 @@
+//! A clustered MQTT broker whose shared state lives in Tabularaft. Begin with the folder `store`.
+
+#![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
+
+mod access;
+mod broker;
+mod chunks;
+mod clients;
+mod clock;
+mod command;
+mod config;
+mod connection;
+mod listener;
+mod metrics;
+mod mqtt;
+mod publish;
+mod reason;
+mod routing;
+mod server;
+mod status;
+mod store;
+
+pub use command::main;

@@ -1,0 +1,141 @@
+//! Accepts the connections of one port.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tokio_rustls::TlsAcceptor;
+
+use super::{tls, websocket};
+use crate::access::rate::RateLimit;
+use crate::broker::Broker;
+use crate::config::ListenerSettings;
+use crate::connection::wire::Stream;
+use crate::connection::{self, Arrival};
+use crate::reason::Reason;
+
+/// The file descriptors that clients leave to the store and to the other nodes.
+const DESCRIPTORS_RESERVED: u64 = 512;
+/// So many connections over a limit get a CONNACK that says so. Further ones are only closed.
+const REFUSALS_MAX: usize = 64;
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+pub(crate) struct Listener {
+    pub(crate) address: SocketAddr,
+    pub(crate) connections_max: usize,
+    settings: ListenerSettings,
+    tls: Option<TlsAcceptor>,
+    slots: Arc<Semaphore>,
+}
+
+/// Binds the ports without listening, so that a port in use is reported before the store starts.
+pub(crate) fn bind_all(all: &[ListenerSettings]) -> Result<Vec<(Arc<Listener>, TcpSocket)>, String> {
+    let share = descriptors_max().saturating_sub(DESCRIPTORS_RESERVED) as usize / all.len();
+    let share = share.saturating_sub(REFUSALS_MAX).max(1);
+    let bind_one = |settings: &ListenerSettings| {
+        let (socket, address) = bind(settings.address).map_err(|error| {
+            format!("cannot listen on {}: {error}; change the listener's address", settings.address)
+        })?;
+        let connections_max = settings.connections_max.map_or(share, |most| most.get() as usize);
+        if connections_max > share {
+            tracing::warn!(%address, connections_max, share, "clients may use up the file descriptors; raise `ulimit -n`");
+        }
+        let (tls, slots) = (
+            settings.tls.as_ref().map(tls::acceptor).transpose()?,
+            Arc::new(Semaphore::new(connections_max)),
+        );
+        Ok((Arc::new(Listener { address, connections_max, settings: settings.clone(), tls, slots }), socket))
+    };
+    all.iter().map(bind_one).collect()
+}
+
+fn bind(address: SocketAddr) -> std::io::Result<(TcpSocket, SocketAddr)> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.local_addr().map(|address| (socket, address))
+}
+
+/// Raises the soft limit as far as the system allows.
+fn descriptors_max() -> u64 {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    getrlimit(Resource::Nofile).current.unwrap_or(1 << 20)
+}
+
+impl Listener {
+    pub(crate) fn url(&self) -> String {
+        let protocol = if self.settings.websocket { "ws" } else { "mqtt" };
+        format!("{protocol}{}://{}", if self.tls.is_some() { "s" } else { "" }, self.address)
+    }
+
+    pub(crate) fn connections(&self) -> usize {
+        self.connections_max - self.slots.available_permits()
+    }
+
+    pub(crate) async fn run(self: Arc<Self>, socket: TcpListener, broker: Arc<Broker>) {
+        let mut rate = self.settings.connects_per_second_max.map(RateLimit::new);
+        let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
+        loop {
+            let accepted = socket
+                .accept()
+                .await
+                .inspect_err(|error| tracing::warn!(%error, "a connection cannot be accepted"));
+            let Ok((stream, address)) = accepted else {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let (slot, refusal) = match self.admit(rate.as_mut()) {
+                Ok(slot) => (Some(slot), None),
+                Err(reason) => (Arc::clone(&refusals).try_acquire_owned().ok(), Some(reason)),
+            };
+            if let (None, Some(reason)) = (&slot, refusal) {
+                broker.counters.connects_refused.add(reason, 1);
+                continue;
+            }
+            let (listener, broker) = (Arc::clone(&self), Arc::clone(&broker));
+            tokio::spawn(async move {
+                let timeout = Duration::from_millis(broker.config.limits.connect_timeout_ms.into());
+                let opened =
+                    Box::pin(tokio::time::timeout(timeout, listener.handshake(stream, &broker))).await;
+                match opened.unwrap_or(Err(Reason::Timeout)) {
+                    Ok((stream, certified_user)) => {
+                        connection::serve(&broker, Arrival { stream, address, certified_user, refusal }).await
+                    }
+                    Err(reason) => broker.counters.connects_refused.add(reason, 1),
+                }
+                drop(slot);
+            });
+        }
+    }
+
+    fn admit(&self, rate: Option<&mut RateLimit>) -> Result<tokio::sync::OwnedSemaphorePermit, Reason> {
+        let slot = Arc::clone(&self.slots).try_acquire_owned().map_err(|_| Reason::ConnectionLimit)?;
+        match (rate, Instant::now()) {
+            (Some(rate), now) if rate.blocked_until(now).is_some() => return Err(Reason::ConnectionRate),
+            (Some(rate), now) => rate.count(now),
+            (None, _) => {}
+        }
+        Ok(slot)
+    }
+
+    async fn handshake(
+        &self,
+        stream: TcpStream,
+        broker: &Broker,
+    ) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
+        stream.set_nodelay(true).map_err(|_| Reason::ConnectionLost)?;
+        let (mut stream, user) = match &self.tls {
+            Some(acceptor) => tls::accept(acceptor, stream).await?,
+            None => (Box::new(stream) as Box<dyn Stream>, None),
+        };
+        if self.settings.websocket {
+            stream = websocket::accept(stream, broker.config.limits.packet_bytes_max as usize).await?;
+        }
+        Ok((stream, user))
+    }
+}

@@ -1,0 +1,7 @@
+//! The ports for clients: TCP, TLS and WebSocket, with their limits.
+
+mod accept;
+mod tls;
+mod websocket;
+
+pub(crate) use accept::{Listener, bind_all};

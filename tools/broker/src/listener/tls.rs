@@ -1,0 +1,96 @@
+//! TLS for a listener, and the user that a client certificate names.
+
+use std::fmt::Display;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::{self, RootCertStore, ServerConfig};
+use x509_cert::Certificate;
+use x509_cert::der::Decode;
+
+use crate::config::TlsSettings;
+use crate::connection::wire::Stream;
+use crate::reason::Reason;
+
+pub(super) fn acceptor(settings: &TlsSettings) -> Result<TlsAcceptor, String> {
+    let TlsSettings { certificate_file, key_file, client_ca_file, require_client_certificate } = settings;
+    let chain = certificates(certificate_file)?;
+    chain.iter().take(1).try_for_each(check_expiry).map_err(in_file(certificate_file))?;
+    let key = PrivateKeyDer::from_pem_file(key_file)
+        .map_err(|error| format!("it has no private key as PEM: {error}"))
+        .map_err(in_file(key_file))?;
+    #[allow(deprecated, reason = "ring has no post-quantum algorithms, but the store links it already")]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let verifier = match client_ca_file {
+        Some(file) => {
+            let mut roots = RootCertStore::empty();
+            certificates(file)?.into_iter().try_for_each(|root| roots.add(root)).map_err(in_file(file))?;
+            let verifier =
+                WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
+            let verifier =
+                if *require_client_certificate { verifier } else { verifier.allow_unauthenticated() };
+            verifier.build().map_err(in_file(file))?
+        }
+        None if *require_client_certificate => {
+            return Err("require_client_certificate needs a client_ca_file".to_owned());
+        }
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
+    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let config = builder
+        .expect("ring has both versions")
+        .with_client_cert_verifier(verifier)
+        .with_single_cert(chain, key);
+    let unfit =
+        |error| format!("{} cannot be used with {}: {error}", key_file.display(), certificate_file.display());
+    Ok(Arc::new(config.map_err(unfit)?).into())
+}
+
+pub(super) async fn accept(
+    acceptor: &TlsAcceptor,
+    stream: TcpStream,
+) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
+    let stream = acceptor.accept(stream).await.map_err(|error| {
+        tracing::debug!(%error, "a TLS handshake has failed");
+        match error.get_ref().and_then(|error| error.downcast_ref()) {
+            Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => {
+                Reason::Certificate
+            }
+            _ => Reason::Handshake,
+        }
+    })?;
+    let user = stream.get_ref().1.peer_certificates().and_then(|chain| common_name(chain.first()?));
+    Ok((Box::new(stream), user))
+}
+
+fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
+    let name = Certificate::from_der(certificate).ok()?.tbs_certificate().subject().common_name().ok()??;
+    Some(name.value().into_owned())
+}
+
+fn check_expiry(certificate: &CertificateDer<'_>) -> Result<(), String> {
+    let certificate =
+        Certificate::from_der(certificate).map_err(|error| format!("it is no certificate: {error}"))?;
+    let end = certificate.tbs_certificate().validity().not_after;
+    if end.to_system_time() < SystemTime::now() {
+        Err(format!("the certificate expired at {end}; renew it"))
+    } else {
+        Ok(())
+    }
+}
+
+fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let all: Vec<_> =
+        CertificateDer::pem_file_iter(file).and_then(Iterator::collect).map_err(in_file(file))?;
+    if all.is_empty() { Err(in_file(file)("it has no certificate as PEM")) } else { Ok(all) }
+}
+
+fn in_file<E: Display>(file: &Path) -> impl Fn(E) -> String {
+    move |error| format!("{}: {error}", file.display())
+}

@@ -1,0 +1,104 @@
+//! An application message, and the terms on which a subscriber gets it.
+//!
+//! Persistent: tables hold these types encoded, and brokers send them to each other. A change needs a new record
+//! version and a new version of the service.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Message {
+    pub(crate) topic: String,
+    pub(crate) payload: Bytes,
+    pub(crate) qos: u8,
+    pub(crate) retain: bool,
+    /// The properties of MQTT 5 that are passed on unchanged, as on the wire.
+    pub(crate) properties: Bytes,
+    pub(crate) expires_at_ms: Option<u64>,
+    /// The client id of the publisher.
+    pub(crate) publisher: Arc<str>,
+}
+
+impl Message {
+    /// About the memory that it takes.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of::<Self>()
+            + self.topic.len()
+            + self.payload.len()
+            + self.properties.len()
+            + self.publisher.len()
+    }
+}
+
+/// What a subscription asks for.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Options {
+    pub(crate) qos: u8,
+    pub(crate) no_local: bool,
+    pub(crate) retain_as_published: bool,
+    pub(crate) identifier: Option<u32>,
+}
+
+impl Options {
+    /// `None` if the subscriber does not want its own message.
+    pub(crate) fn terms(&self, message: &Message, subscriber: &str) -> Option<Terms> {
+        (!self.no_local || *message.publisher != *subscriber).then(|| Terms {
+            qos: self.qos.min(message.qos),
+            retain: self.retain_as_published && message.retain,
+            identifiers: self.identifier.into_iter().collect(),
+        })
+    }
+}
+
+/// The parts of a PUBLISH that depend on the subscriber.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Terms {
+    pub(crate) qos: u8,
+    pub(crate) retain: bool,
+    pub(crate) identifiers: Vec<u32>,
+}
+
+/// Leaves one entry for each subscriber: overlapping subscriptions deliver once, with the highest QoS and all
+/// identifiers.
+pub(crate) fn merge_overlapping<S>(matches: &mut Vec<(S, Terms)>, id: impl Fn(&S) -> u64) {
+    matches.sort_by_key(|(subscriber, _)| id(subscriber));
+    matches.dedup_by(|(other, more), (subscriber, terms)| {
+        let is_same = id(other) == id(subscriber);
+        if is_same {
+            terms.qos = terms.qos.max(more.qos);
+            terms.retain |= more.retain;
+            terms.identifiers.append(&mut more.identifiers);
+        }
+        is_same
+    });
+}
+
+/// A message for one subscriber.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Delivery {
+    pub(crate) message: Arc<Message>,
+    pub(crate) terms: Terms,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Will {
+    pub(crate) message: Message,
+    pub(crate) delay_s: u32,
+    /// Counts from the moment at which the will is published.
+    pub(crate) expiry_s: Option<u32>,
+}
+
+/// A value of this file as a field of a record.
+pub(crate) fn to_field(value: &impl Serialize) -> Bytes {
+    postcard::to_stdvec(value).expect("these types hold only numbers, text, bytes and lists").into()
+}
+
+/// `None` if another program has written the record.
+pub(crate) fn from_field<T: DeserializeOwned>(field: &[u8]) -> Option<T> {
+    postcard::from_bytes(field)
+        .inspect_err(|error| tracing::warn!(%error, "a stored value is unreadable"))
+        .ok()
+}

@@ -1,0 +1,7 @@
+//! From a publisher to mailboxes, other brokers and queues.
+
+mod dispatch;
+mod fan_out;
+
+pub(crate) use dispatch::dispatch;
+pub(crate) use fan_out::{Publication, publish, publish_own, publish_wills};

@@ -1,0 +1,6 @@
+//! How a message finds the connections that want it, on this node and on others.
+
+pub(crate) mod forwarder;
+pub(crate) mod route_writer;
+pub(crate) mod service;
+pub(crate) mod subscribers;

@@ -1,0 +1,122 @@
+//! Keeps this node's routes in the store equal to its subscriptions, in rounds that all subscribers share.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
+use tabularaft::services::{Availability, Provider};
+use tabularaft::{Node, ReadError};
+use tokio::sync::{Notify, oneshot};
+
+use super::service::{Peer, SERVICE, route_bytes};
+use super::subscribers::{Subscribers, unshared_route};
+use crate::chunks::chunks;
+use crate::reason::Reason;
+use crate::status::Status;
+use crate::store::routes::Routes;
+use crate::store::tables::{FilterRoute, Route};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const CALL_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a SUBACK waits for a broker that others reach and this one does not.
+const PEER_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) struct RouteWriter {
+    subscribers: RwLock<Subscribers>,
+    /// One for each connection at most.
+    waiting: Mutex<Vec<oneshot::Sender<()>>>,
+    /// It is not known which routes the store has.
+    is_invalid: AtomicBool,
+    wanted: Notify,
+}
+
+impl RouteWriter {
+    pub(crate) fn new(node: &Node) -> Self {
+        let (waiting, is_invalid, wanted) = Default::default();
+        Self { subscribers: RwLock::new(Subscribers::new(node.name().clone())), waiting, is_invalid, wanted }
+    }
+
+    pub(crate) fn subscribers(&self) -> impl std::ops::Deref<Target = Subscribers> {
+        self.subscribers.read()
+    }
+
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Subscribers)) {
+        change(&mut self.subscribers.write());
+        self.wanted.notify_one();
+    }
+
+    /// Has all routes written again.
+    pub(crate) fn invalidate(&self) {
+        self.is_invalid.store(true, Ordering::Relaxed);
+        self.wanted.notify_one();
+    }
+
+    /// Waits until each reachable broker has the changes so far, and all else that this node has written.
+    pub(crate) async fn sync(&self) -> Result<(), Reason> {
+        let (done, wait) = oneshot::channel();
+        self.waiting.lock().push(done);
+        self.wanted.notify_one();
+        wait.await.map_err(|_| Reason::Unavailable)
+    }
+
+    pub(crate) async fn run(&self, node: &Node, routes: &Routes, status: &Status) {
+        loop {
+            self.wanted.notified().await;
+            // They are taken before the changes, so the round has the changes of each.
+            let waiting = std::mem::take(&mut *self.waiting.lock());
+            if status.unless_lost(self.round(node, routes, !waiting.is_empty())).await.is_ok() {
+                waiting.into_iter().for_each(|done| done.send(()).unwrap_or(()));
+            } else {
+                drop((waiting, self.subscribers.write().take_changes()));
+                self.invalidate();
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+
+    async fn round(&self, node: &Node, routes: &Routes, is_awaited: bool) -> Result<(), Reason> {
+        if self.is_invalid.swap(false, Ordering::Relaxed) {
+            routes.catch_up().await?;
+            let stored = tokio::task::block_in_place(|| stored_routes(node))?;
+            self.subscribers.write().invalidate(stored);
+        }
+        let changes = self.subscribers.write().take_changes();
+        // A route is its own key, so it counts twice.
+        for chunk in chunks(&changes, |(route, _)| 2 * route_bytes(route)) {
+            routes.write(chunk).await?;
+        }
+        if is_awaited {
+            // A subscriber gets each retained message that was acknowledged before. A write catches up by itself.
+            if changes.is_empty() {
+                routes.catch_up().await?;
+            }
+            let peers = node.providers(SERVICE)?.into_iter().filter(|peer| peer.node != *node.name());
+            futures::future::join_all(
+                peers.map(|peer| tokio::time::timeout(PEER_TIMEOUT, await_peer(node, peer))),
+            )
+            .await;
+        }
+        Ok(())
+    }
+}
+
+/// A broker that is unreachable has also missed its leader, so it catches up before it acknowledges a message.
+async fn await_peer(node: &Node, peer: Provider) {
+    let (proxy, index) = (Peer(node.proxy(&peer).fail_fast().timeout(CALL_TIMEOUT)), node.applied());
+    let is_reachable =
+        |now: &Provider| now.incarnation == peer.incarnation && now.state <= Availability::Draining;
+    while proxy.await_index(&index).await.is_err()
+        && node.providers(SERVICE).is_ok_and(|all| all.iter().any(is_reachable))
+    {
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+}
+
+fn stored_routes(node: &Node) -> Result<Vec<FilterRoute>, ReadError> {
+    let exact = node
+        .table::<Route>()?
+        .iter()?
+        .map(|route| route.map(|route| unshared_route(route.topic, route.node)));
+    let all = node.table::<FilterRoute>()?.iter()?.chain(exact);
+    all.filter(|route| !route.as_ref().is_ok_and(|route| route.node != *node.name())).collect()
+}

@@ -1,0 +1,134 @@
+//! The subscriptions of this node that end with their connections, and the routes that they need.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::convert::Infallible;
+use std::ops::Bound::{Included, Unbounded};
+use std::sync::Arc;
+
+use tabularaft::NodeName;
+
+use crate::clients::client::Client;
+use crate::mqtt::message::{Message, Options, Terms, merge_overlapping};
+use crate::mqtt::topic::{self, Filter};
+use crate::store::tables::FilterRoute;
+
+pub(crate) type Subscriber = (Arc<Client>, Options);
+
+pub(crate) struct Subscribers {
+    node: NodeName,
+    /// By pattern, then by connection. A pattern has one route, however many subscribe to it.
+    by_pattern: HashMap<String, HashMap<u64, Subscriber>>,
+    /// Those keys of `by_pattern` that have a wildcard.
+    wildcards: BTreeSet<String>,
+    /// The members of shared subscriptions, each with a route of its own.
+    members: HashMap<FilterRoute, Subscriber>,
+    /// The routes that were added or removed since the last write.
+    changed: HashSet<FilterRoute>,
+    count: usize,
+}
+
+impl Subscribers {
+    pub(crate) fn new(node: NodeName) -> Self {
+        let (by_pattern, wildcards, members, changed, count) = Default::default();
+        Self { node, by_pattern, wildcards, members, changed, count }
+    }
+
+    pub(crate) fn insert(&mut self, filter: &Filter, client: &Arc<Client>, options: Options) {
+        let (route, subscriber) = (self.route(filter, client), (Arc::clone(client), options));
+        if !self.needs(&route) {
+            self.changed.insert(route.clone());
+        }
+        let replaced = if filter.group.is_some() {
+            self.members.insert(route, subscriber)
+        } else {
+            self.wildcards.extend(topic::has_wildcard(&route.pattern).then(|| route.pattern.clone()));
+            self.by_pattern.entry(route.pattern).or_default().insert(client.connection, subscriber)
+        };
+        self.count += usize::from(replaced.is_none());
+    }
+
+    pub(crate) fn remove(&mut self, filter: &Filter, client: &Client) {
+        let route = self.route(filter, client);
+        let removed = match filter.group {
+            Some(_) => self.members.remove(&route),
+            None => self.by_pattern.get_mut(&filter.pattern).and_then(|all| all.remove(&client.connection)),
+        };
+        self.count -= usize::from(removed.is_some());
+        if self.by_pattern.get(&filter.pattern).is_some_and(HashMap::is_empty) {
+            self.by_pattern.remove(&filter.pattern);
+            self.wildcards.remove(&filter.pattern);
+        }
+        if !self.needs(&route) {
+            self.changed.insert(route);
+        }
+    }
+
+    /// Each client once. Shared subscriptions are left out: the publisher's node chooses among them.
+    pub(crate) fn matching(&self, message: &Message) -> Vec<(&Client, Terms)> {
+        let seek = |from: &str| {
+            Ok::<_, Infallible>(self.wildcards.range::<str, _>((Included(from), Unbounded)).next())
+        };
+        let Ok(wildcards) = topic::search(&message.topic, seek);
+        let (mut matches, mut patterns) = (Vec::new(), 0);
+        for all in
+            wildcards.into_iter().chain([&message.topic]).filter_map(|pattern| self.by_pattern.get(pattern))
+        {
+            matches.extend(
+                all.values()
+                    .filter_map(|(client, options)| Some((&**client, options.terms(message, &client.id)?))),
+            );
+            patterns += 1;
+        }
+        if patterns > 1 {
+            merge_overlapping(&mut matches, |client| client.connection);
+        }
+        matches
+    }
+
+    pub(crate) fn member(&self, route: &FilterRoute) -> Option<&Subscriber> {
+        self.members.get(route)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.count
+    }
+
+    /// The routes to add (true) and to delete.
+    pub(super) fn take_changes(&mut self) -> Vec<(FilterRoute, bool)> {
+        let with_need = |route| {
+            let is_needed = self.needs(&route);
+            (route, is_needed)
+        };
+        let changes = self.changed.iter().cloned().map(with_need).collect();
+        self.changed = HashSet::new();
+        changes
+    }
+
+    /// The next write covers these routes, and all that are needed.
+    pub(super) fn invalidate(&mut self, stored: Vec<FilterRoute>) {
+        let plain = self.by_pattern.keys().map(|pattern| unshared_route(pattern.clone(), self.node.clone()));
+        self.changed.extend(plain.chain(self.members.keys().cloned()).chain(stored));
+    }
+
+    fn needs(&self, route: &FilterRoute) -> bool {
+        if route.group.is_some() {
+            self.members.contains_key(route)
+        } else {
+            self.by_pattern.contains_key(&route.pattern)
+        }
+    }
+
+    fn route(&self, filter: &Filter, client: &Client) -> FilterRoute {
+        let Filter { pattern, group } = filter.clone();
+        FilterRoute {
+            pattern,
+            node: self.node.clone(),
+            client: group.is_some().then(|| client.id.to_string()),
+            group,
+        }
+    }
+}
+
+pub(crate) fn unshared_route(pattern: String, node: NodeName) -> FilterRoute {
+    FilterRoute { pattern, node, group: None, client: None }
+}

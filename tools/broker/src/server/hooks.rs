@@ -1,0 +1,53 @@
+//! Sends the clients away before the node drains, joins, leaves or stops, and takes them again afterwards.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tabularaft::{NodeBuilder, Reason as Change};
+
+use crate::broker::Broker;
+use crate::clients::registry;
+use crate::config::PartitionPolicy;
+use crate::reason::Reason;
+use crate::status::{Quorum, Status};
+
+/// Below the store's deadline for a hook. What is left then goes with the incarnation.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(9);
+
+pub(super) fn attach(
+    builder: NodeBuilder,
+    status: &Arc<Status>,
+    running: &Arc<OnceLock<Arc<Broker>>>,
+) -> NodeBuilder {
+    let (suspended, resumed, running) = (Arc::clone(status), Arc::clone(status), Arc::clone(running));
+    // The store runs its prepare hooks for each of these changes, while it can still write.
+    builder
+        .prepare("mqtt_clients", move |change| {
+            Box::pin(suspend(Arc::clone(&suspended), running.get().cloned(), change))
+        })
+        .rebooted("mqtt_clients", move |_| {
+            resumed.suspend(None);
+            Box::pin(async {})
+        })
+}
+
+async fn suspend(status: Arc<Status>, broker: Option<Arc<Broker>>, change: Change) -> Result<(), String> {
+    let reason = match change {
+        Change::Down if status.policy == PartitionPolicy::ServeLocal => return Ok(()),
+        Change::Down => Reason::Unavailable,
+        Change::Drain | Change::Leave => Reason::Moved,
+        _ => Reason::ShuttingDown,
+    };
+    status.suspend(Some(reason));
+    if let Some(broker) = broker {
+        let close = async {
+            let clients = broker.clients.all();
+            registry::close(&clients, reason).await;
+            if !clients.is_empty() && status.quorum() == Quorum::Present {
+                let _ = broker.route_writer.sync().await;
+            }
+        };
+        let _ = tokio::time::timeout(CLOSE_TIMEOUT, close).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,115 @@
+//! The tasks that keep this broker in step with the store.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tabularaft::{ChangeKind, Lifecycle, SubscribeError};
+use tokio::time::{sleep, timeout};
+
+use crate::broker::Broker;
+use crate::config::PartitionPolicy;
+use crate::mqtt::message::Message;
+use crate::publish::publish_own;
+use crate::reason::Reason;
+use crate::status::{OBSERVATION_LIFETIME, Quorum};
+use crate::store::tables::{Ban, Queued};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const AUDIT_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) async fn follow_quorum(broker: Arc<Broker>) {
+    let Broker { node, status, .. } = &*broker;
+    let patience = Duration::from_millis(broker.config.partition.after_ms.into());
+    let (mut present_at, mut missed_since) = (Instant::now(), None);
+    loop {
+        let before = status.quorum();
+        let is_current = before == Quorum::Present && present_at.elapsed() < OBSERVATION_LIFETIME;
+        let quorum = if node.is_ready()
+            && (is_current
+                || matches!(timeout(OBSERVATION_LIFETIME, broker.routes.catch_up()).await, Ok(Ok(()))))
+        {
+            (present_at, missed_since) = (Instant::now(), None);
+            Quorum::Present
+        } else if missed_since.get_or_insert_with(Instant::now).elapsed() < patience {
+            Quorum::Awaited
+        } else {
+            Quorum::Lost
+        };
+        broker.forwarder.refresh();
+        status.observe(quorum);
+        if quorum != before {
+            tracing::info!(?quorum, policy = ?status.policy, "the quorum has changed");
+            broker.clients.wake_sessions();
+        }
+        if quorum == Quorum::Lost && status.policy == PartitionPolicy::Refuse {
+            broker.clients.all().iter().for_each(|client| client.mailbox.close(Reason::Unavailable));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Wakes a connection when any broker has queued a message for its session.
+pub(super) async fn follow_queues(broker: Arc<Broker>) {
+    let follow = async || -> Result<(), SubscribeError> {
+        let (_, mut changes) = broker.node.table::<Queued>()?.subscribe()?;
+        broker.clients.wake_sessions();
+        while let Some(change) = changes.next().await?.filter(|change| change.kind != ChangeKind::CopyLoaded)
+        {
+            if let Some(client) = change.new.and_then(|row| broker.clients.of_session(row.session)) {
+                client.mailbox.signal(|signals| signals.has_queued = true);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(())
+    };
+    loop {
+        let ended = follow().await;
+        tracing::debug!(?ended, "the queues are followed again");
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Writes the routes again when the leader has taken this node for dead.
+pub(super) async fn follow_lifecycle(broker: Arc<Broker>) {
+    let mut events = broker.node.lifecycle();
+    loop {
+        if let Ok(Lifecycle::OwnedRecordsDeleted { .. } | Lifecycle::Running { .. }) | Err(_) =
+            events.recv().await
+        {
+            broker.route_writer.invalidate();
+        }
+    }
+}
+
+/// Finds the clients that were banned, or have lost their ids while no call reached this node.
+pub(super) async fn audit_clients(broker: Arc<Broker>) {
+    loop {
+        sleep(AUDIT_INTERVAL).await;
+        broker.status.until(Quorum::Present).await;
+        let has_bans = broker.count::<Ban>() > 0;
+        for client in broker.clients.all() {
+            let holder = broker.sessions.channels.get(&*client.id);
+            if holder.is_ok_and(|holder| holder.is_none_or(|holder| holder.connection != client.connection)) {
+                client.mailbox.signal(|signals| signals.is_unclaimed = true);
+            }
+            if has_bans && broker.is_banned(&client) == Ok(true) {
+                client.mailbox.close(Reason::Banned);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+    }
+}
+
+/// Publishes each figure under `$SYS/broker/NODE/`.
+pub(super) async fn publish_sys_topics(broker: Arc<Broker>) {
+    let interval_ms = broker.config.metrics.sys_interval_ms;
+    loop {
+        sleep(if interval_ms == 0 { Duration::MAX } else { Duration::from_millis(interval_ms.into()) }).await;
+        let message = |(name, value): (String, u64)| Message {
+            topic: format!("$SYS/broker/{}/{name}", broker.node.name()),
+            payload: value.to_string().into(),
+            ..Message::default()
+        };
+        publish_own(&broker, broker.snapshot().flattened().into_iter().map(message).collect()).await;
+    }
+}

@@ -1,0 +1,137 @@
+//! `broker run`
+
+use std::convert::Infallible;
+use std::error::Error;
+use std::io::Write;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tabularaft::services::{Offer, Service};
+use tabularaft::{Node, Secret, StopCause};
+use tokio::net::TcpSocket;
+use tokio::task::JoinSet;
+
+use super::{hooks, http, monitor, peer_service, sweeper};
+use crate::access::passwords::Passwords;
+use crate::broker::Broker;
+use crate::config::{Config, NodeSettings};
+use crate::listener::{self, Listener};
+use crate::routing::service::{SERVER_REFERENCE, SERVICE};
+use crate::status::{Quorum, Status};
+
+/// How often a broker that cannot serve yet says what it waits for.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+/// Connections that wait to be accepted. The kernel may allow fewer.
+const BACKLOG: u32 = 8_192;
+
+/// Runs a broker until SIGTERM or SIGINT.
+pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
+    store_admin::log_to_stderr();
+    let (passwords, ports) = (Passwords::new(&config.auth)?, listener::bind_all(&config.listeners)?);
+    let (status, running) = (Arc::new(Status::new(config.partition.policy)), Arc::new(OnceLock::new()));
+    let mut tasks = JoinSet::new();
+    let mut urls: Vec<_> = ports.iter().map(|(listener, _)| listener.url()).collect();
+    if let Some(address) = config.metrics.listen {
+        let socket = http::bind(address).await?;
+        urls.push(format!("http://{}", socket.local_addr()?));
+        tasks.spawn(http::run(socket, Arc::clone(&running)));
+    }
+    let node = hooks::attach(node_builder(&config)?, &status, &running).start().await?;
+    let serve = async {
+        wait_for_tables(&node).await?;
+        let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);
+        open(&broker, ports, &mut tasks).await?;
+        let _ = running.set(broker);
+        // The process that started the broker may not read its stdout.
+        let _ = writeln!(
+            std::io::stdout(),
+            "ready name={} listen={} {}",
+            node.name(),
+            node.listen_address(),
+            urls.join(" ")
+        );
+        tasks.join_next().await;
+        Err::<Infallible, Box<dyn Error>>("a task of the broker has failed; see the log".into())
+    };
+    // The broker goes on while the node runs its shutdown hooks.
+    tokio::select! {
+        cause = node.run_until_signal() => match cause? {
+            StopCause::Shutdown => Ok(()),
+            cause => Err(cause.into()),
+        },
+        Err(error) = serve => {
+            node.shutdown().await;
+            Err(error)
+        }
+    }
+}
+
+fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Error>> {
+    let NodeSettings { name, data_dir, listen, advertise, secret_file, .. } = &config.node;
+    let mut builder =
+        Node::builder(name.as_str()).data_dir(data_dir).listen(listen).config(config.store.clone());
+    if let Some(address) = advertise {
+        builder = builder.advertise(address);
+    }
+    if let Some(file) = secret_file {
+        builder = builder.secret(Secret::load(file)?);
+    }
+    Ok(builder)
+}
+
+async fn wait_for_tables(node: &Node) -> Result<(), Box<dyn Error>> {
+    let tables = tabularaft::schema::boot_modules()?;
+    let names: Vec<_> = tables.iter().map(|table| table.name.as_str()).collect();
+    while let Err(why) = node.wait_for_tables(&names, REPORT_INTERVAL).await {
+        tracing::warn!(%why, "the listeners wait for the store");
+    }
+    Ok(())
+}
+
+/// The listeners open last: by then other brokers know this one, and it has all subscriptions.
+async fn open(
+    broker: &Arc<Broker>,
+    ports: Vec<(Arc<Listener>, TcpSocket)>,
+    tasks: &mut JoinSet<()>,
+) -> Result<(), String> {
+    let port = ports.first().map_or(0, |(listener, _)| listener.address.port());
+    let reference = broker
+        .config
+        .node
+        .server_reference
+        .clone()
+        .unwrap_or_else(|| format!("{}:{port}", broker.node.name().host()));
+    register(&broker.node, Offer::group(SERVICE).with(SERVER_REFERENCE, reference), || {
+        peer_service::build(broker)
+    })
+    .await;
+    let shared = || Arc::clone(broker);
+    tasks.spawn(monitor::follow_quorum(shared()));
+    tasks.spawn(monitor::follow_queues(shared()));
+    tasks.spawn(monitor::follow_lifecycle(shared()));
+    tasks.spawn(monitor::audit_clients(shared()));
+    tasks.spawn(monitor::publish_sys_topics(shared()));
+    tasks.spawn(sweeper::run(shared()));
+    let writer = shared();
+    tasks.spawn(async move { writer.route_writer.run(&writer.node, &writer.routes, &writer.status).await });
+    broker.status.until(Quorum::Present).await;
+    for (listener, socket) in ports {
+        let socket = socket
+            .listen(BACKLOG)
+            .map_err(|error| format!("cannot listen on {}: {error}", listener.address))?;
+        tasks.spawn(listener.run(socket, shared()));
+    }
+    Ok(())
+}
+
+/// The node keeps the name registered from then on, also in another cluster.
+async fn register(node: &Node, offer: Offer, service: impl Fn() -> Service) {
+    loop {
+        match node.serve(offer.clone(), service()).await {
+            Ok(registration) => return registration.keep(),
+            Err(error) => tracing::warn!(%error, "the listeners wait for the broker's registration"),
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+}

@@ -1,0 +1,68 @@
+//! Retained messages, queues and packets in flight.
+
+use std::sync::Arc;
+
+use tabularaft::{Node, ReadError, TransactionError, Tx, TxError};
+
+use super::sessions::fence;
+use super::tables::{Channel, InFlight, Queued, Retained, Subscription};
+use crate::mqtt::message::{Delivery, Message, to_field};
+
+/// A change that is committed before a client learns of it.
+pub(crate) enum Write {
+    Retain(Arc<Message>),
+    Subscribe(Subscription),
+    Unsubscribe((String, u64, Option<String>)),
+    Enqueue { session: u64, serial: u64, delivery: Delivery },
+    Dequeue((u64, u64, u64)),
+    Track(InFlight),
+    Untrack((u64, bool, u16)),
+}
+
+/// Commits all writes or none; with a `holder`, only while that has its client id.
+pub(crate) async fn commit(
+    node: &Node,
+    holder: Option<&Channel>,
+    writes: &[Write],
+) -> Result<(), TransactionError> {
+    node.transaction(|tx| {
+        holder.map_or(Ok(()), |holder| fence(tx, &holder.client, Some(holder.connection)))?;
+        writes.iter().try_for_each(|write| apply(tx, write))
+    })
+    .await
+}
+
+fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
+    match write {
+        Write::Retain(message) if message.payload.is_empty() => {
+            tx.table::<Retained>()?.delete(&message.topic)
+        }
+        Write::Retain(message) => {
+            let (topic, expires_at_ms) = (message.topic.clone(), message.expires_at_ms);
+            tx.table()?.insert(&Retained { topic, message: to_field(message), expires_at_ms })
+        }
+        Write::Subscribe(subscription) => tx.table()?.insert(subscription),
+        Write::Unsubscribe(key) => tx.table::<Subscription>()?.delete(key),
+        // The key needs no counter in the table, so publishers never conflict.
+        &Write::Enqueue { session, serial, ref delivery } => {
+            tx.table()?.insert(&Queued { session, index: tx.index().0, serial, delivery: to_field(delivery) })
+        }
+        Write::Dequeue(key) => tx.table::<Queued>()?.delete(key),
+        Write::Track(packet) => tx.table()?.insert(packet),
+        Write::Untrack(key) => tx.table::<InFlight>()?.delete(key),
+    }
+}
+
+/// The oldest messages of a queue.
+pub(crate) fn queued(node: &Node, session: u64, limit: usize) -> Result<Vec<Queued>, ReadError> {
+    node.view()?.table::<Queued>()?.scan().leading(session..=session).limit(limit).records()
+}
+
+/// In messages and in bytes.
+pub(crate) fn queue_size(node: &Node, session: u64) -> Result<(u64, u64), ReadError> {
+    node.view()?.table::<Queued>()?.scan().leading(session..=session).size()
+}
+
+pub(crate) fn first_retained(node: &Node, from: &str, to: &str) -> Result<Option<Retained>, ReadError> {
+    node.view()?.table::<Retained>()?.scan().range(from..=to).first()
+}

@@ -1,0 +1,7 @@
+//! The state that brokers share: the tables, and the reads and writes with which clients are served.
+
+pub(crate) mod access;
+pub(crate) mod messages;
+pub(crate) mod routes;
+pub(crate) mod sessions;
+pub(crate) mod tables;

@@ -1,0 +1,73 @@
+//! Who wants a topic. A look-up reads one view of the local copies.
+
+use tabularaft::schema::CompoundKey;
+use tabularaft::{Node, ReadError, ReadTable, Record, Table, TransactionError};
+
+use super::tables::{FilterRoute, Route, Subscription};
+use crate::mqtt::topic;
+
+pub(crate) struct Routes {
+    node: Node,
+    exact: Table<Route>,
+    filters: Table<FilterRoute>,
+    durable: Table<Subscription>,
+}
+
+pub(crate) struct Matches {
+    pub(crate) exact: Vec<Route>,
+    pub(crate) filters: Vec<FilterRoute>,
+    pub(crate) durable: Vec<Subscription>,
+}
+
+impl Routes {
+    pub(crate) fn open(node: &Node) -> Result<Self, ReadError> {
+        Ok(Self { node: node.clone(), exact: node.table()?, filters: node.table()?, durable: node.table()? })
+    }
+
+    pub(crate) fn lookup(&self, topic: &str) -> Result<Matches, ReadError> {
+        let view = self.node.view()?;
+        Ok(Matches {
+            exact: view.open(&self.exact)?.get_all(topic)?,
+            filters: matching(&view.open(&self.filters)?, topic, |route| route.pattern)?,
+            durable: matching(&view.open(&self.durable)?, topic, |subscription| subscription.pattern)?,
+        })
+    }
+
+    /// Adds (true) and deletes routes in one log entry. Those of plain topics go to the table that needs no search.
+    pub(crate) async fn write(&self, changes: &[(FilterRoute, bool)]) -> Result<(), TransactionError> {
+        self.node
+            .transaction(|tx| {
+                let (exact, filters) = (tx.open(&self.exact)?, tx.open(&self.filters)?);
+                changes.iter().try_for_each(|(route, is_wanted)| {
+                    let plain = || Route { topic: route.pattern.clone(), node: route.node.clone() };
+                    match (route.group.is_none() && !topic::has_wildcard(&route.pattern), is_wanted) {
+                        (true, true) => exact.insert(&plain()),
+                        (true, false) => exact.delete_object(&plain()),
+                        (false, true) => filters.insert(route),
+                        (false, false) => filters.delete_object(route),
+                    }
+                })
+            })
+            .await
+    }
+
+    /// Afterwards this node has all that was acknowledged anywhere before the call, in all tables.
+    pub(crate) async fn catch_up(&self) -> Result<(), ReadError> {
+        self.exact.linearize().await.map(drop)
+    }
+}
+
+fn matching<R>(table: &ReadTable<'_, R>, topic: &str, pattern: fn(R) -> String) -> Result<Vec<R>, ReadError>
+where
+    R: Record<Key: CompoundKey<Leading = String>>,
+{
+    let mut records = Vec::new();
+    if table.count()? > 0 {
+        for found in
+            topic::search(topic, |from| table.scan().leading(from..).first().map(|row| row.map(pattern)))?
+        {
+            records.append(&mut table.scan().leading(&*found..=&*found).records()?);
+        }
+    }
+    Ok(records)
+}

@@ -1,0 +1,140 @@
+//! The tables. What ends with a node is `owned` and in ram; what was promised to a client is on disc.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tabularaft::{Boot, CopyMode, CopyModes, Module, NodeName, Record, schema};
+
+/// A node with subscribers of a topic.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "route", kind = "bag", copy = "ram", owned)]
+pub(crate) struct Route {
+    #[key]
+    pub(crate) topic: String,
+    pub(crate) node: NodeName,
+}
+
+/// A node with subscribers of a pattern, or with one `client` of a shared subscription's `group`.
+#[derive(Record, Serialize, Deserialize, Clone, PartialEq, Eq, Hash)]
+#[record(table = "route_filter", kind = "ordered-set", copy = "ram", owned)]
+pub(crate) struct FilterRoute {
+    #[key]
+    pub(crate) pattern: String,
+    #[key]
+    pub(crate) node: NodeName,
+    #[key]
+    pub(crate) group: Option<String>,
+    #[key]
+    pub(crate) client: Option<String>,
+}
+
+/// The connection that holds a client id. The version of the record is its epoch.
+#[derive(Record, Serialize, Deserialize, Clone)]
+#[record(table = "channel", kind = "set", copy = "ram", owned)]
+pub(crate) struct Channel {
+    #[key]
+    pub(crate) client: String,
+    pub(crate) node: NodeName,
+    pub(crate) connection: u64,
+}
+
+/// A session that outlives its connection, or has a will. Its `id` is the connection that began it.
+#[derive(Record, Serialize, Deserialize, Clone, PartialEq, Default)]
+#[record(table = "session", kind = "set", copy = "disc")]
+pub(crate) struct Session {
+    #[key]
+    pub(crate) client: String,
+    pub(crate) id: u64,
+    pub(crate) user: Option<String>,
+    pub(crate) expiry_s: u32,
+    pub(crate) will: Option<Bytes>,
+    pub(crate) offline_since_ms: Option<u64>,
+}
+
+/// A subscription of a durable session. Publishers match it directly, so it needs no route.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "subscription", kind = "ordered-set", copy = "disc")]
+pub(crate) struct Subscription {
+    #[key]
+    pub(crate) pattern: String,
+    #[key]
+    #[index]
+    pub(crate) session: u64,
+    #[key]
+    pub(crate) group: Option<String>,
+    pub(crate) client: String,
+    pub(crate) options: Bytes,
+}
+
+/// A message that waits for a durable session, in the order of its publisher's log `index` and `serial` number.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "queue", kind = "ordered-set", copy = "disc", bytes_max = 1073741824)]
+pub(crate) struct Queued {
+    #[key]
+    pub(crate) session: u64,
+    #[key]
+    pub(crate) index: u64,
+    #[key]
+    pub(crate) serial: u64,
+    pub(crate) delivery: Bytes,
+}
+
+/// A packet id in use. It has no `delivery` after the PUBREC.
+#[derive(Record, Serialize, Deserialize, Clone)]
+#[record(table = "in_flight", kind = "ordered-set", copy = "disc")]
+pub(crate) struct InFlight {
+    #[key]
+    pub(crate) session: u64,
+    #[key]
+    pub(crate) is_incoming: bool,
+    #[key]
+    pub(crate) id: u16,
+    pub(crate) order: u64,
+    pub(crate) delivery: Option<Bytes>,
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "retained", kind = "ordered-set", copy = "disc", bytes_max = 1073741824)]
+pub(crate) struct Retained {
+    #[key]
+    pub(crate) topic: String,
+    pub(crate) message: Bytes,
+    #[index]
+    pub(crate) expires_at_ms: Option<u64>,
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "user", kind = "set", copy = "disc")]
+pub(crate) struct User {
+    #[key]
+    pub(crate) name: String,
+    pub(crate) password_hash: String,
+}
+
+/// `subject` is `client:ID`, `user:NAME` or `address:IP`.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "banned", kind = "set", copy = "disc")]
+pub(crate) struct Ban {
+    #[key]
+    pub(crate) subject: String,
+    pub(crate) until_ms: Option<u64>,
+}
+
+/// The node that forms a cluster creates a module's tables. Each node that joins copies them, also a learner.
+macro_rules! module {
+    ($module:ident, $name:literal: $($record:ty => $mode:ident),+) => {
+        struct $module;
+
+        impl Module for $module {
+            fn name(&self) -> &'static str { $name }
+            fn boot(&self, boot: &mut Boot) -> schema::Result<()> { $(boot.create_table::<$record>()?;)+ Ok(()) }
+            fn copy(&self, copy: &mut CopyModes) -> schema::Result<()> { $(copy.copy_table::<$record>(CopyMode::$mode)?;)+ Ok(()) }
+        }
+
+        tabularaft::register_module!($module);
+    };
+}
+
+module!(Router, "router": Route => Ram, FilterRoute => Ram, Subscription => Disc);
+module!(Sessions, "sessions": Channel => Ram, Session => Disc, Queued => Disc, InFlight => Disc);
+module!(Retainer, "retainer": Retained => Disc);
+module!(Access, "access": User => Disc, Ban => Disc);

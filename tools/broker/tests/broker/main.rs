@@ -1,0 +1,1 @@
+//! The broker as processes, with real clients.
