@@ -1,9 +1,11 @@
 //! The parts of a running broker that its tasks share.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use rand::seq::IteratorRandom;
 use tabularaft::services::Availability;
 use tabularaft::{Node, ReadError, Record};
@@ -11,7 +13,7 @@ use tokio::sync::Semaphore;
 
 use crate::access::acl::Action;
 use crate::access::passwords::Passwords;
-use crate::chunks::chunks;
+use crate::chunks::transactions;
 use crate::clients::client::Client;
 use crate::clients::registry::Registry;
 use crate::config::Config;
@@ -46,6 +48,8 @@ pub(crate) struct Broker {
     pub(crate) closing: Semaphore,
     /// Orders this broker's queued messages. It starts at random, so that the keys of brokers differ.
     pub(crate) serial: AtomicU64,
+    /// By session: the serial number of the oldest message when its queue was found full.
+    pub(crate) full_queues: Mutex<HashMap<u64, u64>>,
     started_at: Instant,
 }
 
@@ -67,6 +71,7 @@ impl Broker {
             opening: Semaphore::new(SESSION_WRITES_MAX),
             closing: Semaphore::new(SESSION_WRITES_MAX),
             serial: AtomicU64::new(rand::random::<u64>() >> 1),
+            full_queues: Mutex::default(),
             started_at: Instant::now(),
             config,
             node,
@@ -78,7 +83,7 @@ impl Broker {
 
     /// Commits in order, and in one transaction if that holds them.
     pub(crate) async fn commit(&self, holder: Option<&Channel>, writes: &[Write]) -> Result<(), Reason> {
-        for chunk in chunks(writes, bytes_of) {
+        for chunk in transactions(writes) {
             // Boxed, since each idle connection would otherwise carry the room for it.
             Box::pin(self.status.unless_lost(messages::commit(&self.node, holder, chunk))).await?;
         }
@@ -123,19 +128,5 @@ impl Broker {
     /// 0 while the table is being loaded.
     pub(crate) fn count<R: Record>(&self) -> u64 {
         self.node.view().and_then(|view| view.table::<R>()?.count()).unwrap_or(0)
-    }
-}
-
-/// The bytes that a client chooses, in key and record.
-fn bytes_of(write: &Write) -> usize {
-    let filter =
-        |pattern: &str, group: &Option<String>| pattern.len() + group.as_ref().map_or(0, String::len);
-    match write {
-        Write::Retain(message) => message.bytes() + 2 * message.topic.len(),
-        Write::Subscribe(row) => 2 * filter(&row.pattern, &row.group) + row.client.len(),
-        Write::Unsubscribe((pattern, _, group)) => filter(pattern, group),
-        Write::Enqueue { delivery, .. } => delivery.message.bytes() + 4 * delivery.terms.identifiers.len(),
-        Write::Track(packet) => packet.delivery.as_ref().map_or(0, |delivery| delivery.len()),
-        Write::Dequeue(_) | Write::Untrack(_) => 0,
     }
 }

@@ -116,7 +116,12 @@ pub(crate) struct Limits {
     pub(crate) slow_consumer: SlowConsumerPolicy,
     /// Messages that wait in the store for a durable session. A full queue takes no more.
     pub(crate) queue_messages_max: u32,
+    /// It also limits the bytes in flight.
     pub(crate) queue_bytes_max: u32,
+    /// How long a publisher waits for room in the queue of a connected client.
+    pub(crate) queue_wait_ms: u32,
+    /// The sessions in the store, of all clients together.
+    pub(crate) sessions_max: u32,
     /// For the handshake, and then for the CONNECT.
     pub(crate) connect_timeout_ms: u32,
     /// For a packet that has begun to arrive, and for a client to read anything.
@@ -141,6 +146,8 @@ impl Default for Limits {
             slow_consumer: SlowConsumerPolicy::DropOldest,
             queue_messages_max: 1_000,
             queue_bytes_max: 16 << 20,
+            queue_wait_ms: 5_000,
+            sessions_max: 1_000_000,
             connect_timeout_ms: 10_000,
             packet_timeout_ms: 60_000,
         }
@@ -227,5 +234,19 @@ impl Config {
             ("store.transaction_records_max", store.transaction_records_max.into(), 2 * CHUNK_RECORDS as u64),
             ("store.history_bytes", store.history_bytes, CHUNK_BYTES as u64),
         ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_example_file_has_the_true_defaults_and_valid_examples() {
+        let parsed = |mark| {
+            format!("{:?}", Config::parse(&include_str!("../broker.toml").replace(mark, "\n")).unwrap())
+        };
+        assert_eq!(parsed("\n#= "), parsed("\n"));
+        assert_ne!(parsed("\n#? "), parsed("\n"));
     }
 }

@@ -9,6 +9,8 @@ use crate::mqtt::topic;
 pub(crate) struct Acl {
     /// If no rule applies.
     default: Permission,
+    /// A filter that is denied gets the code 0x80, as in MQTT 3.1.1, and not 0x87.
+    pub(crate) hide_subscribe_reason: bool,
     #[serde(rename = "rule")]
     rules: Vec<Rule>,
 }
@@ -57,27 +59,48 @@ impl Acl {
         if action == Action::Publish && matches!(topic.split('/').next(), Some("$SYS" | "$share")) {
             return false;
         }
-        let covers = |pattern: &String| match pattern.contains('%') {
-            true => substituted(pattern, client, user).is_some_and(|pattern| topic::covers(&pattern, topic)),
-            false => topic::covers(pattern, topic),
-        };
         let applies = |rule: &&Rule| {
             rule.action.is_none_or(|only| only == action)
                 && rule.user.as_deref().is_none_or(|only| Some(only) == user)
                 && rule.client.as_deref().is_none_or(|only| only == client)
-                && rule.topics.iter().any(covers)
+                && rule.topics.iter().any(|pattern| rule.covers(pattern, client, user, topic))
         };
         self.rules.iter().find(applies).map_or(self.default, |rule| rule.permission) == Permission::Allow
     }
 }
 
-/// `None` for a name that would widen the pattern.
-fn substituted(pattern: &str, client: &str, user: Option<&str>) -> Option<String> {
-    let is_one_level = |name: &&str| !name.contains(['/', '+', '#']) && !name.starts_with('$');
-    let levels = pattern.split('/').map(|level| match level {
-        "%u" => user.filter(is_one_level),
-        "%c" => Some(client).filter(is_one_level),
-        _ => Some(level),
-    });
-    Some(levels.collect::<Option<Vec<_>>>()?.join("/"))
+impl Rule {
+    /// In doubt a rule allows less and denies more.
+    fn covers(&self, pattern: &str, client: &str, user: Option<&str>, topic: &str) -> bool {
+        let denies = self.permission == Permission::Deny;
+        let topic =
+            if denies && pattern.starts_with(['+', '#']) { topic.trim_start_matches('$') } else { topic };
+        if !pattern.contains('%') {
+            return topic::covers(pattern, topic);
+        }
+        let is_usable = |name: &&str| denies || !(name.contains(['/', '+', '#']) || name.starts_with('$'));
+        let levels = pattern.split('/').map(|level| match level {
+            "%u" => user.filter(is_usable),
+            "%c" => Some(client).filter(is_usable),
+            _ => Some(level),
+        });
+        levels.collect::<Option<Vec<_>>>().is_some_and(|levels| topic::covers(&levels.join("/"), topic))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_a_dollar_nor_an_odd_client_id_gets_past_a_denial() {
+        let allows = |pattern: &str, client, topic| {
+            let acl: Acl =
+                toml::from_str(&format!("rule = [{{ permission = 'deny', topics = ['{pattern}'] }}]"))
+                    .unwrap();
+            acl.allows(Action::Subscribe, client, None, topic)
+        };
+        assert!(!allows("#", "a", "$SYS/#") && !allows("of/%c", "a/b", "of/a/b"));
+        assert!(allows("of/%c", "a", "of/b") && allows("SYS/#", "a", "$SYS/a"));
+    }
 }

@@ -9,7 +9,7 @@ use super::session_rules;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
-use crate::mqtt::message::{Will, from_field};
+use crate::mqtt::message::{Message, Will, from_field};
 use crate::publish::publish_wills;
 use crate::reason::Reason;
 use crate::routing::service::{Peer, SERVICE};
@@ -59,12 +59,7 @@ impl<'a> Attachment<'a> {
     pub(super) async fn open(&mut self, clean_start: bool) -> Result<bool, Reason> {
         let broker = self.broker;
         let can_write = broker.status.can_write().await?;
-        if !can_write
-            && (self.session.expiry_s > 0
-                || broker.sessions.stored.get(&self.channel.client)?.is_some_and(|old| old.expiry_s > 0))
-        {
-            return Err(Reason::Unavailable);
-        }
+        self.check(can_write)?;
         broker.clients.insert(&self.client).await;
         // A drain that begins after this check finds the client in the registry.
         broker.status.suspension().map_or(Ok(()), Err)?;
@@ -80,6 +75,21 @@ impl<'a> Attachment<'a> {
         self.durable.inspect(|session| broker.clients.attach(*session, &self.client));
         self.is_open = true;
         Ok(is_resumed)
+    }
+
+    fn check(&self, can_write: bool) -> Result<(), Reason> {
+        let Broker { sessions, config, .. } = self.broker;
+        let is_full = sessions.stored.count()? >= config.limits.sessions_max.into();
+        match sessions.stored.get(&self.channel.client)? {
+            // It would end the session, with the messages that were acknowledged for it.
+            Some(old) if old.expiry_s > 0 && old.user.is_some() && old.user != self.session.user => {
+                Err(Reason::NotAuthorized)
+            }
+            Some(old) if old.expiry_s > 0 && !can_write => Err(Reason::Unavailable),
+            _ if self.session.expiry_s > 0 && !can_write => Err(Reason::Unavailable),
+            None if is_full && session_rules::needs_record(&self.session) => Err(Reason::SessionLimit),
+            _ => Ok(()),
+        }
     }
 
     async fn take_over(&mut self) -> Result<(), Reason> {
@@ -120,7 +130,7 @@ impl<'a> Attachment<'a> {
         Ok(epoch.is_some())
     }
 
-    async fn store_session(&mut self, clean_start: bool) -> Result<(bool, Option<Will>), Reason> {
+    async fn store_session(&mut self, clean_start: bool) -> Result<(bool, Option<Arc<Message>>), Reason> {
         let Broker { sessions, status, .. } = self.broker;
         // The claim is applied here, and it fences all others, so this local read is up to date.
         if !session_rules::needs_record(&self.session) && !sessions.stored.contains(&self.channel.client)? {
@@ -130,7 +140,8 @@ impl<'a> Attachment<'a> {
             slot.take_if(|old| old.id == self.session.id);
             session_rules::open(slot, &self.session, clean_start, clock::unix_ms())
         };
-        let (resumed, will) = status.unless_lost(sessions.update(self.holder(), false, open)).await?;
+        let (id, will) = status.unless_lost(sessions.update(self.holder(), false, open)).await?;
+        let resumed = id.filter(|id| *id != self.session.id);
         self.session.id = resumed.unwrap_or(self.session.id);
         Ok((resumed.is_some(), will))
     }
@@ -181,11 +192,13 @@ impl<'a> Attachment<'a> {
         let will = if self.has_claimed {
             let _slot = closing.acquire().await;
             match Box::pin(status.unless_lost(sessions.update(self.holder(), true, close))).await {
-                Ok(will) => will,
+                Ok((_, will)) => will,
                 Err(reason) => return reason == Reason::TakenOver,
             }
         } else {
-            self.session.will.as_deref().filter(|_| self.is_open).and_then(from_field)
+            let will: Option<Will> =
+                self.session.will.as_deref().filter(|_| self.is_open).and_then(from_field);
+            will.map(|will| will.into_message(clock::unix_ms()))
         };
         publish_wills(self.broker, will.into_iter().collect()).await;
         true

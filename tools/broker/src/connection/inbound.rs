@@ -77,7 +77,7 @@ impl Inbound {
             (!broker.allows(&of.client, Action::Publish, &message.topic)).then_some(Reason::NotAuthorized);
         refusal.inspect(|reason| broker.counters.messages_dropped.add(*reason, 1));
         message.publisher = Arc::clone(&of.client.id);
-        self.batch.push(Publication { message: Arc::new(message), refusal });
+        self.batch.push(Publication::new(Arc::new(message), refusal));
         self.ids.push(id);
         Ok(())
     }
@@ -92,12 +92,13 @@ impl Inbound {
         if self.batch.is_empty() {
             return Ok(());
         }
-        let (mut batch, ids, before) =
-            (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids), writes.len());
+        let (mut batch, ids) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids));
         self.unacknowledged = 0;
         of.broker.counters.messages_received.add(batch.len());
-        publish(of.broker, &mut batch, writes).await.inspect_err(|_| writes.truncate(before))?;
-        for (Publication { message, refusal }, id) in batch.into_iter().zip(ids).filter(|(_, id)| *id != 0) {
+        publish(of.broker, &mut batch).await?;
+        for (publication, id) in batch.into_iter().zip(ids).filter(|(_, id)| *id != 0) {
+            let Publication { message, refusal, .. } = publication;
+            writes.extend(publication.writes);
             let code = match (refusal, of.client.version) {
                 (Some(reason), Version::V5) => reason.code(),
                 // MQTT 3.1.1 cannot refuse a message. Its client sends this one again, perhaps to another node.

@@ -15,8 +15,10 @@ use crate::store::tables::InFlight;
 pub(super) struct Outbound {
     durable: Option<u64>,
     window: usize,
-    /// What each packet id waits for; it has those of `to_resend` too.
-    awaited: BTreeMap<u16, Ack>,
+    bytes: usize,
+    bytes_max: usize,
+    /// What each packet id waits for, and the bytes that the store holds for it; it has those of `to_resend` too.
+    awaited: BTreeMap<u16, (Ack, usize)>,
     /// What an earlier connection has left unacknowledged. Without a message it is a PUBREL.
     to_resend: VecDeque<(u16, Option<Delivery>)>,
     last_id: u16,
@@ -24,21 +26,38 @@ pub(super) struct Outbound {
 }
 
 impl Outbound {
-    pub(super) fn new(durable: Option<u64>, window: u16, mut in_flight: Vec<InFlight>) -> Self {
+    pub(super) fn new(of: &Attachment<'_>, window: u16, mut in_flight: Vec<InFlight>) -> Self {
         in_flight.retain(|packet| !packet.is_incoming);
         in_flight.sort_by_key(|packet| packet.order);
-        let (last_id, last_order) = in_flight.last().map_or((0, 0), |packet| (packet.id, packet.order));
+        // An answer that the client repeats after a reconnect should not meet a new message under its id.
+        let first = (of.durable.map_or(0, |_| rand::random()), 0);
+        let (last_id, last_order) = in_flight.last().map_or(first, |packet| (packet.id, packet.order));
         let to_resend: VecDeque<_> = in_flight
             .iter()
             .map(|packet| (packet.id, packet.delivery.as_deref().and_then(from_field)))
             .collect();
-        let awaited = to_resend.iter().map(|(id, delivery)| (*id, answer_to(delivery.as_ref()))).collect();
-        Self { durable, window: window.into(), awaited, to_resend, last_id, last_order }
+        let awaited: BTreeMap<_, _> =
+            to_resend.iter().map(|(id, delivery)| (*id, answer_to(delivery.as_ref()))).collect();
+        let (bytes, bytes_max) = (
+            awaited.values().map(|(_, bytes)| bytes).sum(),
+            of.broker.config.limits.queue_bytes_max as usize,
+        );
+        Self {
+            durable: of.durable,
+            window: window.into(),
+            bytes,
+            bytes_max,
+            awaited,
+            to_resend,
+            last_id,
+            last_order,
+        }
     }
 
     /// How many new messages may get a packet id.
     pub(super) fn room(&self) -> usize {
-        if self.to_resend.is_empty() { self.window.saturating_sub(self.awaited.len()) } else { 0 }
+        let is_full = self.durable.is_some() && self.bytes > self.bytes_max;
+        if self.to_resend.is_empty() && !is_full { self.window.saturating_sub(self.awaited.len()) } else { 0 }
     }
 
     pub(super) fn resend(
@@ -89,7 +108,7 @@ impl Outbound {
             (kind == Ack::Pubrec && !is_failure).then_some(Outgoing::Ack { kind: Ack::Pubrel, id, code })
         };
         self.to_resend.retain(|(other, _)| *other != id);
-        match (self.awaited.get(&id), kind) {
+        match (self.awaited.get(&id).map(|(answer, _)| answer), kind) {
             (None, _) => return Ok(pubrel(ID_NOT_FOUND)),
             (Some(Ack::Pubrec | Ack::Pubcomp), Ack::Pubrec) if !is_failure => self.track(id, None, writes),
             (Some(awaited), _) if *awaited == kind => self.forget(id, writes),
@@ -108,7 +127,9 @@ impl Outbound {
     }
 
     fn track(&mut self, id: u16, delivery: Option<&Delivery>, writes: &mut Vec<Write>) {
-        self.awaited.insert(id, answer_to(delivery));
+        let (answer, bytes) = answer_to(delivery);
+        self.bytes += bytes;
+        self.bytes -= self.awaited.insert(id, (answer, bytes)).map_or(0, |(_, bytes)| bytes);
         self.last_order += 1;
         if let Some(session) = self.durable {
             writes.push(Write::Track(InFlight {
@@ -122,13 +143,14 @@ impl Outbound {
     }
 
     fn forget(&mut self, id: u16, writes: &mut Vec<Write>) {
-        self.awaited.remove(&id);
+        self.bytes -= self.awaited.remove(&id).map_or(0, |(_, bytes)| bytes);
         writes.extend(self.durable.map(|session| Write::Untrack((session, false, id))));
     }
 }
 
-fn answer_to(delivery: Option<&Delivery>) -> Ack {
-    delivery.map_or(Ack::Pubcomp, |delivery| if delivery.terms.qos == 2 { Ack::Pubrec } else { Ack::Puback })
+fn answer_to(delivery: Option<&Delivery>) -> (Ack, usize) {
+    let Some(Delivery { message, terms }) = delivery else { return (Ack::Pubcomp, 0) };
+    (if terms.qos == 2 { Ack::Pubrec } else { Ack::Puback }, message.bytes())
 }
 
 /// False if the client may not have the message, or cannot take its size.

@@ -9,7 +9,7 @@ use super::attachment::Attachment;
 use super::inbound::Inbound;
 use super::outbound::Outbound;
 use super::subscriptions::Subscriptions;
-use super::wire::Wire;
+use super::wire::{BACKLOG_BYTES, Wire};
 use crate::access::rate::RateLimit;
 use crate::mqtt::message::from_field;
 use crate::mqtt::packet::{Ack, Incoming, Outgoing};
@@ -49,10 +49,10 @@ impl<'c, 'a> Connection<'c, 'a> {
         let (subscriptions, in_flight) =
             durable.map(|session| broker.sessions.restore(session)).transpose()?.unwrap_or_default();
         Ok(Self {
+            inbound: Inbound::new(&in_flight),
+            outbound: Outbound::new(attachment, window, in_flight),
             attachment,
             wire,
-            inbound: Inbound::new(&in_flight),
-            outbound: Outbound::new(durable, window, in_flight),
             subscriptions: Subscriptions::new(subscriptions),
             writes: Vec::new(),
             needs_sync: false,
@@ -154,10 +154,7 @@ impl<'c, 'a> Connection<'c, 'a> {
                 .acknowledge(kind, id, is_failure, writes)?
                 .map_or(Ok(()), |pubrel| wire.send(&pubrel)),
             Incoming::Subscribe { id, requests } => {
-                let codes: Vec<_> = requests
-                    .iter()
-                    .map(|request| subscriptions.add(attachment, request, self.needs_sync, writes))
-                    .collect();
+                let codes = subscriptions.add_all(attachment, &requests, self.needs_sync, writes);
                 wire.send(&Outgoing::SubAck { id, codes: &codes })
             }
             Incoming::Unsubscribe { id, filters } => {
@@ -223,6 +220,7 @@ impl<'c, 'a> Connection<'c, 'a> {
             &self.attachment.broker.node,
             session,
             self.outbound.room().min(ROUND_PACKETS_MAX),
+            BACKLOG_BYTES as u64,
         )?;
         self.has_queued = !rows.is_empty();
         for row in rows {

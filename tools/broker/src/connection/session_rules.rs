@@ -1,13 +1,15 @@
 //! What a connect and the passing of time do to a stored session. These run inside transactions, so the one that takes a
 //! will out of a session is the only one that publishes it.
 
+use std::sync::Arc;
+
 use crate::clock;
-use crate::mqtt::message::{Will, from_field};
+use crate::mqtt::message::{Message, Will, from_field};
 use crate::mqtt::packet::NEVER;
 use crate::store::tables::Session;
 
 /// For a session without a connection: starts its clock, takes its will when that is due, and ends it when it has expired.
-pub(crate) fn advance(slot: &mut Option<Session>, now_ms: u64) -> Option<Will> {
+pub(crate) fn advance(slot: &mut Option<Session>, now_ms: u64) -> Option<Arc<Message>> {
     let session = slot.as_mut()?;
     let since_ms = *session.offline_since_ms.get_or_insert(now_ms);
     let has_passed =
@@ -20,17 +22,17 @@ pub(crate) fn advance(slot: &mut Option<Session>, now_ms: u64) -> Option<Will> {
         .filter(|will| has_expired || has_passed(will.delay_s));
     session.will.take_if(|_| will.is_some());
     slot.take_if(|_| has_expired);
-    will
+    will.map(|will| will.into_message(now_ms))
 }
 
-/// Returns the id of the session if it is resumed, and the will of the connection before if that is due.
+/// A session that is resumed keeps its id. Returns the will of the connection before if that is due.
 /// Another user does not resume a session: that would give it the first one's messages.
 pub(super) fn open(
     slot: &mut Option<Session>,
     new: &Session,
     clean_start: bool,
     now_ms: u64,
-) -> (Option<u64>, Option<Will>) {
+) -> Option<Arc<Message>> {
     if let Some(old) = slot.as_mut().filter(|old| clean_start || old.user != new.user) {
         old.expiry_s = 0;
     }
@@ -38,7 +40,7 @@ pub(super) fn open(
     let resumed = slot.as_ref().map(|old| old.id);
     *slot = (resumed.is_some() || needs_record(new))
         .then(|| Session { id: resumed.unwrap_or(new.id), ..new.clone() });
-    (resumed, will)
+    will
 }
 
 pub(super) fn needs_record(session: &Session) -> bool {
@@ -48,7 +50,7 @@ pub(super) fn needs_record(session: &Session) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mqtt::message::{Message, to_field};
+    use crate::mqtt::message::to_field;
 
     fn offline(expiry_s: u32, delay_s: u32) -> Option<Session> {
         let will = Some(to_field(&Will { message: Message::default(), delay_s, expiry_s: None }));
@@ -71,8 +73,9 @@ mod tests {
     fn only_the_same_user_resumes_a_session_and_only_that_cancels_its_will() {
         let open = |user: Option<&str>, clean_start, now_ms| {
             let new = Session { id: 2, user: user.map(str::to_owned), ..Session::default() };
-            let (resumed, will) = open(&mut offline(5, 2), &new, clean_start, now_ms);
-            (resumed, will.is_some())
+            let mut slot = offline(5, 2);
+            let will = open(&mut slot, &new, clean_start, now_ms);
+            (slot.map(|session| session.id), will.is_some())
         };
         assert_eq!(open(None, false, 1_999), (Some(1), false));
         assert_eq!(open(None, false, 4_999), (Some(1), true));

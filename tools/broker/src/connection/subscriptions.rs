@@ -1,6 +1,6 @@
 //! The subscriptions of one client, and the retained messages that it has yet to get for them.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use super::attachment::Attachment;
@@ -13,6 +13,7 @@ use crate::store::messages::{self, Write};
 use crate::store::tables::Subscription;
 
 const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
+const UNSPECIFIED_ERROR: u8 = 0x80;
 
 pub(super) struct Subscriptions {
     filters: HashSet<Filter>,
@@ -35,8 +36,22 @@ impl Subscriptions {
         Self { filters, replays: VecDeque::new() }
     }
 
-    /// Returns the code for the SUBACK.
-    pub(super) fn add(
+    /// Returns the codes for the SUBACK. A filter that is repeated counts each time, since each time it is written.
+    pub(super) fn add_all(
+        &mut self,
+        of: &Attachment<'_>,
+        requests: &[SubscribeRequest],
+        can_write: bool,
+        writes: &mut Vec<Write>,
+    ) -> Vec<u8> {
+        let allowed = requests.iter().take(of.broker.config.limits.subscriptions_max as usize);
+        let mut codes: Vec<_> = allowed.map(|request| self.add(of, request, can_write, writes)).collect();
+        of.broker.counters.subscribes_refused.add(Reason::SubscriptionLimit, requests.len() - codes.len());
+        codes.resize(requests.len(), Reason::SubscriptionLimit.code());
+        codes
+    }
+
+    fn add(
         &mut self,
         of: &Attachment<'_>,
         request: &SubscribeRequest,
@@ -47,7 +62,8 @@ impl Subscriptions {
             Ok(filter) => (filter, request.options),
             Err(reason) => {
                 of.broker.counters.subscribes_refused.add(reason, 1);
-                return reason.code();
+                let is_hidden = reason == Reason::NotAuthorized && of.broker.config.acl.hide_subscribe_reason;
+                return if is_hidden { UNSPECIFIED_ERROR } else { reason.code() };
             }
         };
         if let Some(session) = of.durable {

@@ -17,7 +17,7 @@ use crate::reason::Reason;
 
 const READ_BYTES: usize = 16 << 10;
 /// With so much unwritten, no further message is taken for the client.
-const BACKLOG_BYTES: usize = 64 << 10;
+pub(super) const BACKLOG_BYTES: usize = 64 << 10;
 /// How long a closing connection waits for its client to read the last packet.
 const LINGER: Duration = Duration::from_secs(2);
 
@@ -31,7 +31,7 @@ pub(super) struct Wire<'a> {
     pub(super) encoder: Encoder,
     counters: &'a Counters,
     packet_bytes_max: u32,
-    has_version: bool,
+    has_connect: bool,
     input: Vec<u8>,
     parsed: usize,
     /// `written <= released <= output.len()`; what follows `released` waits for a commit.
@@ -51,7 +51,7 @@ impl<'a> Wire<'a> {
             counters,
             packet_bytes_max,
             encoder: Encoder::new(Version::V3),
-            has_version: false,
+            has_connect: false,
             input: Vec::new(),
             parsed: 0,
             output: Vec::new(),
@@ -65,11 +65,17 @@ impl<'a> Wire<'a> {
     /// The next packet among the bytes that have been read.
     pub(super) fn receive(&mut self) -> Result<Option<Incoming>, Reason> {
         let unparsed = self.input.get(self.parsed..).unwrap_or_default();
+        // The version comes before the size, so that a CONNECT that is too large gets its reason code.
+        if !self.has_connect
+            && let Some(version) = Frame::version(unparsed)?
+        {
+            self.encoder.version = version;
+        }
         let Some(frame) = Frame::first(unparsed, self.packet_bytes_max)? else {
             return Ok(None);
         };
-        if !std::mem::replace(&mut self.has_version, true) {
-            self.encoder.version = frame.version()?;
+        if std::mem::replace(&mut self.has_connect, true) && frame.is_connect() {
+            return Err(Reason::ProtocolError);
         }
         self.parsed += frame.bytes;
         self.reading_since = None;

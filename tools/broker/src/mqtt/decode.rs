@@ -13,6 +13,7 @@ use crate::clock;
 use crate::reason::Reason::{self, MalformedPacket, ProtocolError};
 
 const CONNECT: u8 = 0x10;
+const TOPIC_ALIAS: u8 = 0x23;
 
 /// A complete packet that is not parsed yet.
 pub(crate) struct Frame<'a> {
@@ -36,16 +37,26 @@ impl<'a> Frame<'a> {
         Ok(input.get(header..bytes).map(|body| Self { first_byte, body, bytes }))
     }
 
-    /// The version that the first packet of a connection asks for.
-    pub(crate) fn version(&self) -> Result<Version, Reason> {
-        require(self.first_byte == CONNECT, ProtocolError)?;
-        match self.body.strip_prefix(b"\0\x04MQTT") {
-            Some([4, ..]) => Ok(Version::V3),
-            Some([5, ..]) => Ok(Version::V5),
-            Some([_, ..]) => Err(Reason::UnsupportedVersion),
-            _ if self.body.starts_with(b"\0\x06MQIsdp") => Err(Reason::UnsupportedVersion),
-            _ => Err(MalformedPacket),
+    /// The version that the first packet of a connection asks for, as soon as its first bytes tell.
+    pub(crate) fn version(input: &[u8]) -> Result<Option<Version>, Reason> {
+        let Some((&first_byte, rest)) = input.split_first() else { return Ok(None) };
+        require(first_byte == CONNECT, ProtocolError)?;
+        let DecodeResult::Ok(length, used) = VariableByteInteger::decode_stream(rest) else {
+            return Ok(None);
+        };
+        require(length.to_u32() >= 7, MalformedPacket)?;
+        match rest.get(used..used + 7) {
+            None => Ok(None),
+            Some(b"\0\x04MQTT\x04") => Ok(Some(Version::V3)),
+            Some(b"\0\x04MQTT\x05") => Ok(Some(Version::V5)),
+            // MQIsdp is the name of MQTT 3.1.
+            Some([0, 4, b'M', b'Q', b'T', b'T', _] | b"\0\x06MQIsd") => Err(Reason::UnsupportedVersion),
+            Some(_) => Err(MalformedPacket),
         }
+    }
+
+    pub(crate) fn is_connect(&self) -> bool {
+        self.first_byte == CONNECT
     }
 
     pub(crate) fn decode(&self, version: Version) -> Result<Incoming, Reason> {
@@ -131,21 +142,40 @@ impl<'a> Frame<'a> {
             let packet = self.parse(|body| v3_1_1::Publish::parse(flags, body.into()))?;
             return incoming(packet.packet_id(), packet.topic_name(), packet.payload().as_slice(), &[]);
         }
-        let packet = self.parse(|body| v5_0::Publish::parse(flags, body.into()))?;
+        let packet =
+            self.parse(|body| v5_0::Publish::parse(flags, body.into())).map_err(|reason| {
+                match self.first_bad_property(qos) {
+                    Some([TOPIC_ALIAS, 0, 0, ..]) => Reason::TopicAliasInvalid,
+                    _ => reason,
+                }
+            })?;
         // The parser accepts a packet without the length of its properties.
         require(packet.size() == self.bytes, MalformedPacket)?;
         incoming(packet.packet_id(), packet.topic_name(), packet.payload().as_slice(), packet.props())
     }
 
+    /// The parser does not say at which property of a PUBLISH it has failed.
+    fn first_bad_property(&self, qos: u8) -> Option<&[u8]> {
+        let (topic_bytes, rest) = self.body.split_first_chunk()?;
+        let rest = rest.get(usize::from(u16::from_be_bytes(*topic_bytes)) + if qos > 0 { 2 } else { 0 }..)?;
+        let DecodeResult::Ok(length, used) = VariableByteInteger::decode_stream(rest) else { return None };
+        let mut properties = rest.get(used..used + length.to_u32() as usize)?;
+        while let Ok((_, used)) = Property::parse(properties) {
+            properties = properties.get(used..)?;
+        }
+        Some(properties)
+    }
+
     fn ack(&self, version: Version, kind: Ack) -> Result<Incoming, Reason> {
         let (id, rest) = self.body.split_first_chunk().ok_or(MalformedPacket)?;
-        match (version, kind) {
-            _ if rest.is_empty() => {}
+        let properties = match (version, kind) {
+            _ if rest.is_empty() => None,
             (Version::V3, _) => return Err(MalformedPacket),
             // Each pair has the same form and the same reason codes.
-            (_, Ack::Puback | Ack::Pubrec) => drop(self.parse(v5_0::Puback::parse)?),
-            (_, Ack::Pubrel | Ack::Pubcomp) => drop(self.parse(v5_0::Pubrel::parse)?),
-        }
+            (_, Ack::Puback | Ack::Pubrec) => self.parse(v5_0::Puback::parse)?.props,
+            (_, Ack::Pubrel | Ack::Pubcomp) => self.parse(v5_0::Pubrel::parse)?.props,
+        };
+        checked(&properties.unwrap_or_default())?;
         let is_failure = rest.first().is_some_and(|code| *code >= 0x80);
         Ok(Incoming::Ack { kind, id: packet_id(u16::from_be_bytes(*id))?, is_failure })
     }
@@ -176,17 +206,17 @@ impl<'a> Frame<'a> {
             Version::V3 => self
                 .parse(v3_1_1::Unsubscribe::parse)
                 .map(|packet| (packet.packet_id(), packet.entries().clone())),
-            Version::V5 => self
-                .parse(v5_0::Unsubscribe::parse)
-                .map(|packet| (packet.packet_id(), packet.entries().clone())),
+            Version::V5 => self.parse(v5_0::Unsubscribe::parse).and_then(|packet| {
+                checked(packet.props()).map(|_| (packet.packet_id(), packet.entries().clone()))
+            }),
         }?;
-        let filters = entries.iter().map(|filter| text(filter.as_str()).map(str::to_owned));
+        let filters = entries.iter().map(|entry| filter(entry.as_str()).map(str::to_owned));
         Ok(Incoming::Unsubscribe { id: packet_id(id)?, filters: filters.collect::<Result<_, _>>()? })
     }
 
     fn disconnect(&self) -> Result<Incoming, Reason> {
-        let packet = self.parse(v5_0::Disconnect::parse)?;
-        let session_expiry_s = packet.props().iter().flatten().find_map(|property| match property {
+        let properties = self.parse(v5_0::Disconnect::parse)?.props.unwrap_or_default();
+        let session_expiry_s = checked(&properties)?.iter().find_map(|property| match property {
             Property::SessionExpiryInterval(seconds) => Some(seconds.val()),
             _ => None,
         });
@@ -256,7 +286,7 @@ fn will(topic: &str, payload: &[u8], qos: u8, retain: bool, properties: &[Proper
 }
 
 fn subscribe_request(entry: &SubEntry, identifier: Option<u32>) -> Result<SubscribeRequest, Reason> {
-    let (filter, asked) = (text(entry.topic_filter())?, entry.sub_opts());
+    let (filter, asked) = (filter(entry.topic_filter())?, entry.sub_opts());
     require(!(asked.nl() && filter.starts_with(topic::SHARE)), ProtocolError)?;
     let options = Options {
         qos: asked.qos() as u8,
@@ -277,6 +307,8 @@ fn checked(properties: &[Property]) -> Result<&[Property], Reason> {
         match property {
             Property::UserProperty(pair) => text(pair.key()).and(text(pair.val()))?,
             Property::ContentType(name) => text(name.val())?,
+            Property::ReasonString(why) => text(why.val())?,
+            Property::ServerReference(server) => text(server.val())?,
             _ => continue,
         };
     }
@@ -289,6 +321,11 @@ fn text(text: &str) -> Result<&str, Reason> {
     let is_disallowed =
         |c: char| c.is_control() || matches!(c, '\u{FDD0}'..='\u{FDEF}') || u32::from(c) & 0xFFFE == 0xFFFE;
     require(!text.contains(is_disallowed), MalformedPacket).map(|()| text)
+}
+
+/// A misplaced wildcard breaks the protocol. A filter that is only too long is refused in the SUBACK.
+fn filter(filter: &str) -> Result<&str, Reason> {
+    topic::Filter::parse(text(filter)?).and(Some(filter)).ok_or(Reason::FilterInvalid)
 }
 
 fn packet_id(id: u16) -> Result<u16, Reason> {

@@ -9,6 +9,8 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::clock;
+
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Message {
     pub(crate) topic: String,
@@ -89,6 +91,15 @@ pub(crate) struct Will {
     pub(crate) delay_s: u32,
     /// Counts from the moment at which the will is published.
     pub(crate) expiry_s: Option<u32>,
+}
+
+impl Will {
+    pub(crate) fn into_message(self, now_ms: u64) -> Arc<Message> {
+        Arc::new(Message {
+            expires_at_ms: self.expiry_s.map(|seconds| clock::after(now_ms, seconds)),
+            ..self.message
+        })
+    }
 }
 
 /// A value of this file as a field of a record.

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::mqtt::message::{Delivery, Message};
 use crate::reason::Reason;
 use crate::routing::service::Recipients;
 
-/// False if a member of a shared subscription is gone or has no room.
+/// False if a member of a shared subscription is gone, has no room, or may not have the message.
 pub(crate) fn dispatch(broker: &Broker, message: &Arc<Message>, to: Recipients) -> bool {
     let limits = &broker.config.limits;
     let deliver = |client: &Client, terms| {
@@ -26,7 +27,9 @@ pub(crate) fn dispatch(broker: &Broker, message: &Arc<Message>, to: Recipients) 
         }
         Recipients::Member(route) => {
             let subscribers = broker.route_writer.subscribers();
-            let member = subscribers.member(&route).filter(|(client, _)| client.mailbox.is_open(limits));
+            let member = subscribers.member(&route).filter(|(client, _)| {
+                client.mailbox.is_open(limits) && broker.allows(client, Action::Subscribe, &message.topic)
+            });
             member
                 .and_then(|(client, options)| {
                     options.terms(message, &client.id).map(|terms| deliver(client, terms))

@@ -8,34 +8,42 @@ use rand::seq::SliceRandom;
 use tabularaft::NodeName;
 
 use super::dispatch::dispatch;
+use super::queues::{Queues, is_stalled};
+use crate::access::acl::Action;
 use crate::broker::Broker;
-use crate::clock;
-use crate::mqtt::message::{Delivery, Message, Options, Terms, Will, from_field, merge_overlapping};
+use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, merge_overlapping};
 use crate::reason::Reason;
 use crate::routing::forwarder::Receipt;
 use crate::routing::service::{Envelope, Recipients};
-use crate::store::messages::{self, Write};
+use crate::store::messages::Write;
 use crate::store::routes::Matches;
 use crate::store::tables::{FilterRoute, Subscription};
 
 pub(crate) struct Publication {
     pub(crate) message: Arc<Message>,
-    /// Why the message was not published, or did not reach a durable session. One that has it beforehand is skipped.
+    /// Why the publisher should not count on the message. One that has it beforehand is skipped.
     pub(crate) refusal: Option<Reason>,
+    /// What goes into queues. The caller must commit it before it acknowledges.
+    pub(crate) writes: Vec<Write>,
+    /// The durable sessions that want it above QoS 0.
+    to_queue: Vec<(Subscription, Terms)>,
+    /// It has gone to a recipient that needs no queue.
+    is_sent: bool,
 }
 
-/// Returns when retained messages are committed, and the mailboxes on all reachable brokers have theirs. What goes into
-/// queues is added to `writes`, which the caller must commit before it acknowledges.
-pub(crate) async fn publish(
-    broker: &Broker,
-    batch: &mut [Publication],
-    writes: &mut Vec<Write>,
-) -> Result<(), Reason> {
+impl Publication {
+    pub(crate) fn new(message: Arc<Message>, refusal: Option<Reason>) -> Self {
+        Self { message, refusal, writes: Vec::new(), to_queue: Vec::new(), is_sent: false }
+    }
+}
+
+/// Returns when retained messages are committed, and the mailboxes on all reachable brokers have theirs.
+pub(crate) async fn publish(broker: &Broker, batch: &mut [Publication]) -> Result<(), Reason> {
     let makes_promises = batch.iter().any(|Publication { message, .. }| message.qos > 0 || message.retain);
     let can_write = makes_promises && broker.status.can_write().await?;
     // This comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
     let mut retained = Vec::new();
-    for Publication { message, refusal } in
+    for Publication { message, refusal, .. } in
         batch.iter_mut().filter(|one| one.message.retain && one.refusal.is_none())
     {
         if can_write {
@@ -46,9 +54,27 @@ pub(crate) async fn publish(
         }
     }
     broker.commit(None, &retained).await?;
+    fan_out(broker, batch, can_write).await
+}
 
-    let (queue_sizes, receipts) = Default::default();
-    let mut fan_out = FanOut { broker, can_write, writes, queue_sizes, receipts };
+/// Publishes messages for which no client waits. It retains none.
+pub(crate) async fn publish_own(broker: &Broker, messages: Vec<Arc<Message>>) {
+    let mut batch: Vec<_> = messages.into_iter().map(|message| Publication::new(message, None)).collect();
+    let published = fan_out(broker, &mut batch, true).await;
+    let writes: Vec<_> = batch.iter_mut().flat_map(|publication| publication.writes.drain(..)).collect();
+    if let Err(reason) = published.and(broker.commit(None, &writes).await) {
+        broker.counters.messages_dropped.add(reason, batch.len());
+    }
+}
+
+/// The transaction that took a will out of its session has retained it.
+pub(crate) async fn publish_wills(broker: &Broker, wills: Vec<Arc<Message>>) {
+    broker.counters.wills_published.add(wills.len());
+    publish_own(broker, wills).await;
+}
+
+async fn fan_out(broker: &Broker, batch: &mut [Publication], can_write: bool) -> Result<(), Reason> {
+    let mut fan_out = FanOut { broker, receipts: VecDeque::new() };
     for (position, publication) in batch.iter_mut().enumerate().filter(|(_, one)| one.refusal.is_none()) {
         fan_out.route(position, publication)?;
     }
@@ -61,30 +87,44 @@ pub(crate) async fn publish(
             fan_out.offer(position, publication, others);
         }
     }
+    let mut queues = Queues::new(broker);
+    for publication in batch.iter_mut().filter(|one| !one.to_queue.is_empty()) {
+        Box::pin(enqueue(broker, &mut queues, publication, can_write)).await?;
+    }
     Ok(())
 }
 
-/// Publishes messages for which no client waits.
-pub(crate) async fn publish_own(broker: &Broker, messages: Vec<Message>) {
-    let publication = |message| Publication { message: Arc::new(message), refusal: None };
-    let (mut batch, mut writes): (Vec<_>, _) = (messages.into_iter().map(publication).collect(), Vec::new());
-    let published = publish(broker, &mut batch, &mut writes).await;
-    if let Err(reason) = published.and(broker.commit(None, &writes).await) {
-        broker.counters.messages_dropped.add(reason, batch.len());
+async fn enqueue(
+    broker: &Broker,
+    queues: &mut Queues<'_>,
+    publication: &mut Publication,
+    can_write: bool,
+) -> Result<(), Reason> {
+    let Publication { message, refusal, writes, to_queue, is_sent } = publication;
+    let reason = if can_write { Reason::QueueFull } else { Reason::Unavailable };
+    for (row, terms) in to_queue.drain(..) {
+        if can_write && queues.reserve(row.session, &row.client, message).await? {
+            let (serial, message) = (broker.serial.fetch_add(1, Ordering::Relaxed), Arc::clone(message));
+            writes.push(Write::Enqueue {
+                session: row.session,
+                serial,
+                delivery: Delivery { message, terms },
+            });
+        } else if is_entitled(broker, &row, message)? {
+            broker.counters.messages_dropped.add(reason, 1);
+            *refusal = Some(reason);
+        }
+        tokio::task::coop::consume_budget().await;
     }
-}
-
-pub(crate) async fn publish_wills(broker: &Broker, wills: Vec<Will>) {
-    broker.counters.wills_published.add(wills.len());
-    let expiry = |seconds| clock::after(clock::unix_ms(), seconds);
-    let message = |will: Will| Message { expires_at_ms: will.expiry_s.map(expiry), ..will.message };
-    publish_own(broker, wills.into_iter().map(message).collect()).await;
+    // One abandoned session must not make publishers repeat what all others have.
+    refusal.take_if(|_| can_write && (*is_sent || message.retain || !writes.is_empty()));
+    Ok(())
 }
 
 /// A member of a shared subscription.
 enum Member {
     Transient(FilterRoute),
-    /// With its node, if it is connected.
+    /// With its node, if it is connected and takes messages.
     Durable(Subscription, Option<NodeName>),
 }
 
@@ -93,10 +133,6 @@ type Fallback = (usize, Vec<Member>);
 
 struct FanOut<'a> {
     broker: &'a Broker,
-    can_write: bool,
-    writes: &'a mut Vec<Write>,
-    /// Messages and bytes by session, with those in `writes`.
-    queue_sizes: BTreeMap<u64, (u64, u64)>,
     receipts: VecDeque<(Receipt, Option<Fallback>)>,
 }
 
@@ -104,7 +140,8 @@ impl FanOut<'_> {
     fn route(&mut self, position: usize, publication: &mut Publication) -> Result<(), Reason> {
         let Matches { exact, mut filters, mut durable } =
             self.broker.routes.lookup(&publication.message.topic)?;
-        for members in self.take_groups(&mut filters, &mut durable)? {
+        publication.is_sent = !exact.is_empty() || !filters.is_empty();
+        for members in self.take_groups(&publication.message, &mut filters, &mut durable)? {
             self.offer(position, publication, members);
         }
         // The subscribers here need no route, so they are served also without a quorum.
@@ -113,41 +150,36 @@ impl FanOut<'_> {
         let mut others: Vec<_> = nodes.filter(|node| *node != self.broker.node.name()).collect();
         others.sort_unstable();
         others.dedup();
-        others.into_iter().for_each(|node| self.send(node, &publication.message, Recipients::Subscribers));
-        self.serve_sessions(publication, &durable)
+        others.into_iter().for_each(|node| self.send(node, publication, Recipients::Subscribers));
+        self.serve_sessions(publication, durable)
     }
 
     fn serve_sessions(
         &mut self,
         publication: &mut Publication,
-        subscriptions: &[Subscription],
+        rows: Vec<Subscription>,
     ) -> Result<(), Reason> {
-        let Publication { message, refusal } = publication;
-        let mut sessions: Vec<_> =
-            subscriptions.iter().filter_map(|row| Some((row, terms_of(row, message)?))).collect();
+        let with_terms = |row| terms_of(&row, &publication.message).map(|terms| (row, terms));
+        let mut sessions: Vec<_> = rows.into_iter().filter_map(with_terms).collect();
         merge_overlapping(&mut sessions, |row| row.session);
         let mut connected = BTreeMap::<NodeName, Vec<_>>::new();
         for (row, terms) in sessions {
-            if terms.qos == 0 {
-                if let Some(channel) = self.broker.sessions.channels.get(&row.client)? {
-                    connected.entry(channel.node).or_default().push((row.session, terms));
-                }
-            } else if let Err(reason) = self.enqueue(row.session, message, terms)
-                && self.has_session(row)?
-            {
-                self.broker.counters.messages_dropped.add(reason, 1);
-                *refusal = Some(reason);
+            if terms.qos > 0 {
+                publication.to_queue.push((row, terms));
+            } else if let Some(channel) = self.broker.sessions.channels.get(&row.client)? {
+                connected.entry(channel.node).or_default().push((row.session, terms));
             }
         }
         connected
             .into_iter()
-            .for_each(|(node, sessions)| self.send(&node, message, Recipients::Sessions(sessions)));
+            .for_each(|(node, sessions)| self.send(&node, publication, Recipients::Sessions(sessions)));
         Ok(())
     }
 
     /// The members of each shared subscription, to be tried from the end: those that are connected first, at random.
     fn take_groups(
         &self,
+        message: &Message,
         filters: &mut Vec<FilterRoute>,
         durable: &mut Vec<Subscription>,
     ) -> Result<Vec<Vec<Member>>, Reason> {
@@ -159,7 +191,7 @@ impl FanOut<'_> {
                 .push(Member::Transient(route));
         }
         for row in durable.extract_if(.., |row| row.group.is_some()) {
-            if self.has_session(&row)? {
+            if is_entitled(self.broker, &row, message)? {
                 let node = self.broker.sessions.channels.get(&row.client)?.map(|channel| channel.node);
                 let node = node.filter(|node| self.broker.forwarder.reaches(node));
                 groups
@@ -170,82 +202,67 @@ impl FanOut<'_> {
         }
         for members in groups.values_mut() {
             members.shuffle(&mut rand::rng());
-            members.sort_by_key(|member| !matches!(member, Member::Durable(_, None)));
+            members.sort_by_cached_key(|member| match member {
+                Member::Transient(_) => (true, true),
+                Member::Durable(row, node) => {
+                    (is_stalled(self.broker, row.session) == Ok(false), node.is_some())
+                }
+            });
         }
         Ok(groups.into_values().collect())
     }
 
     /// Tries members until one takes the message, or another broker has to answer.
     fn offer(&mut self, position: usize, publication: &mut Publication, mut members: Vec<Member>) {
-        let (message, mut refusal) = (&publication.message, None);
         while let Some(member) = members.pop() {
-            let is_taken = match member {
+            match member {
                 Member::Transient(route) if route.node == *self.broker.node.name() => {
-                    dispatch(self.broker, message, Recipients::Member(route))
+                    if dispatch(self.broker, &publication.message, Recipients::Member(route)) {
+                        return;
+                    }
                 }
                 Member::Transient(route) => {
-                    let (node, to) = (route.node.clone(), Recipients::Member(route));
-                    let receipt =
-                        self.broker.forwarder.send(&node, Envelope { message: Arc::clone(message), to });
-                    self.receipts.push_back((receipt, Some((position, members))));
-                    return;
+                    let (node, message) = (route.node.clone(), Arc::clone(&publication.message));
+                    let receipt = self
+                        .broker
+                        .forwarder
+                        .send(&node, Envelope { message, to: Recipients::Member(route) });
+                    return self.receipts.push_back((receipt, Some((position, members))));
                 }
-                Member::Durable(row, node) => match (terms_of(&row, message), node) {
-                    (Some(terms), _) if terms.qos > 0 => {
-                        refusal = self.enqueue(row.session, message, terms).err();
-                        refusal.is_none()
-                    }
+                Member::Durable(row, node) => match (terms_of(&row, &publication.message), node) {
+                    (Some(terms), _) if terms.qos > 0 => return publication.to_queue.push((row, terms)),
                     (Some(terms), Some(node)) => {
-                        self.send(&node, message, Recipients::Sessions(vec![(row.session, terms)]));
-                        true
+                        return self.send(
+                            &node,
+                            publication,
+                            Recipients::Sessions(vec![(row.session, terms)]),
+                        );
                     }
-                    _ => false,
+                    _ => {}
                 },
-            };
-            if is_taken {
-                return;
             }
         }
-        self.broker.counters.messages_dropped.add(refusal.unwrap_or(Reason::NoMember), 1);
-        publication.refusal = publication.refusal.or(refusal);
+        self.broker.counters.messages_dropped.add(Reason::NoMember, 1);
     }
 
-    fn send(&mut self, node: &NodeName, message: &Arc<Message>, to: Recipients) {
+    fn send(&mut self, node: &NodeName, publication: &mut Publication, to: Recipients) {
+        publication.is_sent = true;
         if node == self.broker.node.name() {
-            dispatch(self.broker, message, to);
+            dispatch(self.broker, &publication.message, to);
         } else {
-            let receipt = self.broker.forwarder.send(node, Envelope { message: Arc::clone(message), to });
+            let receipt =
+                self.broker.forwarder.send(node, Envelope { message: Arc::clone(&publication.message), to });
             self.receipts.push_back((receipt, None));
         }
     }
+}
 
-    /// Publishers do not wait for each other, so together they may exceed the limit by one batch each.
-    fn enqueue(&mut self, session: u64, message: &Arc<Message>, terms: Terms) -> Result<(), Reason> {
-        if !self.can_write {
-            return Err(Reason::Unavailable);
-        }
-        let known = self.queue_sizes.get(&session).copied();
-        let size = known.map_or_else(|| messages::queue_size(&self.broker.node, session), Ok)?;
-        let ((count, bytes), limits) =
-            (self.queue_sizes.entry(session).or_insert(size), &self.broker.config.limits);
-        if *count >= limits.queue_messages_max.into() || *bytes >= limits.queue_bytes_max.into() {
-            return Err(Reason::QueueFull);
-        }
-        *count += 1;
-        *bytes += message.bytes() as u64;
-        let serial = self.broker.serial.fetch_add(1, Ordering::Relaxed);
-        self.writes.push(Write::Enqueue {
-            session,
-            serial,
-            delivery: Delivery { message: Arc::clone(message), terms },
-        });
-        Ok(())
-    }
-
-    /// The subscriptions of a session that has ended stay until the next sweep.
-    fn has_session(&self, row: &Subscription) -> Result<bool, Reason> {
-        Ok(self.broker.sessions.stored.get(&row.client)?.is_some_and(|session| session.id == row.session))
-    }
+/// Whether the session exists, and may have the message. Subscriptions outlast their session until the next sweep.
+fn is_entitled(broker: &Broker, row: &Subscription, message: &Message) -> Result<bool, Reason> {
+    let session = broker.sessions.stored.get(&row.client)?.filter(|session| session.id == row.session);
+    Ok(session.is_some_and(|session| {
+        broker.config.acl.allows(Action::Subscribe, &row.client, session.user.as_deref(), &message.topic)
+    }))
 }
 
 fn terms_of(row: &Subscription, message: &Message) -> Option<Terms> {

@@ -2,6 +2,7 @@
 
 mod dispatch;
 mod fan_out;
+mod queues;
 
 pub(crate) use dispatch::dispatch;
 pub(crate) use fan_out::{Publication, publish, publish_own, publish_wills};

@@ -2,5 +2,6 @@
 
 pub(crate) mod forwarder;
 pub(crate) mod route_writer;
+pub(crate) mod router;
 pub(crate) mod service;
 pub(crate) mod subscribers;

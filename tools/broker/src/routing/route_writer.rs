@@ -12,14 +12,14 @@ use super::service::{Peer, SERVICE, route_bytes};
 use super::subscribers::{Subscribers, unshared_route};
 use crate::chunks::chunks;
 use crate::reason::Reason;
-use crate::status::Status;
+use crate::status::{OBSERVATION_LIFETIME, Status};
 use crate::store::routes::Routes;
 use crate::store::tables::{FilterRoute, Route};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a SUBACK waits for a broker that others reach and this one does not.
-const PEER_TIMEOUT: Duration = Duration::from_secs(5);
+/// A broker acknowledges messages only for so long after it has last caught up with the log.
+const PEER_TIMEOUT: Duration = OBSERVATION_LIFETIME.saturating_mul(2);
 
 pub(crate) struct RouteWriter {
     subscribers: RwLock<Subscribers>,
@@ -65,7 +65,10 @@ impl RouteWriter {
             // They are taken before the changes, so the round has the changes of each.
             let waiting = std::mem::take(&mut *self.waiting.lock());
             if status.unless_lost(self.round(node, routes, !waiting.is_empty())).await.is_ok() {
-                waiting.into_iter().for_each(|done| done.send(()).unwrap_or(()));
+                // A broker that does not answer must not hold up the next round.
+                if !waiting.is_empty() {
+                    tokio::spawn(answer_after_peers(node.clone(), waiting));
+                }
             } else {
                 drop((waiting, self.subscribers.write().take_changes()));
                 self.invalidate();
@@ -85,19 +88,23 @@ impl RouteWriter {
         for chunk in chunks(&changes, |(route, _)| 2 * route_bytes(route)) {
             routes.write(chunk).await?;
         }
-        if is_awaited {
-            // A subscriber gets each retained message that was acknowledged before. A write catches up by itself.
-            if changes.is_empty() {
-                routes.catch_up().await?;
-            }
-            let peers = node.providers(SERVICE)?.into_iter().filter(|peer| peer.node != *node.name());
-            futures::future::join_all(
-                peers.map(|peer| tokio::time::timeout(PEER_TIMEOUT, await_peer(node, peer))),
-            )
-            .await;
+        // A subscriber gets each retained message that was acknowledged before. A write catches up by itself.
+        if is_awaited && changes.is_empty() {
+            routes.catch_up().await?;
         }
         Ok(())
     }
+}
+
+async fn answer_after_peers(node: Node, waiting: Vec<oneshot::Sender<()>>) {
+    let Ok(brokers) = node.providers(SERVICE) else { return };
+    let peers = brokers.into_iter().filter(|peer| peer.node != *node.name());
+    let _ = tokio::time::timeout(
+        PEER_TIMEOUT,
+        futures::future::join_all(peers.map(|peer| await_peer(&node, peer))),
+    )
+    .await;
+    waiting.into_iter().for_each(|done| done.send(()).unwrap_or(()));
 }
 
 /// A broker that is unreachable has also missed its leader, so it catches up before it acknowledges a message.

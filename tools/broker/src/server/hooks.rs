@@ -19,14 +19,24 @@ pub(super) fn attach(
     status: &Arc<Status>,
     running: &Arc<OnceLock<Arc<Broker>>>,
 ) -> NodeBuilder {
-    let (suspended, resumed, running) = (Arc::clone(status), Arc::clone(status), Arc::clone(running));
+    let [stopping, starting] = [(); 2].map(|()| (Arc::clone(status), Arc::clone(running)));
     // The store runs its prepare hooks for each of these changes, while it can still write.
     builder
         .prepare("mqtt_clients", move |change| {
-            Box::pin(suspend(Arc::clone(&suspended), running.get().cloned(), change))
+            let (status, running) = stopping.clone();
+            Box::pin(suspend(status, running.get().cloned(), change))
         })
-        .rebooted("mqtt_clients", move |_| {
-            resumed.suspend(None);
+        .rebooted("mqtt_clients", move |change| {
+            let (status, running) = &starting;
+            // A node that has left is an empty cluster. Clients would find no session there, and reach nobody.
+            let has_left = change == Change::Leave
+                && running.get().is_some_and(|broker| broker.node.members().len() <= 1);
+            if has_left {
+                tracing::warn!(
+                    "this broker has left its cluster, and takes no clients until it joins or restarts"
+                );
+            }
+            status.suspend(has_left.then_some(Reason::Moved));
             Box::pin(async {})
         })
 }

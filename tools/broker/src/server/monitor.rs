@@ -15,20 +15,24 @@ use crate::status::{OBSERVATION_LIFETIME, Quorum};
 use crate::store::tables::{Ban, Queued};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A broker that cannot keep up with the log stops acknowledging, since it may lack subscriptions.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
 const AUDIT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn follow_quorum(broker: Arc<Broker>) {
     let Broker { node, status, .. } = &*broker;
     let patience = Duration::from_millis(broker.config.partition.after_ms.into());
-    let (mut present_at, mut missed_since) = (Instant::now(), None);
+    let (mut caught_up_at, mut missed_since) = (None::<Instant>, None);
     loop {
         let before = status.quorum();
-        let is_current = before == Quorum::Present && present_at.elapsed() < OBSERVATION_LIFETIME;
-        let quorum = if node.is_ready()
-            && (is_current
-                || matches!(timeout(OBSERVATION_LIFETIME, broker.routes.catch_up()).await, Ok(Ok(()))))
-        {
-            (present_at, missed_since) = (Instant::now(), None);
+        if caught_up_at.is_none_or(|at| at.elapsed() >= CATCH_UP_INTERVAL) {
+            let asked_at = Instant::now();
+            let has_caught_up = node.is_ready()
+                && matches!(timeout(OBSERVATION_LIFETIME, broker.routes.catch_up()).await, Ok(Ok(())));
+            caught_up_at = has_caught_up.then_some(asked_at);
+        }
+        let quorum = if caught_up_at.is_some_and(|at| at.elapsed() < OBSERVATION_LIFETIME) {
+            missed_since = None;
             Quorum::Present
         } else if missed_since.get_or_insert_with(Instant::now).elapsed() < patience {
             Quorum::Awaited
@@ -110,6 +114,7 @@ pub(super) async fn publish_sys_topics(broker: Arc<Broker>) {
             payload: value.to_string().into(),
             ..Message::default()
         };
-        publish_own(&broker, broker.snapshot().flattened().into_iter().map(message).collect()).await;
+        publish_own(&broker, broker.snapshot().flattened().into_iter().map(message).map(Arc::new).collect())
+            .await;
     }
 }

@@ -11,25 +11,26 @@ use tabularaft::schema::CompoundKey;
 use tabularaft::{ReadError, ReadView, Record};
 
 use crate::broker::{Broker, SESSION_WRITES_MAX};
+use crate::chunks::CHUNK_RECORDS;
 use crate::clock;
 use crate::connection::session_rules::advance;
+use crate::mqtt::message::{Delivery, from_field};
 use crate::publish::publish_wills;
 use crate::reason::Reason;
 use crate::routing::service::SERVICE;
 use crate::status::Quorum;
+use crate::store::messages::Write;
 use crate::store::tables::{Ban, Channel, InFlight, Queued, Retained, Session, Subscription};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// The pause after a scan as a multiple of its duration: scans take 5 % of a core at most.
 const PAUSE_FACTOR: u32 = 20;
 
-#[derive(Default)]
 struct Findings {
     /// The client ids of sessions that have to change.
     due: Vec<String>,
-    subscriptions: Vec<Subscription>,
-    queued: Vec<Queued>,
-    in_flight: Vec<InFlight>,
+    /// Their keys are never used again, so these need no condition.
+    deletions: Vec<Write>,
     retained: Vec<Retained>,
     bans: Vec<Ban>,
 }
@@ -62,12 +63,15 @@ fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
             due.push(session.client);
         }
     })?;
+    let mut deletions = obsolete_messages(view, &live, now_ms)?;
+    let subscriptions = select(view, |row: &Subscription| !live.contains(&row.session))?;
+    deletions.extend(
+        subscriptions.into_iter().map(|row| Write::Unsubscribe((row.pattern, row.session, row.group))),
+    );
     Ok(Findings {
         due,
-        subscriptions: select(view, |row: &Subscription| !live.contains(&row.session))?,
-        queued: orphans(view, &live, |row: Queued| row.session)?,
-        in_flight: orphans(view, &live, |row: InFlight| row.session)?,
-        retained: view.table()?.index("expires_at_ms").range(0..now_ms).records()?,
+        deletions,
+        retained: view.table()?.index("expires_at_ms").range(0..now_ms).limit(CHUNK_RECORDS).records()?,
         bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now_ms))?,
     })
 }
@@ -78,21 +82,52 @@ fn select<R: Record>(view: &ReadView, is_wanted: impl Fn(&R) -> bool) -> Result<
     Ok(rows)
 }
 
-/// It reads one record of each session that lives.
-fn orphans<R>(view: &ReadView, live: &HashSet<u64>, session_of: fn(R) -> u64) -> Result<Vec<R>, ReadError>
+/// Those of sessions that have ended, and expired ones that would keep a queue full. It reads one record of each other session.
+fn obsolete_messages(view: &ReadView, live: &HashSet<u64>, now_ms: u64) -> Result<Vec<Write>, ReadError> {
+    let has_expired = |row: &Queued| {
+        from_field::<Delivery>(&row.delivery)
+            .and_then(|delivery| delivery.message.expires_at_ms)
+            .is_some_and(|at_ms| at_ms < now_ms)
+    };
+    let mut deletions = Vec::new();
+    let dequeue = |row: Queued| Write::Dequeue((row.session, row.index, row.serial));
+    walk(
+        view,
+        |row: &Queued| (row.session, !live.contains(&row.session) || has_expired(row)),
+        |row| deletions.push(dequeue(row)),
+    )?;
+    let untrack = |row: InFlight| Write::Untrack((row.session, row.is_incoming, row.id));
+    walk(
+        view,
+        |row: &InFlight| (row.session, !live.contains(&row.session)),
+        |row| deletions.push(untrack(row)),
+    )?;
+    Ok(deletions)
+}
+
+/// `judge` gives the session of a record, and whether it is obsolete. A session whose first record is not is skipped.
+fn walk<R>(
+    view: &ReadView,
+    judge: impl Fn(&R) -> (u64, bool),
+    mut found: impl FnMut(R),
+) -> Result<(), ReadError>
 where
     R: Record<Key: CompoundKey<Leading = u64>>,
 {
-    let (table, mut rows, mut next) = (view.table::<R>()?, Vec::new(), Some(0));
+    let (table, mut next) = (view.table::<R>()?, Some(0));
     while let Some(from) = next
-        && let Some(session) = table.scan().leading(from..).first()?.map(session_of)
+        && let Some((session, is_obsolete)) = table.scan().leading(from..).first()?.as_ref().map(&judge)
     {
-        if !live.contains(&session) {
-            rows.append(&mut table.scan().leading(session..=session).records()?);
+        if is_obsolete {
+            table.scan().leading(session..=session).fold((), |(), row| {
+                if judge(&row).1 {
+                    found(row)
+                }
+            })?;
         }
         next = session.checked_add(1);
     }
-    Ok(rows)
+    Ok(())
 }
 
 async fn sweep(broker: &Broker, findings: Findings) -> Result<(), Reason> {
@@ -100,12 +135,16 @@ async fn sweep(broker: &Broker, findings: Findings) -> Result<(), Reason> {
         let updates = clients.iter().map(|client| {
             broker.sessions.update((client, None), false, |slot| advance(slot, clock::unix_ms()))
         });
-        let wills = futures::future::join_all(updates).await.into_iter().flatten().flatten().collect();
+        let wills = futures::future::join_all(updates)
+            .await
+            .into_iter()
+            .filter_map(|updated| updated.ok()?.1)
+            .collect();
         publish_wills(broker, wills).await;
     }
-    delete(broker, &findings.subscriptions).await?;
-    delete(broker, &findings.queued).await?;
-    delete(broker, &findings.in_flight).await?;
+    for chunk in findings.deletions.chunks(2 * SESSION_WRITES_MAX) {
+        broker.commit(None, chunk).await?;
+    }
     delete(broker, &findings.bans).await?;
     delete(broker, &findings.retained).await
 }

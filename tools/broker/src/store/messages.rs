@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tabularaft::{Node, ReadError, TransactionError, Tx, TxError};
 
-use super::sessions::fence;
 use super::tables::{Channel, InFlight, Queued, Retained, Subscription};
 use crate::mqtt::message::{Delivery, Message, to_field};
 
@@ -32,7 +31,13 @@ pub(crate) async fn commit(
     .await
 }
 
-fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
+/// The leader checks this read when it commits, so a connection of an older epoch can change nothing.
+pub(super) fn fence(tx: &Tx, client: &str, holder: Option<u64>) -> Result<(), TxError> {
+    let current = tx.table::<Channel>()?.get(client)?.map(|channel| channel.connection);
+    if current == holder { Ok(()) } else { tx.abort("the client id has another holder") }
+}
+
+pub(super) fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
     match write {
         Write::Retain(message) if message.payload.is_empty() => {
             tx.table::<Retained>()?.delete(&message.topic)
@@ -53,9 +58,13 @@ fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
     }
 }
 
-/// The oldest messages of a queue.
-pub(crate) fn queued(node: &Node, session: u64, limit: usize) -> Result<Vec<Queued>, ReadError> {
-    node.view()?.table::<Queued>()?.scan().leading(session..=session).limit(limit).records()
+/// The oldest messages of a queue: at most `limit`, and about as many as reach `bytes`.
+pub(crate) fn queued(node: &Node, session: u64, limit: usize, bytes: u64) -> Result<Vec<Queued>, ReadError> {
+    let view = node.view()?;
+    let table = view.table::<Queued>()?;
+    let oldest = |limit| table.scan().leading(session..=session).limit(limit);
+    let (count, size) = oldest(limit).size()?;
+    oldest(limit.min((count * bytes / size.max(1)) as usize + 1)).records()
 }
 
 /// In messages and in bytes.

@@ -1,8 +1,12 @@
 //! Who holds a client id, and the session under it.
 
-use tabularaft::{Node, ReadError, Rejection, Table, TransactionError, Tx, TxError, WriteError};
+use std::sync::Arc;
 
+use tabularaft::{Node, ReadError, Rejection, Table, TransactionError, Tx, WriteError};
+
+use super::messages::{Write, apply, fence};
 use super::tables::{Channel, InFlight, Session, Subscription};
+use crate::mqtt::message::Message;
 
 pub(crate) struct Sessions {
     node: Node,
@@ -24,29 +28,37 @@ impl Sessions {
     }
 
     /// Changes a session while `holder` (`None`: nobody) has its client id, and `releases` the id with it.
-    pub(crate) async fn update<T>(
+    /// Returns the session's id, and the will that `change` has taken out. That is retained at the same index.
+    pub(crate) async fn update(
         &self,
         (client, holder): (&str, Option<u64>),
         releases: bool,
-        change: impl Fn(&mut Option<Session>) -> T,
-    ) -> Result<T, TransactionError> {
-        self.node
-            .transaction(|tx| {
-                fence(tx, client, holder)?;
-                if releases {
-                    tx.open(&self.channels)?.delete(client)?;
-                }
-                let sessions = tx.open(&self.stored)?;
-                let mut session = sessions.get(client)?;
-                let (existed, value) = (session.is_some(), change(&mut session));
-                match session {
-                    Some(session) => sessions.insert(&session)?,
-                    None if existed => sessions.delete(client)?,
-                    None => {}
-                }
-                Ok(value)
-            })
-            .await
+        change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
+    ) -> Result<(Option<u64>, Option<Arc<Message>>), TransactionError> {
+        let update = |tx: &Tx, retains: bool| {
+            fence(tx, client, holder)?;
+            if releases {
+                tx.open(&self.channels)?.delete(client)?;
+            }
+            let sessions = tx.open(&self.stored)?;
+            let mut session = sessions.get(client)?;
+            let (existed, will) = (session.is_some(), change(&mut session));
+            match &session {
+                Some(session) => sessions.insert(session)?,
+                None if existed => sessions.delete(client)?,
+                None => {}
+            }
+            if let Some(will) = will.clone().filter(|will| will.retain && retains) {
+                apply(tx, &Write::Retain(will))?;
+            }
+            Ok((session.map(|session| session.id), will))
+        };
+        match self.node.transaction(|tx| update(tx, true)).await {
+            Err(TransactionError::Write(WriteError::Rejected(Rejection::TableFull { .. }))) => {
+                self.node.transaction(|tx| update(tx, false)).await
+            }
+            outcome => outcome,
+        }
     }
 
     /// All that a connection needs to resume a session. No other node is asked.
@@ -55,10 +67,4 @@ impl Sessions {
         let subscriptions = view.table()?.index("session").value(session).records()?;
         Ok((subscriptions, view.table::<InFlight>()?.scan().leading(session..=session).records()?))
     }
-}
-
-/// The leader checks this read when it commits, so a connection of an older epoch can change nothing.
-pub(super) fn fence(tx: &Tx, client: &str, holder: Option<u64>) -> Result<(), TxError> {
-    let current = tx.table::<Channel>()?.get(client)?.map(|channel| channel.connection);
-    if current == holder { Ok(()) } else { tx.abort("the client id has another holder") }
 }

@@ -52,7 +52,7 @@ pub(crate) struct Session {
 
 /// A subscription of a durable session. Publishers match it directly, so it needs no route.
 #[derive(Record, Serialize, Deserialize)]
-#[record(table = "subscription", kind = "ordered-set", copy = "disc")]
+#[record(table = "subscription", kind = "ordered-set", copy = "disc", bytes_max = 1073741824)]
 pub(crate) struct Subscription {
     #[key]
     pub(crate) pattern: String,
