@@ -15,6 +15,7 @@
 //! [services.md]: crate::guide::services
 //! [locks.md]: crate::guide::locks
 //! [singletons.md]: crate::guide::singletons
+//! [broker.md]: crate::guide::broker
 //! [operations.md]: crate::guide::operations
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
@@ -73,3 +74,6 @@ pub mod locks {}
 
 #[doc = include_str!("../guide/singletons.md")]
 pub mod singletons {}
+
+#[doc = include_str!("../guide/broker.md")]
+pub mod broker {}
