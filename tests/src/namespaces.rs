@@ -54,6 +54,25 @@ impl Machines {
         ip(&["-n", machine, "link", "set", "eth0", "up"])
     }
 
+    /// Gives each machine a second address, which this process reaches whatever is cut. `network` must be unique on
+    /// this host, as the number of a reserved port is. The addresses are from 240.0.0.0/4, which no real network has.
+    ///
+    /// # Errors
+    ///
+    /// When `ip` fails.
+    pub fn connect_host(&self, network: u16) -> io::Result<Vec<Ipv4Addr>> {
+        let ([high, low], link) = (network.to_be_bytes(), format!("{PREFIX}{network}"));
+        let address = |number: u8| Ipv4Addr::new(240, high, low, number + 1);
+        ip(&["link", "add", &link, "type", "veth", "peer", "name", "host", "netns", &self.hub])?;
+        ip(&["-n", &self.hub, "link", "set", "host", "master", "switch", "up"])?;
+        ip(&["addr", "add", &format!("{}/24", address(self.count())), "dev", &link])?;
+        ip(&["link", "set", &link, "up"])?;
+        for (number, machine) in (0..).zip(&self.names) {
+            ip(&["-n", machine, "addr", "add", &format!("{}/24", address(number)), "dev", "eth0"])?;
+        }
+        Ok((0..self.count()).map(address).collect())
+    }
+
     /// How many machines there are.
     pub fn count(&self) -> u8 {
         self.names.len() as u8
