@@ -33,4 +33,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "node_file", run: text::node_file },
     Target { name: "ndjson", run: text::ndjson },
     Target { name: "dump_of_all", run: text::dump_of_all },
+    Target { name: "mqtt_packets", run: tabularaft_broker::decoders::packets },
+    Target { name: "mqtt_connection", run: tabularaft_broker::decoders::connection },
+    Target { name: "broker_config", run: tabularaft_broker::decoders::config },
 ];

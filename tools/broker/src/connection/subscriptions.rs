@@ -1,6 +1,6 @@
 //! The subscriptions of one client, and the retained messages that it has yet to get for them.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
 use super::attachment::Attachment;

@@ -194,10 +194,12 @@ impl<'a> Frame<'a> {
             return incoming(packet.packet_id(), packet.entries(), None);
         }
         let packet = self.parse(v5_0::Subscribe::parse)?;
-        let identifier = checked(packet.props())?.iter().find_map(|property| match property {
+        let mut identifiers = checked(packet.props())?.iter().filter_map(|property| match property {
             Property::SubscriptionIdentifier(identifier) => Some(identifier.val()),
             _ => None,
         });
+        let identifier = identifiers.next();
+        require(identifiers.next().is_none(), ProtocolError)?;
         incoming(packet.packet_id(), packet.entries(), identifier)
     }
 

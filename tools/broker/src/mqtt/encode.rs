@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use mqtt_protocol_core::mqtt::packet::{self, Property, Qos, v3_1_1, v5_0};
+use mqtt_protocol_core::mqtt::packet::{self, MqttString, Property, Qos, VariableByteInteger, v3_1_1, v5_0};
 use mqtt_protocol_core::mqtt::result_code::{
     ConnectReasonCode, ConnectReturnCode, DisconnectReasonCode, MqttError,
 };
@@ -14,6 +14,7 @@ use crate::reason::Reason;
 
 /// The reason code that each answer of both versions allows.
 const FAILURE: u8 = 0x80;
+const PUBLISH: u8 = 0x30;
 
 type Encoded = Result<Vec<u8>, MqttError>;
 
@@ -101,23 +102,24 @@ impl Encoder {
         })
     }
 
+    /// The library's builder would need the properties parsed again for each subscriber, and there may be 200,000.
     fn publish(&mut self, id: u16, dup: bool, delivery: &Delivery, with_alias: bool) -> Encoded {
         let Delivery { message, terms } = delivery;
         let known = self.aliases.get(&message.topic).copied().filter(|_| with_alias);
         let has_room = with_alias && self.aliases.len() < usize::from(self.aliases_max);
         let new = (known.is_none() && has_room).then(|| self.aliases.len() as u16 + 1);
         let mut properties = publish_properties(delivery)?;
-        properties.extend(known.or(new).map(packet::TopicAlias::new).transpose()?.map(Property::from));
-        let bytes = v5_0::Publish::builder()
-            .topic_name(if known.is_some() { "" } else { &message.topic })?
-            .qos(code::<Qos>(terms.qos)?)
-            .retain(terms.retain)
-            .dup(dup)
-            .packet_id((id != 0).then_some(id))
-            .props(properties)
-            .payload(&*message.payload)
-            .build()?
-            .to_continuous_buffer();
+        if let Some(alias) = known.or(new) {
+            properties.extend(packet::TopicAlias::new(alias)?.to_continuous_buffer());
+        }
+        let topic = MqttString::new(if known.is_some() { "" } else { &message.topic })?;
+        let (id, properties_length) = (id.to_be_bytes(), length_of(&[&properties])?);
+        let id = if terms.qos == 0 { &[][..] } else { &id };
+        let body = [topic.as_bytes(), id, properties_length.as_bytes(), &properties, &message.payload];
+        let mut bytes = Vec::with_capacity(message.bytes());
+        bytes.push(PUBLISH | u8::from(dup) << 3 | terms.qos << 1 | u8::from(terms.retain));
+        bytes.extend_from_slice(length_of(&body)?.as_bytes());
+        body.iter().for_each(|part| bytes.extend_from_slice(part));
         if let Some(alias) = new.filter(|_| bytes.len() <= self.packet_bytes_max) {
             self.aliases.insert(message.topic.clone(), alias);
         }
@@ -227,19 +229,19 @@ fn explanation(reason: Reason, server_reference: Option<&str>) -> Result<Vec<Pro
     Ok(properties)
 }
 
-fn publish_properties(Delivery { message, terms }: &Delivery) -> Result<Vec<Property>, MqttError> {
-    let (mut properties, mut rest) = (Vec::new(), &*message.properties);
-    while !rest.is_empty() {
-        let (property, used) = Property::parse(rest)?;
-        properties.push(property);
-        rest = rest.get(used..).unwrap_or_default();
-    }
+fn length_of(parts: &[&[u8]]) -> Result<VariableByteInteger, MqttError> {
+    let bytes: usize = parts.iter().map(|part| part.len()).sum();
+    bytes.try_into().ok().and_then(VariableByteInteger::from_u32).ok_or(MqttError::PacketTooLarge)
+}
+
+fn publish_properties(Delivery { message, terms }: &Delivery) -> Encoded {
+    let mut properties = message.properties.to_vec();
     if let Some(at_ms) = message.expires_at_ms {
-        let seconds = at_ms.saturating_sub(clock::unix_ms()).div_ceil(1_000);
-        properties.push(packet::MessageExpiryInterval::new(seconds.try_into().unwrap_or(u32::MAX))?.into());
+        let seconds = at_ms.saturating_sub(clock::unix_ms()).div_ceil(1_000).try_into().unwrap_or(u32::MAX);
+        properties.extend(packet::MessageExpiryInterval::new(seconds)?.to_continuous_buffer());
     }
     for identifier in &terms.identifiers {
-        properties.push(packet::SubscriptionIdentifier::new(*identifier)?.into());
+        properties.extend(packet::SubscriptionIdentifier::new(*identifier)?.to_continuous_buffer());
     }
     Ok(properties)
 }

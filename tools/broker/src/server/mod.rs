@@ -8,3 +8,5 @@ mod start;
 mod sweeper;
 
 pub(crate) use start::run;
+#[cfg(feature = "test-hooks")]
+pub(crate) use start::{open, wait_for_tables};

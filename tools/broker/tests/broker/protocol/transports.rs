@@ -1,0 +1,180 @@
+//! TLS and WebSocket. The certificates come from openssl, so that no key is in the repository.
+
+use std::net::SocketAddr;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::{SinkExt as _, StreamExt as _};
+use tempfile::TempDir;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
+use tokio_tungstenite::{WebSocketStream, client_async};
+
+use super::operation::assert_refused;
+use super::peer::{CONNECT_3, CONNECT_5, Peer, bytes};
+use crate::harness::{Broker, Client, PATIENCE};
+
+/// `ca` has signed `valid` and `expired`, and not `foreign`. These three have `key`, and name ann and 127.0.0.1.
+struct Certificates {
+    dir: TempDir,
+    issued_at: Instant,
+}
+
+impl Certificates {
+    fn issue() -> Self {
+        let dir = TempDir::new().unwrap();
+        let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -config /dev/null";
+        for arguments in [
+            &format!(
+                "{request} -subj /CN=ca -keyout ca.key -out ca -addext basicConstraints=critical,CA:TRUE"
+            ),
+            &format!("{request} -subj /CN=ann -keyout key -out foreign -addext subjectAltName=IP:127.0.0.1"),
+            "x509 -in foreign -CA ca -CAkey ca.key -days 1 -out valid",
+            "x509 -in foreign -CA ca -CAkey ca.key -days 0 -out expired",
+        ] {
+            let output =
+                Command::new("openssl").args(arguments.split(' ')).current_dir(&dir).output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+        }
+        Self { dir, issued_at: Instant::now() }
+    }
+
+    /// `expired` is valid in the second of its issue.
+    async fn until_expired(&self) {
+        let has_expired = || self.issued_at.elapsed() > Duration::from_secs(1);
+        tabularaft_tests::eventually("the certificate has expired", PATIENCE, has_expired).await;
+    }
+
+    fn listener(&self, certificate: &str, more: &str) -> String {
+        let dir = self.dir.path().display();
+        format!(
+            "[[listener]]
+             address = '127.0.0.1:0'
+             tls.certificate_file = '{dir}/{certificate}'
+             tls.key_file = '{dir}/key'
+             tls.client_ca_file = '{dir}/ca'
+             {more}\n"
+        )
+    }
+
+    async fn open(&self, address: SocketAddr, certificate: Option<&str>) -> Peer {
+        let read = |name| CertificateDer::from_pem_file(self.dir.path().join(name)).unwrap();
+        let key = PrivateKeyDer::from_pem_file(self.dir.path().join("key")).unwrap();
+        let mut roots = RootCertStore::empty();
+        roots.add(read("ca")).unwrap();
+        #[allow(deprecated, reason = "the workspace has only one provider")]
+        let builder = ClientConfig::builder().with_root_certificates(roots);
+        let config = match certificate {
+            Some(name) => builder.with_client_auth_cert(vec![read(name)], key).unwrap(),
+            None => builder.with_no_client_auth(),
+        };
+        let stream = TcpStream::connect(address).await.unwrap();
+        let stream = TlsConnector::from(Arc::new(config)).connect(address.ip().into(), stream).await;
+        Peer::from(Client::over(stream.unwrap()))
+    }
+}
+
+#[tokio::test]
+async fn only_a_valid_client_certificate_names_a_user() {
+    let certificates = Certificates::issue();
+    let broker = Broker::start(&format!(
+        "auth.allow_anonymous = false
+         acl = {{ default = 'deny', rule = [{{ permission = 'allow', topics = ['%u'] }}] }}
+         {}{}",
+        certificates.listener("valid", "tls.require_client_certificate = true"),
+        certificates.listener("valid", ""),
+    ))
+    .await;
+    certificates.until_expired().await;
+    for (address, without) in [(broker.listener(1), None), (broker.listener(2), Some(0x87))] {
+        let mut peer = certificates.open(address, Some("valid")).await;
+        assert_eq!(peer.connect("10('MQTT' 05 82 0000 () '' 'bob')").await, Some(0));
+        peer.ask("82(0001 () 'ann' 00 'bob' 00)", "90(0001 () 00 87)").await;
+        let large = format!("30('ann' () <{}>)", "x".repeat(900_000));
+        peer.ask(&large, &large).await;
+        for (certificate, code) in [(Some("expired"), None), (Some("foreign"), None), (None, without)] {
+            assert_eq!(certificates.open(address, certificate).await.connect(CONNECT_5).await, code);
+        }
+        assert_eq!(Peer::open(address).await.connect(CONNECT_5).await, None);
+    }
+    broker.until_metric("connects_refused/certificate", 5).await;
+    broker.until_metric("connects_refused/handshake", 2).await;
+}
+
+#[tokio::test]
+async fn a_broker_does_not_start_with_an_expired_or_unfit_certificate() {
+    let certificates = Certificates::issue();
+    for (certificate, text) in [
+        ("ca", "cannot be used with"),
+        ("key", "it has no certificate"),
+        ("missing", "No such file"),
+        ("expired", "the certificate expired at"),
+    ] {
+        assert_refused(&certificates.listener(certificate, ""), text).await;
+    }
+}
+
+async fn upgrade(
+    peer: Peer,
+    protocol: &str,
+) -> Result<WebSocketStream<impl AsyncRead + AsyncWrite + Unpin>, Error> {
+    let request =
+        ClientRequestBuilder::new("ws://localhost/mqtt".parse().unwrap()).with_sub_protocol(protocol);
+    client_async(request, peer.client.stream).await.map(|(socket, _)| socket)
+}
+
+#[tokio::test]
+async fn packets_span_and_share_the_frames_of_a_websocket_with_and_without_tls() {
+    let certificates = Certificates::issue();
+    let plain = "[[listener]]\naddress = '127.0.0.1:0'\nwebsocket = true\n";
+    let broker =
+        Broker::start(&format!("{plain}{}", certificates.listener("valid", "websocket = true"))).await;
+    for (frame_bytes, payload_bytes) in [(1, 200), (7, 200), (50_000, 999_993), (usize::MAX, 999_993)] {
+        let message = format!("30('a' <{}>)", "x".repeat(payload_bytes));
+        let said = bytes(&format!("10('MQTT' 04 02 0000 'c') 82(0001 'a' 00) {message}"));
+        let expected = bytes(&format!("20(0000) 90(0001 00) {message}"));
+        for peer in [Peer::open(broker.listener(1)).await, certificates.open(broker.listener(2), None).await]
+        {
+            let (mut socket, mut heard) = (upgrade(peer, "mqttv3.1, mqtt").await.unwrap(), Vec::new());
+            for part in said.chunks(frame_bytes) {
+                for frame in [Message::binary(part.to_vec()), Message::binary(""), Message::Ping("".into())] {
+                    socket.send(frame).await.unwrap();
+                }
+            }
+            while heard.len() < expected.len() {
+                let frame = tokio::time::timeout(PATIENCE, socket.next()).await.unwrap().unwrap().unwrap();
+                assert!(frame.is_binary() || frame.is_pong(), "{frame:?}");
+                heard.extend_from_slice(&frame.into_data());
+            }
+            assert!(heard == expected, "with frames of {frame_bytes} bytes");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_websocket_ends_at_a_wrong_subprotocol_or_a_bad_frame() {
+    let broker = Broker::start("listener = [{ address = '127.0.0.1:0', websocket = true }]").await;
+    let open = || Peer::open(broker.listener(1));
+    assert!(
+        matches!(upgrade(open().await, "chat").await, Err(Error::Http(response)) if response.status() == 400)
+    );
+    assert_eq!(open().await.connect(CONNECT_5).await, None);
+    broker.until_metric("connects_refused/handshake", 2).await;
+    for (frame, reason, count) in [
+        ("81 81 00000000 <0>", "malformed_packet", 1), // text
+        ("82 02 C000", "malformed_packet", 2),         // without a mask
+        ("82 FF 0000010000000000 00000000", "packet_too_large", 1),
+        ("88 80 00000000", "connection_lost", 1), // close
+    ] {
+        let mut peer = Peer::from(Client::over(upgrade(open().await, "mqtt").await.unwrap().into_inner()));
+        peer.ask(&format!("82 8E 00000000 {CONNECT_3}"), "82(20(0000))").await;
+        peer.say(frame).await.end().await;
+        assert_eq!(broker.metric(&format!("disconnects/{reason}")).await, count, "{frame}");
+    }
+}
