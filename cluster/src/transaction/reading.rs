@@ -115,10 +115,28 @@ impl<'t> Reading<'t> {
         if excludes_all(span.bounds()) {
             return Ok(());
         }
+        if self.state.is_none() {
+            return self.visit_committed(span, visit);
+        }
         let (reached, outcome) = self.visit_all(span, visit);
         self.note_range(Space::Primary, span, reached);
         outcome?;
         self.check_size()
+    }
+
+    /// A view has no writes to merge and no reads to record, which are most of the work of a short scan.
+    fn visit_committed(
+        &self,
+        span: &Span,
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        for stored in &mut self.copy.in_key_order(span.bounds(), span.reverse, None) {
+            let stored = stored?;
+            if visit(stored.key(), &self.copy.record_of(stored.row())?)?.is_break() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Also returns the key at which the visitor stopped.

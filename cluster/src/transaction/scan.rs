@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 
 use bytes::Bytes;
-use tabularaft_schema::{CompoundKey, Key, KeyFor, Record};
+use tabularaft_schema::{CompoundKey, FieldType, Key, KeyFor, Record, Value};
 
 use super::reading::{Reading, Span};
 use crate::error::ReadError;
@@ -73,6 +73,8 @@ impl<'t, R: Record> Scan<'t, R> {
     /// let letters = view.table::<Letter>()?;
     /// assert_eq!(letters.scan().leading("ann"..="ann").size()?, (2, 16));
     /// assert_eq!(letters.scan().leading("ann "..).first()?.unwrap().to, "anna");
+    /// assert_eq!(letters.scan().leading("an "..).first_leading()?.as_deref(), Some("ann"));
+    /// assert_eq!(letters.scan().leading("b"..).first_leading()?, None);
     /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
     /// ```
     pub fn leading<T, K: KeyFor<T>>(self, range: impl RangeBounds<K>) -> Self
@@ -145,7 +147,7 @@ impl<'t, R: Record> Scan<'t, R> {
     /// As [`Scan::records`].
     pub fn size(self) -> Result<(u64, u64), ReadError> {
         let (mut records, mut bytes) = (0, 0);
-        self.visit(&mut |record| {
+        self.visit(&mut |_, record| {
             records += 1;
             bytes += record.len() as u64;
             Ok(())
@@ -160,7 +162,7 @@ impl<'t, R: Record> Scan<'t, R> {
     /// As [`Scan::records`].
     pub fn fold<A>(self, start: A, mut fold: impl FnMut(A, R) -> A) -> Result<A, ReadError> {
         let mut folded = Some(start);
-        self.visit(&mut |record| {
+        self.visit(&mut |_, record| {
             let record = R::decode(record)?;
             folded = folded.take().map(|folded| fold(folded, record));
             Ok(())
@@ -177,7 +179,30 @@ impl<'t, R: Record> Scan<'t, R> {
         self.limit(limit).fold(None, |_, record| Some(record))
     }
 
-    fn visit(self, visit: &mut dyn FnMut(&[u8]) -> Result<(), ReadError>) -> Result<(), ReadError> {
+    /// The first key field of the first record, which is not decoded. It serves searches that skip through the
+    /// keys; see [`Scan::leading`] for an example.
+    ///
+    /// # Errors
+    /// As [`Scan::records`].
+    pub fn first_leading(self) -> Result<Option<String>, ReadError>
+    where
+        R::Key: CompoundKey<Leading = String>,
+    {
+        let (limit, mut first) = (self.limit.min(1), None);
+        self.limit(limit).visit(&mut |key, _| {
+            let field = &FieldType::String;
+            if let Some(Value::String(text)) =
+                field.split_key(key).and_then(|(key, _)| field.value_of_key(key))
+            {
+                first = Some(text);
+            }
+            Ok(())
+        })?;
+        Ok(first)
+    }
+
+    /// `visit` gets the storage key and the encoded record.
+    fn visit(self, visit: &mut impl FnMut(&[u8], &[u8]) -> Result<(), ReadError>) -> Result<(), ReadError> {
         if let Some(problem) = self.problem {
             return Err(problem);
         }
@@ -185,8 +210,8 @@ impl<'t, R: Record> Scan<'t, R> {
         if left == 0 {
             return Ok(());
         }
-        self.reading.scan(&self.span, &mut |_, record| {
-            visit(record)?;
+        self.reading.scan(&self.span, &mut |key, record| {
+            visit(key, record)?;
             left -= 1;
             Ok(if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })

@@ -368,6 +368,23 @@ fn a_builder_refuses_a_key_that_is_not_above_the_last() {
 }
 
 #[test]
+fn a_short_range_is_right_wherever_it_lies_among_the_leaves() {
+    let (mut map, row) = (OrderedMap::new(), Row::new(1, None, &[0; 500]));
+    let keys: Vec<_> = (0..1_000_u32).step_by(2).map(u32::to_be_bytes).collect();
+    keys.iter().for_each(|key| drop(map.insert(key, row.as_row_ref())));
+    for (low, length) in (0..1_001_u32).flat_map(|low| (0..6).map(move |length| (low, length))) {
+        let (low, high) = (&low.to_be_bytes()[..], &(low + length).to_be_bytes()[..]);
+        for bounds in
+            [(Bound::Included(low), Bound::Excluded(high)), (Bound::Excluded(low), Bound::Included(high))]
+        {
+            let expected = keys.iter().filter(|key| lies_between(*key, bounds));
+            let found = map.range(bounds).map(|(key, _)| key);
+            assert!(found.clone().eq(expected.clone()) && found.rev().eq(expected.rev()), "{bounds:?}");
+        }
+    }
+}
+
+#[test]
 fn ends_of_an_empty_map_are_none() {
     let map = OrderedMap::new();
     assert_eq!(map.iter().next(), None);

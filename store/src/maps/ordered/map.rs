@@ -104,7 +104,7 @@ impl OrderedMap {
 
     /// The records between two bounds in key order, or in reverse from the back.
     ///
-    /// Finding the ends costs as much as two `get`s; each step costs a few nanoseconds. Bounds that exclude each other
+    /// Finding the ends costs two `get`s at most; each step costs a few nanoseconds. Bounds that exclude each other
     /// give nothing.
     #[must_use]
     pub fn range(&self, bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> OrderedRange<'_> {

@@ -1,7 +1,6 @@
 use std::iter::FusedIterator;
 use std::ops::Bound;
 
-use crate::maps::page::Page;
 use crate::table::row::RowRef;
 
 use super::node::Node;
@@ -16,6 +15,7 @@ pub struct OrderedRange<'a> {
 /// Invariant: `front` is not after `back`.
 #[derive(Clone)]
 struct Ends<'a> {
+    root: &'a Node,
     /// Before the next record from the front.
     front: TreeCursor<'a>,
     /// After the next record from the back.
@@ -25,9 +25,10 @@ struct Ends<'a> {
 /// A place between two records: in a leaf, before the record at `position`.
 #[derive(Clone)]
 struct TreeCursor<'a> {
-    /// From the root down, the children of each inner node and the one that is passed through.
+    /// From the root down, the children of each inner node and the one that is passed through. It is empty
+    /// until the cursor leaves its first leaf, which most never do.
     path: Vec<(&'a [Node], usize)>,
-    page: &'a Page,
+    leaf: &'a Node,
     position: usize,
     page_len: usize,
 }
@@ -44,10 +45,10 @@ impl<'a> OrderedRange<'a> {
         };
         let back = match bounds.1 {
             Bound::Unbounded => TreeCursor::last(root),
-            Bound::Included(key) => TreeCursor::behind(root, key),
-            Bound::Excluded(key) => TreeCursor::before(root, key),
+            Bound::Included(key) => TreeCursor::behind(front.leaf_if_near(key).unwrap_or(root), key),
+            Bound::Excluded(key) => TreeCursor::before(front.leaf_if_near(key).unwrap_or(root), key),
         };
-        Self { ends: Some(Ends { front, back }) }
+        Self { ends: Some(Ends { root, front, back }) }
     }
 }
 
@@ -68,13 +69,13 @@ impl<'a> Iterator for OrderedRange<'a> {
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            let Ends { front, back } = self.ends.as_mut()?;
-            let end = if std::ptr::eq(front.page, back.page) { back.position } else { front.page_len };
+            let Ends { root, front, back } = self.ends.as_mut()?;
+            let end = if std::ptr::eq(front.leaf, back.leaf) { back.position } else { front.page_len };
             if front.position < end {
                 front.position += 1;
-                return Some(front.page.record(front.position - 1));
+                return Some(front.leaf.page().record(front.position - 1));
             }
-            if std::ptr::eq(front.page, back.page) || !front.move_to_next_leaf() {
+            if std::ptr::eq(front.leaf, back.leaf) || !front.move_to_next_leaf(root) {
                 self.ends = None;
             }
         }
@@ -85,13 +86,13 @@ impl DoubleEndedIterator for OrderedRange<'_> {
     #[inline]
     fn next_back(&mut self) -> Option<Self::Item> {
         loop {
-            let Ends { front, back } = self.ends.as_mut()?;
-            let start = if std::ptr::eq(front.page, back.page) { front.position } else { 0 };
+            let Ends { root, front, back } = self.ends.as_mut()?;
+            let start = if std::ptr::eq(front.leaf, back.leaf) { front.position } else { 0 };
             if back.position > start {
                 back.position -= 1;
-                return Some(back.page.record(back.position));
+                return Some(back.leaf.page().record(back.position));
             }
-            if std::ptr::eq(front.page, back.page) || !back.move_to_previous_leaf() {
+            if std::ptr::eq(front.leaf, back.leaf) || !back.move_to_previous_leaf(root) {
                 self.ends = None;
             }
         }
@@ -126,37 +127,55 @@ impl<'a> TreeCursor<'a> {
     }
 
     fn descend(root: &'a Node, child: impl Fn(&Node) -> usize, position: impl Fn(&Node) -> usize) -> Self {
-        let mut path = Vec::new();
         let mut node = root;
         while let Some(children) = node.children() {
-            let position = child(node);
-            path.push((children, position));
+            node = children.get(child(node)).expect("there is one more child than separators");
+        }
+        Self { path: Vec::new(), leaf: node, position: position(node), page_len: node.page().len() }
+    }
+
+    /// This leaf, if a range from here to `key` ends by the second record. Its end then needs no descent.
+    fn leaf_if_near(&self, key: &[u8]) -> Option<&'a Node> {
+        let second = self.position + 1;
+        (second < self.page_len && key < self.leaf.page().key(second)).then_some(self.leaf)
+    }
+
+    /// No leaf but the root is empty, so its first key leads to it.
+    fn find_path(&mut self, root: &'a Node) {
+        let mut node = root;
+        while let Some(children) = node.children() {
+            let position = node.child_for(self.leaf.page().key(0));
+            self.path.push((children, position));
             node = children.get(position).expect("there is one more child than separators");
         }
-        Self { path, page: node.page(), position: position(node), page_len: node.page().len() }
     }
 
     /// Moves before the first record of the next leaf; false if this is the last leaf.
-    fn move_to_next_leaf(&mut self) -> bool {
-        self.move_to_neighbour(|_, position| Some(position + 1), |_| 0) && {
+    fn move_to_next_leaf(&mut self, root: &'a Node) -> bool {
+        self.move_to_neighbour(root, |_, position| Some(position + 1), |_| 0) && {
             self.position = 0;
             true
         }
     }
 
     /// Moves after the last record of the previous leaf; false if this is the first leaf.
-    fn move_to_previous_leaf(&mut self) -> bool {
-        self.move_to_neighbour(|_, position| position.checked_sub(1), |children| children.len() - 1) && {
-            self.position = self.page_len;
-            true
-        }
+    fn move_to_previous_leaf(&mut self, root: &'a Node) -> bool {
+        self.move_to_neighbour(root, |_, position| position.checked_sub(1), |children| children.len() - 1)
+            && {
+                self.position = self.page_len;
+                true
+            }
     }
 
     fn move_to_neighbour(
         &mut self,
+        root: &'a Node,
         beside: impl Fn(&[Node], usize) -> Option<usize>,
         edge: impl Fn(&[Node]) -> usize,
     ) -> bool {
+        if self.path.is_empty() {
+            self.find_path(root);
+        }
         while let Some((siblings, position)) = self.path.pop() {
             let Some(position) = beside(siblings, position).filter(|beside| *beside < siblings.len()) else {
                 continue;
@@ -168,8 +187,8 @@ impl<'a> TreeCursor<'a> {
                 self.path.push((children, position));
                 node = children.get(position).expect("inner nodes have children");
             }
-            self.page = node.page();
-            self.page_len = self.page.len();
+            self.leaf = node;
+            self.page_len = node.page().len();
             return true;
         }
         false

@@ -28,8 +28,8 @@ impl Routes {
         let view = self.node.view()?;
         Ok(Matches {
             exact: view.open(&self.exact)?.get_all(topic)?,
-            filters: matching(&view.open(&self.filters)?, topic, |route| route.pattern)?,
-            durable: matching(&view.open(&self.durable)?, topic, |subscription| subscription.pattern)?,
+            filters: matching(&view.open(&self.filters)?, topic)?,
+            durable: matching(&view.open(&self.durable)?, topic)?,
         })
     }
 
@@ -57,15 +57,13 @@ impl Routes {
     }
 }
 
-fn matching<R>(table: &ReadTable<'_, R>, topic: &str, pattern: fn(R) -> String) -> Result<Vec<R>, ReadError>
+fn matching<R>(table: &ReadTable<'_, R>, topic: &str) -> Result<Vec<R>, ReadError>
 where
     R: Record<Key: CompoundKey<Leading = String>>,
 {
     let mut records = Vec::new();
     if table.count()? > 0 {
-        for found in
-            topic::search(topic, |from| table.scan().leading(from..).first().map(|row| row.map(pattern)))?
-        {
+        for found in topic::search(topic, |from| table.scan().leading(from..).first_leading())? {
             records.append(&mut table.scan().leading(&*found..=&*found).records()?);
         }
     }
