@@ -88,11 +88,7 @@ impl Process {
     ///
     /// When the process is gone.
     pub fn resident_bytes(&self) -> Result<u64, Failure> {
-        let process = self.child.id().ok_or("the process has ended")?;
-        let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
-        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kilobytes = resident.and_then(|line| line.trim().strip_suffix(" kB")).ok_or("no VmRSS")?;
-        Ok(kilobytes.trim().parse::<u64>()? * 1024)
+        resident_bytes(self.child.id().ok_or("the process has ended")?)
     }
 
     /// The CPU time that the process has used, in steps of 10 ms.
@@ -101,10 +97,7 @@ impl Process {
     ///
     /// When the process is gone.
     pub fn cpu_seconds(&self) -> Result<f64, Failure> {
-        let process = self.child.id().ok_or("the process has ended")?;
-        let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
-        let (_, fields) = stat.rsplit_once(") ").ok_or("no name in stat")?;
-        fields.split(' ').skip(11).take(2).map(|ticks| Ok(ticks.parse::<f64>()? / 100.0)).sum()
+        cpu_seconds(self.child.id().ok_or("the process has ended")?)
     }
 
     async fn reply(&mut self) -> Result<Line, Failure> {
@@ -113,4 +106,27 @@ impl Process {
             .map_err(|_| format!("{} did not answer within {PATIENCE:?}", self.name))??;
         line.ok_or_else(|| format!("the process of {} has ended; what it said is above", self.name))?.parse()
     }
+}
+
+/// As [`Process::resident_bytes`], of any process.
+///
+/// # Errors
+///
+/// When the process is gone.
+pub fn resident_bytes(process: u32) -> Result<u64, Failure> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
+    let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kilobytes = resident.and_then(|line| line.trim().strip_suffix(" kB")).ok_or("no VmRSS")?;
+    Ok(kilobytes.trim().parse::<u64>()? * 1024)
+}
+
+/// As [`Process::cpu_seconds`], of any process.
+///
+/// # Errors
+///
+/// When the process is gone.
+pub fn cpu_seconds(process: u32) -> Result<f64, Failure> {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
+    let (_, fields) = stat.rsplit_once(") ").ok_or("no name in stat")?;
+    fields.split(' ').skip(11).take(2).map(|ticks| Ok(ticks.parse::<f64>()? / 100.0)).sum()
 }

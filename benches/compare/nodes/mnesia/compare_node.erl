@@ -1,26 +1,30 @@
 %% One Mnesia node of the comparison: commands from standard input, replies to standard output, one line each, as in
 %% src/line.rs. It ends when its standard input does.
 -module(compare_node).
--export([main/0, number/2, copy_type/1]).
+-export([main/0, main/1, figures/1, number/2, copy_type/1]).
 
 main() ->
-    io:format("started address=~s~n", [node()]),
-    loop().
+    main(fun serve/2).
 
-loop() ->
+%% benches/broker serves commands of its own.
+main(Serve) ->
+    io:format("started address=~s~n", [node()]),
+    loop(Serve).
+
+loop(Serve) ->
     case io:get_line("") of
         Line when is_list(Line) ->
             [Verb | Fields] = string:lexemes(string:trim(Line), " "),
             Command = maps:from_list([list_to_tuple(string:split(Field, "=")) || Field <- Fields]),
-            io:format("~s~n", [answer(Verb, Command)]),
-            case Verb of "stop" -> halt(0); _ -> loop() end;
+            io:format("~s~n", [answer(Serve, Verb, Command)]),
+            case Verb of "stop" -> halt(0); _ -> loop(Serve) end;
         _ ->
             halt(0)
     end.
 
-answer(Verb, Command) ->
+answer(Serve, Verb, Command) ->
     Began = erlang:monotonic_time(microsecond),
-    try serve(Verb, Command) of
+    try Serve(Verb, Command) of
         done ->
             Seconds = (erlang:monotonic_time(microsecond) - Began) / 1.0e6,
             io_lib:format("done seconds=~.6f", [Seconds]);
