@@ -20,10 +20,11 @@ use crate::server;
 use crate::status::Status;
 use crate::store::tables::Retained;
 
-/// Short inputs reach these limits.
+/// Short inputs reach these limits. The log is short, since it is in memory and would hide a leak.
 const SETTINGS: &str = "
     node = { name = 'fuzz@localhost', data_dir = '', listen = '127.0.0.1:0' }
     listener = [{ address = '127.0.0.1:0' }]
+    store = { checkpoint_bytes = 65536, log_keep_bytes = 65536, history_bytes = 1048576 }
     auth.allow_anonymous = true
     acl.rule = [{ permission = 'deny', topics = ['d/#', '%c'] }]
     [limits]
@@ -82,7 +83,9 @@ pub fn connection(bytes: &[u8]) {
     static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("threads can be started"));
     static BROKER: LazyLock<Arc<Broker>> =
         LazyLock::new(|| RUNTIME.block_on(start()).expect("the broker starts"));
-    let broker = &**BROKER;
+    // Tests call this from several threads, and each would count the connections of the others.
+    static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    let (_turn, broker) = (TURN.lock(), &**BROKER);
     for _ in 0..2 {
         let answers = RUNTIME.block_on(converse(broker, bytes));
         let mut rest = &*answers;
@@ -101,8 +104,12 @@ pub fn connection(bytes: &[u8]) {
 
 async fn start() -> Result<Arc<Broker>, Box<dyn std::error::Error>> {
     let config = Config::parse(SETTINGS)?;
-    let node =
-        Node::builder(config.node.name.as_str()).diskless().listen(&config.node.listen).start().await?;
+    let node = Node::builder(config.node.name.as_str())
+        .diskless()
+        .config(config.store.clone())
+        .listen(&config.node.listen)
+        .start()
+        .await?;
     server::wait_for_tables(&node).await?;
     let (passwords, status) = (Passwords::new(&config.auth)?, Status::new(config.partition.policy));
     let (broker, mut tasks) =
