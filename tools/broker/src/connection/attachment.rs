@@ -146,17 +146,24 @@ impl<'a> Attachment<'a> {
         Ok((resumed.is_some(), will))
     }
 
+    /// Fails if the client id is lost: a message that has waited on a hung node must not follow those of a newer
+    /// connection. `None`: the connection has yet to claim its id after a partition.
+    pub(super) fn held_channel(&self) -> Result<Option<&Channel>, Reason> {
+        match self.broker.sessions.channels.get(&self.channel.client)? {
+            Some(holder) if holder.connection == self.channel.connection => Ok(Some(&self.channel)),
+            Some(holder) if holder.node != self.channel.node => Err(Reason::TakenOver),
+            // Another connection may have used the session meanwhile.
+            _ if self.durable.is_some() => Err(Reason::Unavailable),
+            _ => Ok(None),
+        }
+    }
+
     /// After a partition: claims the client id if it is free. A connection on the side of the quorum wins.
     pub(super) async fn reassert(&mut self) -> Result<(), Reason> {
         let (broker, slot) = (self.broker, self.broker.opening.acquire().await);
-        let expected = match broker.sessions.channels.get_versioned(&self.channel.client)? {
-            Some(holder) if holder.record.connection == self.channel.connection => return Ok(()),
-            Some(holder) if holder.record.node != self.channel.node => return Err(Reason::TakenOver),
-            // Another connection may have used the session meanwhile.
-            _ if self.durable.is_some() => return Err(Reason::Unavailable),
-            holder => holder.map_or(0, |holder| holder.version),
-        };
-        if !self.acquire(expected).await? {
+        let holder = broker.sessions.channels.get_versioned(&self.channel.client)?;
+        let expected = holder.map_or(0, |holder| holder.version);
+        if self.held_channel()?.is_some() || !self.acquire(expected).await? {
             return Ok(());
         }
         if broker.sessions.stored.get(&self.channel.client)?.is_some_and(|other| other.expiry_s > 0) {

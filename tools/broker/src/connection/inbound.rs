@@ -95,7 +95,7 @@ impl Inbound {
         let (mut batch, ids) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids));
         self.unacknowledged = 0;
         of.broker.counters.messages_received.add(batch.len());
-        publish(of.broker, &mut batch).await?;
+        publish(of.broker, &mut batch, || of.held_channel()).await?;
         for (publication, id) in batch.into_iter().zip(ids).filter(|(_, id)| *id != 0) {
             let Publication { message, refusal, .. } = publication;
             writes.extend(publication.writes);

@@ -17,7 +17,7 @@ use crate::routing::forwarder::Receipt;
 use crate::routing::service::{Envelope, Recipients};
 use crate::store::messages::Write;
 use crate::store::routes::Matches;
-use crate::store::tables::{FilterRoute, Subscription};
+use crate::store::tables::{Channel, FilterRoute, Subscription};
 
 pub(crate) struct Publication {
     pub(crate) message: Arc<Message>,
@@ -38,9 +38,15 @@ impl Publication {
 }
 
 /// Returns when retained messages are committed, and the mailboxes on all reachable brokers have theirs.
-pub(crate) async fn publish(broker: &Broker, batch: &mut [Publication]) -> Result<(), Reason> {
+/// `held_channel` is asked for the publisher's claim on its client id when this node has caught up.
+pub(crate) async fn publish<'a>(
+    broker: &Broker,
+    batch: &mut [Publication],
+    held_channel: impl FnOnce() -> Result<Option<&'a Channel>, Reason>,
+) -> Result<(), Reason> {
     let makes_promises = batch.iter().any(|Publication { message, .. }| message.qos > 0 || message.retain);
     let can_write = makes_promises && broker.status.can_write().await?;
+    let holder = if can_write { held_channel()? } else { None };
     // This comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
     let mut retained = Vec::new();
     for Publication { message, refusal, .. } in
@@ -53,7 +59,7 @@ pub(crate) async fn publish(broker: &Broker, batch: &mut [Publication]) -> Resul
             *refusal = (message.qos > 0).then_some(Reason::Unavailable);
         }
     }
-    broker.commit(None, &retained).await?;
+    broker.commit(holder, &retained).await?;
     fan_out(broker, batch, can_write).await
 }
 
