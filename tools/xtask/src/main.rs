@@ -2,6 +2,7 @@
 //! fixes. `.ci/run` calls `check`, so a change that passes here passes there.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
+mod broker;
 mod check;
 mod fix;
 mod flips;
@@ -25,6 +26,8 @@ usage: cargo xtask COMMAND
   chaos   [--minutes M] [--seed N] [--history DIR]: real node processes, killed, paused, cut off under load; all checked
   form    [form|rolling|hang|starve] [--runs N]: real node processes form a cluster, restart, hang or starve; with figures
   services TRIAL: names, calls, locks and singletons on real node processes; lists its trials without one
+  broker  [--release]: the MQTT broker's scenarios at full size, and with clients in C, Python and JavaScript; with figures
+          chaos [--minutes M] [--seed N]: three brokers killed, paused, cut off, drained under load; all checked
   sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--history FILE] [--trace] [--log FILTER]
 ";
 
@@ -41,6 +44,7 @@ fn main() -> ExitCode {
         ["chaos", words @ ..] => trials::run("chaos", words),
         ["form", words @ ..] => trials::form(words),
         ["services", words @ ..] => trials::run("services", words),
+        ["broker", words @ ..] => broker::run(words),
         ["sim", words @ ..] => trials::run("simulate", words),
         _ => {
             eprint!("{USAGE}");

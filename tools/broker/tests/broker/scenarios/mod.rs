@@ -1,0 +1,23 @@
+//! What users expect of a cluster of brokers. `cargo xtask broker` runs these at full size, with the ignored ones.
+//!
+//! | scenario | module |
+//! |---|---|
+//! | 1 each QoS, 2 random filters, 3 SUBACK, 4 route rows; shared subscriptions | `routing` |
+//! | 5 retained messages, 6 all nodes killed; QoS 2 across a kill | `durability` |
+//! | 7 take-over, 8 one id for 100 clients; will delay, session expiry | `sessions` |
+//! | 9 a node dies with its clients, 14 mass connects and disconnects | `crowds` |
+//! | 10 drain and leave, 12 join, 13 rolling restart; learners | `membership` |
+//! | 11 partitions | `partitions` |
+
+mod chaos;
+mod crowds;
+mod durability;
+mod epochs;
+mod membership;
+mod other_clients;
+mod partitions;
+mod routing;
+pub(crate) mod scale;
+mod sessions;
+mod store;
+mod traffic;

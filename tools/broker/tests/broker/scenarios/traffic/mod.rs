@@ -1,0 +1,7 @@
+//! Clients that go on through faults, and the check of what they have seen.
+
+mod clients;
+mod history;
+mod run;
+
+pub(super) use run::{SETTINGS, Traffic};
