@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
+use super::{ctl, demo};
 use crate::config::Config;
 use crate::server;
 
@@ -15,16 +16,25 @@ use crate::server;
 enum Command {
     /// Runs a broker until SIGTERM or SIGINT
     Run {
-        /// The settings, as TOML
+        /// The settings, as TOML; tools/broker/broker.toml has all of them, and works as it is
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
+    /// Shows three brokers at work on this machine, with real clients and a crash
+    Demo,
+    /// Shows and steers running brokers
+    ///
+    /// --node is a broker's `node.listen`, not its MQTT port. Exit codes: 0 done; 1 refused or failed, with one
+    /// `error:` line on stderr; 2 wrong usage.
+    Ctl(Box<ctl::CtlArgs>),
 }
 
 /// The whole program: reads the command line and runs the command.
 #[tokio::main]
 pub async fn main() -> ExitCode {
     let outcome = match Command::parse() {
+        Command::Demo => return store_admin::toolkit::exit_code(demo::run().await),
+        Command::Ctl(args) => return ctl::run(*args).await,
         Command::Run { config } => async { server::run(Config::read(&config)?).await }.await,
     };
     let Err(error) = outcome else { return ExitCode::SUCCESS };

@@ -1,5 +1,7 @@
 //! The command line.
 
 mod cli;
+mod ctl;
+mod demo;
 
 pub use cli::main;
