@@ -27,6 +27,7 @@ use crate::store::messages::{self, Write};
 use crate::store::routes::Routes;
 use crate::store::sessions::Sessions;
 use crate::store::tables::{Channel, FilterRoute, InFlight, Queued, Retained, Route, Session, Subscription};
+use crate::trace::Tracer;
 use crate::{clock, store};
 
 /// How many sessions begin at once, and how many end. The store puts their writes into common log entries, and no
@@ -44,6 +45,7 @@ pub(crate) struct Broker {
     pub(crate) passwords: Passwords,
     pub(crate) status: Arc<Status>,
     pub(crate) counters: Arc<Counters>,
+    pub(crate) tracer: Tracer,
     pub(crate) opening: Semaphore,
     pub(crate) closing: Semaphore,
     /// Orders this broker's queued messages. It starts at random, so that the keys of brokers differ.
@@ -68,6 +70,7 @@ impl Broker {
             route_writer: RouteWriter::new(&node),
             forwarder: Forwarder::new(node.clone(), Arc::clone(&counters)),
             clients: Registry::default(),
+            tracer: Tracer::default(),
             opening: Semaphore::new(SESSION_WRITES_MAX),
             closing: Semaphore::new(SESSION_WRITES_MAX),
             serial: AtomicU64::new(rand::random::<u64>() >> 1),

@@ -190,7 +190,8 @@ impl Default for MetricsSettings {
 
 impl Config {
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
+        let text =
+            std::fs::read_to_string(path).map_err(|error| format!("cannot read the settings: {error}"));
         text.and_then(|text| Self::parse(&text)).map_err(|why| format!("{}: {why}", path.display()))
     }
 

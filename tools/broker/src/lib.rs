@@ -10,6 +10,10 @@ mod clock;
 mod command;
 mod config;
 mod connection;
+mod control;
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub mod decoders;
 mod listener;
 mod metrics;
 mod mqtt;
@@ -19,5 +23,7 @@ mod routing;
 mod server;
 mod status;
 mod store;
+mod trace;
 
 pub use command::main;
+pub use routing::router::Router;

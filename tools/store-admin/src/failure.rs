@@ -2,13 +2,14 @@
 
 use std::error::Error;
 use std::fmt::Display;
-use std::io;
+use std::io::{self, Write};
+use std::process::ExitCode;
 
 use tabularaft::admin::AdminError;
 
 /// What the command prints after `error: `.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// A message.
     Said(String),
     /// The command line contradicts itself: exit code 2.
@@ -18,16 +19,16 @@ pub(crate) enum Failure {
 }
 
 /// What a command returns.
-pub(crate) type Outcome<T = ()> = Result<T, Failure>;
+pub type Outcome<T = ()> = Result<T, Failure>;
 
 impl Failure {
     /// A failure with this message; line breaks in it become spaces.
-    pub(crate) fn new(message: impl Display) -> Self {
+    pub fn new(message: impl Display) -> Self {
         Self::Said(one_line(&message.to_string()))
     }
 
     /// Wrong usage that only the whole command line reveals.
-    pub(crate) fn usage(message: impl Display) -> Self {
+    pub fn usage(message: impl Display) -> Self {
         Self::Usage(one_line(&message.to_string()))
     }
 
@@ -48,7 +49,7 @@ impl Failure {
     }
 
     /// The message.
-    pub(crate) fn message(&self) -> &str {
+    pub fn message(&self) -> &str {
         match self {
             Self::Said(message) | Self::Usage(message) => message,
             Self::BrokenPipe => "the reader of the output has closed it",
@@ -56,7 +57,7 @@ impl Failure {
     }
 
     /// A failure to write the output to stdout.
-    pub(crate) fn on_stdout(error: &io::Error) -> Self {
+    pub fn on_stdout(error: &io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::BrokenPipe => Self::BrokenPipe,
             _ => Self::new(format_args!("cannot write to stdout: {error}")),
@@ -70,8 +71,22 @@ impl From<AdminError> for Failure {
     }
 }
 
+/// Prints the `error:` line of a failure, and returns the exit code.
+pub fn exit_code(outcome: Outcome) -> ExitCode {
+    let failure = match outcome {
+        Ok(()) | Err(Failure::BrokenPipe) => return ExitCode::SUCCESS,
+        Err(failure) => failure,
+    };
+    // stderr may be closed; the exit code reports the failure too.
+    let _ = writeln!(io::stderr(), "error: {}", failure.message());
+    match failure {
+        Failure::Usage(_) => ExitCode::from(2),
+        _ => ExitCode::FAILURE,
+    }
+}
+
 /// Prefixes an error with `what`.
-pub(crate) trait Context<T> {
+pub trait Context<T> {
     /// `what: error`
     fn context(self, what: impl Display) -> Outcome<T>;
 }

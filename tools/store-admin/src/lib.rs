@@ -19,12 +19,12 @@ mod output_file;
 mod session;
 mod text_dump;
 mod text_file;
+#[doc(hidden)]
+pub mod toolkit;
 
-use std::io::Write;
 use std::process::ExitCode;
 
 use args::Cli;
-use failure::Failure;
 pub use log_output::log_to_stderr;
 
 /// The whole program: reads the command line and runs the command.
@@ -38,14 +38,5 @@ pub async fn main() -> ExitCode {
 /// # Cancel safety
 /// A change that was sent to a node goes on there.
 pub async fn run(arguments: Vec<std::ffi::OsString>) -> ExitCode {
-    let failure = match commands::run(Cli::read(arguments)).await {
-        Ok(()) | Err(Failure::BrokenPipe) => return ExitCode::SUCCESS,
-        Err(failure) => failure,
-    };
-    // stderr may be closed; the exit code reports the failure too.
-    let _ = writeln!(std::io::stderr(), "error: {}", failure.message());
-    match failure {
-        Failure::Usage(_) => ExitCode::from(2),
-        _ => ExitCode::FAILURE,
-    }
+    failure::exit_code(commands::run(Cli::read(arguments)).await)
 }

@@ -11,13 +11,16 @@ use crate::args::GlobalArgs;
 use crate::failure::{Context, Failure, Outcome};
 
 /// Connects to the node at `--node`.
-pub(crate) async fn connect(global: &GlobalArgs) -> Outcome<AdminClient> {
+///
+/// # Cancel safety
+/// Safe: it changes nothing.
+pub async fn connect(global: &GlobalArgs) -> Outcome<AdminClient> {
     let secret = read_secret(global)?;
     Ok(AdminClient::connect(&global.node, secret, global.timeout).await?)
 }
 
 /// The secret of `--secret-file`, if that is given.
-pub(crate) fn read_secret(global: &GlobalArgs) -> Outcome<Option<Secret>> {
+pub fn read_secret(global: &GlobalArgs) -> Outcome<Option<Secret>> {
     let Some(path) = &global.secret_file else { return Ok(None) };
     Secret::load(path).map(Some).map_err(|error| Failure::of(&error))
 }

@@ -28,6 +28,10 @@ impl Passwords {
         Ok(Self { allow_anonymous: auth.allow_anonymous, of_file, cores: Semaphore::new(cores) })
     }
 
+    pub(crate) fn users_of_file(&self) -> impl Iterator<Item = &String> {
+        self.of_file.keys()
+    }
+
     /// The user; `None` for an anonymous client.
     pub(crate) async fn authenticate(
         &self,

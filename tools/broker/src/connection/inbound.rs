@@ -54,7 +54,8 @@ impl Inbound {
                 return Err(Reason::TopicAliasInvalid);
             }
             Some(alias) if message.topic.is_empty() => {
-                message.topic.clone_from(self.aliases.get(&alias).ok_or(Reason::ProtocolError)?)
+                message.topic.clone_from(self.aliases.get(&alias).ok_or(Reason::ProtocolError)?);
+                wire.tap.published(id, &message);
             }
             Some(alias) => drop(self.aliases.insert(alias, message.topic.clone())),
             None => {}

@@ -19,6 +19,7 @@ use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
 use crate::mqtt::topic;
 use crate::reason::Reason;
 use crate::store::tables::Session;
+use crate::trace::Tap;
 
 /// A connection as a listener hands it over.
 pub(crate) struct Arrival {
@@ -37,9 +38,13 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
     let (mut attachment, mut is_accepted) = (None, false);
     let connection = async {
         let mut connect = Box::pin(read_connect(broker, &mut wire)).await?;
+        wire.tap = Tap::new(&broker.tracer, connect.client.as_str().into());
+        wire.tap.connected(&connect, address);
         refusal.or(broker.status.suspension()).map_or(Ok(()), Err)?;
         let admitted =
             Box::pin(admit(broker, &mut connect, wire.encoder.version, address, certified_user)).await?;
+        // The broker may have assigned the client id.
+        wire.tap = Tap::new(&broker.tracer, Arc::clone(&admitted.client.id));
         let mut connection = Box::pin(accept(attachment.insert(admitted), &mut wire, connect)).await?;
         is_accepted = true;
         broker.counters.connects.add(1);
@@ -163,7 +168,8 @@ async fn finish(
     counter.add(reason, 1);
     let last = (!matches!(reason, Reason::Normal | Reason::ConnectionLost)).then_some(last);
     let release = futures::future::OptionFuture::from(attachment.as_ref().map(Attachment::close));
-    futures::future::join(wire.close(last), release).await;
+    let tap = wire.tap.clone();
+    futures::future::join(wire.close(last).map(|()| tap.ended(reason)), release).await;
 }
 
 fn connect_timeout(broker: &Broker) -> Duration {

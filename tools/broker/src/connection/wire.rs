@@ -14,6 +14,7 @@ use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
 use crate::mqtt::packet::{Incoming, Outgoing, Version};
 use crate::reason::Reason;
+use crate::trace::Tap;
 
 const READ_BYTES: usize = 16 << 10;
 /// With so much unwritten, no further message is taken for the client.
@@ -29,6 +30,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
 pub(super) struct Wire<'a> {
     stream: Box<dyn Stream>,
     pub(super) encoder: Encoder,
+    pub(super) tap: Tap<'a>,
     counters: &'a Counters,
     packet_bytes_max: u32,
     has_connect: bool,
@@ -52,6 +54,7 @@ impl<'a> Wire<'a> {
             packet_bytes_max,
             encoder: Encoder::new(Version::V3),
             has_connect: false,
+            tap: Tap::default(),
             input: Vec::new(),
             parsed: 0,
             output: Vec::new(),
@@ -79,7 +82,7 @@ impl<'a> Wire<'a> {
         }
         self.parsed += frame.bytes;
         self.reading_since = None;
-        frame.decode(self.encoder.version).map(Some)
+        frame.decode(self.encoder.version).inspect(|packet| self.tap.received(packet)).map(Some)
     }
 
     /// Frees what has been parsed, and starts the clock of an incomplete packet.
@@ -109,6 +112,9 @@ impl<'a> Wire<'a> {
     /// The packet is held back until [`Wire::release`].
     pub(super) fn send(&mut self, packet: &Outgoing<'_>) -> Result<(), Reason> {
         let bytes = self.encoder.encode(packet)?;
+        if !bytes.is_empty() {
+            self.tap.sent(packet);
+        }
         if self.output.is_empty() {
             self.output = bytes
         } else {

@@ -55,6 +55,11 @@ pub(crate) fn covers(pattern: &str, topic: &str) -> bool {
     levels.next().is_none()
 }
 
+/// Whether one of two topics or patterns covers the other.
+pub(crate) fn is_related(one: &str, other: &str) -> bool {
+    covers(one, other) || covers(other, one)
+}
+
 /// The first and the last text between which all topics lie that a pattern matches.
 pub(crate) fn span(pattern: &str) -> (String, String) {
     match pattern.split_once(['+', '#']) {

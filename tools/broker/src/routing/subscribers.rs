@@ -89,6 +89,15 @@ impl Subscribers {
         self.members.get(route)
     }
 
+    /// Each subscription with its pattern and its group.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&str, Option<&str>, &Subscriber)> {
+        let plain = self
+            .by_pattern
+            .iter()
+            .flat_map(|(pattern, all)| all.values().map(|one| (pattern.as_str(), None, one)));
+        plain.chain(self.members.iter().map(|(route, one)| (&*route.pattern, route.group.as_deref(), one)))
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.count
     }

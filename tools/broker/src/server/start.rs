@@ -15,9 +15,11 @@ use super::{hooks, http, monitor, peer_service, sweeper};
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
+use crate::control::{self, protocol::CONTROL};
 use crate::listener::{self, Listener};
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
+use crate::store::tables::User;
 
 /// How often a broker that cannot serve yet says what it waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -42,6 +44,7 @@ pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
         wait_for_tables(&node).await?;
         let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);
         open(&broker, ports, &mut tasks).await?;
+        warn_if_nobody_can_connect(&broker);
         let _ = running.set(broker);
         // The process that started the broker may not read its stdout.
         let _ = writeln!(
@@ -67,6 +70,17 @@ pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
     }
 }
 
+/// A client of MQTT 3.1.1 would only learn that it is "not authorised".
+fn warn_if_nobody_can_connect(broker: &Broker) {
+    let Config { auth, listeners, .. } = &broker.config;
+    let takes_certificates =
+        listeners.iter().flat_map(|port| &port.tls).any(|tls| tls.client_ca_file.is_some());
+    let has_users = broker.count::<User>() > 0 || broker.passwords.users_of_file().next().is_some();
+    if !(auth.allow_anonymous || takes_certificates || has_users) {
+        tracing::warn!("no client can connect: run `broker ctl users add NAME`, or set auth.allow_anonymous");
+    }
+}
+
 fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Error>> {
     let NodeSettings { name, data_dir, listen, advertise, secret_file, .. } = &config.node;
     let mut builder =
@@ -80,7 +94,7 @@ fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Erro
     Ok(builder)
 }
 
-async fn wait_for_tables(node: &Node) -> Result<(), Box<dyn Error>> {
+pub(crate) async fn wait_for_tables(node: &Node) -> Result<(), Box<dyn Error>> {
     let tables = tabularaft::schema::boot_modules()?;
     let names: Vec<_> = tables.iter().map(|table| table.name.as_str()).collect();
     while let Err(why) = node.wait_for_tables(&names, REPORT_INTERVAL).await {
@@ -90,7 +104,7 @@ async fn wait_for_tables(node: &Node) -> Result<(), Box<dyn Error>> {
 }
 
 /// The listeners open last: by then other brokers know this one, and it has all subscriptions.
-async fn open(
+pub(crate) async fn open(
     broker: &Arc<Broker>,
     ports: Vec<(Arc<Listener>, TcpSocket)>,
     tasks: &mut JoinSet<()>,
@@ -106,6 +120,8 @@ async fn open(
         peer_service::build(broker)
     })
     .await;
+    let listeners = || ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
+    register(&broker.node, Offer::group(CONTROL), || control::service(broker, listeners())).await;
     let shared = || Arc::clone(broker);
     tasks.spawn(monitor::follow_quorum(shared()));
     tasks.spawn(monitor::follow_queues(shared()));

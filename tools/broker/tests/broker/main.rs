@@ -1,1 +1,7 @@
 //! The broker as processes, with real clients.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
+
+mod commands;
+mod harness;
+mod protocol;
+mod scenarios;

@@ -6,8 +6,9 @@ use tabularaft::schema::NodeName;
 
 use super::values::address;
 
+/// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]
-pub(crate) enum ClusterCommand {
+pub enum ClusterCommand {
     /// Prints members, leader, log positions and table states; and if the node is not ready, why and for whom
     /// it waits
     Status(StatusArgs),
@@ -46,14 +47,14 @@ pub(crate) enum ClusterCommand {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct MemberArgs {
+pub struct MemberArgs {
     /// The member
     #[arg(value_name = "NAME@HOST")]
-    pub(crate) name: NodeName,
+    pub name: NodeName,
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct StatusArgs {
+pub struct StatusArgs {
     /// One JSON document
     #[arg(long)]
     pub(crate) json: bool,
@@ -63,7 +64,7 @@ pub(crate) struct StatusArgs {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct JoinArgs {
+pub struct JoinArgs {
     /// Any member of the cluster to join
     #[arg(value_name = "HOST:PORT", value_parser = address)]
     pub(crate) peer: String,
@@ -72,17 +73,18 @@ pub(crate) struct JoinArgs {
     pub(crate) on_local_data: LocalDataChoice,
 }
 
+/// The arguments of `cluster remove`
 #[derive(Debug, Args)]
-pub(crate) struct RemoveArgs {
+pub struct RemoveArgs {
     /// The node to remove
     #[arg(value_name = "NAME@HOST")]
-    pub(crate) name: NodeName,
+    pub name: NodeName,
     /// Also when the node runs; `cluster leave` at that node is the better way
     #[arg(long)]
-    pub(crate) live: bool,
+    pub live: bool,
     /// Also when too few of the other voters answer: those that do not lose their votes, and stay members
     #[arg(long)]
-    pub(crate) force: bool,
+    pub force: bool,
 }
 
 /// `--on-local-data`

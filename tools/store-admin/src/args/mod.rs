@@ -24,10 +24,11 @@ use std::time::Duration;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub(crate) use backup::{BackupArgs, BackupInfoArgs, ImportArgs, RestoreArgs};
-pub(crate) use cluster::{ClusterCommand, JoinArgs, LocalDataChoice, MemberArgs, RemoveArgs, StatusArgs};
+pub use cluster::{ClusterCommand, RemoveArgs};
+pub(crate) use cluster::{JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
 pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
-pub(crate) use discovery::DiscoveryCommand;
+pub use discovery::DiscoveryCommand;
 pub(crate) use index::{AddIndexArgs, IndexCommand};
 pub(crate) use listing::ListingArgs;
 pub(crate) use locks::{BreakArgs, LocksCommand};
@@ -54,7 +55,7 @@ pub(crate) struct Cli {
 
 /// Flags that every command takes, before or after its name.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct GlobalArgs {
+pub struct GlobalArgs {
     /// The node to talk to
     #[arg(
         long,
@@ -64,18 +65,18 @@ pub(crate) struct GlobalArgs {
         value_parser = values::address,
         global = true
     )]
-    pub(crate) node: String,
+    pub node: String,
     /// The cluster's secret; not needed on loopback
     #[arg(long, value_name = "FILE", env = "STORE_SECRET_FILE", global = true)]
-    pub(crate) secret_file: Option<PathBuf>,
+    pub secret_file: Option<PathBuf>,
     /// How long to wait for an answer; a long operation may take longer as long as its node answers
     // More than the 10 s after which a node abandons a write, so that the node's error arrives.
     #[arg(long, value_name = "SECONDS", env = "STORE_TIMEOUT", default_value = "15", value_parser = values::seconds)]
     #[arg(global = true)]
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
     /// Show progress on stderr although it is no terminal
     #[arg(long, global = true)]
-    pub(crate) progress: bool,
+    pub progress: bool,
 }
 
 /// The commands, by noun.

@@ -11,7 +11,11 @@ use tabularaft::admin::protocol::ControlRequest;
 use super::node::control;
 use super::with_bar;
 
-pub(super) async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
+/// Runs a `cluster` command.
+///
+/// # Cancel safety
+/// A change that was sent to a node goes on there.
+pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
     match command {
         ClusterCommand::Status(args) => status(global, &args).await,
         ClusterCommand::Join(args) => join(global, &args).await,

@@ -1,15 +1,15 @@
 //! The commands.
 
 mod backup;
-mod cluster;
+pub(crate) mod cluster;
 mod copy_table;
-mod demo;
+pub(crate) mod demo;
 mod dump;
 mod in_flight;
 mod index;
 mod load;
 mod locks;
-mod node;
+pub(crate) mod node;
 mod node_run;
 mod records;
 mod recover;

@@ -30,7 +30,11 @@ pub(super) async fn run(global: &GlobalArgs, command: NodeCommand) -> Outcome {
     control(global, request, done).await
 }
 
-pub(super) async fn discovery(global: &GlobalArgs, command: DiscoveryCommand) -> Outcome {
+/// Runs a `discovery` command.
+///
+/// # Cancel safety
+/// A change that was sent to a node goes on there.
+pub async fn discovery(global: &GlobalArgs, command: DiscoveryCommand) -> Outcome {
     match command {
         DiscoveryCommand::Status { json } => {
             let status = connect(global).await?.discovery_status().await?;

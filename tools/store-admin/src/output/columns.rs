@@ -1,25 +1,25 @@
 //! Aligned columns.
 
 /// Rows of text under a heading, each column as wide as its widest cell.
-pub(crate) struct Columns {
+pub struct Columns {
     rows: Vec<Vec<String>>,
     right: Vec<usize>,
 }
 
 impl Columns {
     /// An empty table with this heading.
-    pub(crate) fn new<'a>(heading: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn new<'a>(heading: impl IntoIterator<Item = &'a str>) -> Self {
         Self { rows: vec![heading.into_iter().map(String::from).collect()], right: Vec::new() }
     }
 
     /// Aligns these columns, counted from 0, to the right: numbers.
-    pub(crate) fn right(mut self, columns: &[usize]) -> Self {
+    pub fn right(mut self, columns: &[usize]) -> Self {
         self.right = columns.to_vec();
         self
     }
 
     /// Adds a row.
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         self.rows.push(cells.into_iter().collect());
     }
 
@@ -29,7 +29,7 @@ impl Columns {
     }
 
     /// The table, one line per row, without trailing spaces.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let widths = self.widths();
         let mut text = String::new();
         for row in &self.rows {

@@ -17,19 +17,21 @@ use serde::Serialize;
 use crate::failure::{Failure, Outcome};
 
 pub(crate) use backup::{backup_text, restore_text};
-pub(crate) use columns::Columns;
+pub use columns::Columns;
 pub(crate) use coordination::{
     lock_text, locks_text, needs_text, placement_text, providers_text, services_text, singletons_text,
 };
 pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
-pub(crate) use size::{bytes, count, duration, records, tables};
-pub(crate) use status::{reason_not_ready, status_text, word};
+pub use size::duration;
+pub(crate) use size::{bytes, count, records, tables};
+pub(crate) use status::status_text;
+pub use status::{reason_not_ready, word};
 pub(crate) use tables::{TableDocument, index_text, info_text, list_text};
 pub(crate) use verdict::verdict_text;
 
 /// Prints text to stdout as it is.
-pub(crate) fn print(text: &str) -> Outcome {
+pub fn print(text: &str) -> Outcome {
     let mut stdout = io::stdout().lock();
     stdout
         .write_all(text.as_bytes())
@@ -47,7 +49,7 @@ pub(crate) fn show<T: Serialize + ?Sized>(
 }
 
 /// Prints one JSON document to stdout.
-pub(crate) fn print_json(document: &impl Serialize) -> Outcome {
+pub fn print_json(document: &impl Serialize) -> Outcome {
     let mut text = serde_json::to_string_pretty(document).map_err(Failure::new)?;
     text.push('\n');
     print(&text)

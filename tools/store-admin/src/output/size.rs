@@ -46,7 +46,7 @@ fn counted(number: u64, what: &str) -> String {
 }
 
 /// A duration in a suitable unit: `3 ms`, `2.4 s`, `3 min 7 s`.
-pub(crate) fn duration(duration: Duration) -> String {
+pub fn duration(duration: Duration) -> String {
     let seconds = duration.as_secs();
     match seconds {
         0 => format!("{} ms", duration.as_millis()),

@@ -61,7 +61,7 @@ fn head(status: &ClusterStatus) -> String {
 }
 
 /// Why the node is not ready, and which nodes it waits for; `None` if it is ready.
-pub(crate) fn reason_not_ready(status: &ClusterStatus) -> Option<String> {
+pub fn reason_not_ready(status: &ClusterStatus) -> Option<String> {
     match &status.not_ready {
         None if status.ready => None,
         None => Some("it does not say why".into()),
@@ -133,7 +133,7 @@ fn copies(status: &ClusterStatus) -> Columns {
 }
 
 /// The word that `--json` uses for this value, so that people and programs read the same words.
-pub(crate) fn word(value: &impl Serialize) -> String {
+pub fn word(value: &impl Serialize) -> String {
     match serde_json::to_value(value) {
         Ok(serde_json::Value::String(word)) => word,
         _ => "?".into(),

@@ -14,14 +14,19 @@ use crate::failure::{Context, Failure, Outcome};
 use crate::output;
 
 use nodes::Nodes;
+pub use process::{NodeProcess, log_tail};
+pub use wait::until;
 
 /// Runs all steps. No node is left running unless all steps succeeded and `--keep` was given.
 pub(super) async fn run(args: &DemoArgs) -> Outcome {
+    let interrupted = interrupted()?;
     let mut nodes = Nodes::new(args.nodes)?;
     let mut steps = Steps::default();
     let result = tokio::select! {
-        result = steps::run(&mut nodes, &mut steps) => result.map_err(|failure| steps.failed(failure, &nodes)),
-        result = interrupted() => result,
+        result = steps::run(&mut nodes, &mut steps) => {
+            result.map_err(|failure| steps.failed(failure, &nodes.log_tails()))
+        }
+        failure = interrupted => Err(failure),
     };
     match result {
         Ok(()) if args.keep => nodes.keep(),
@@ -33,30 +38,39 @@ pub(super) async fn run(args: &DemoArgs) -> Outcome {
     }
 }
 
-async fn interrupted() -> Outcome {
-    let mut terminate = signal(SignalKind::terminate()).context("cannot listen for signals")?;
-    tokio::select! {
-        result = tokio::signal::ctrl_c() => result.context("cannot listen for signals")?,
-        _ = terminate.recv() => {}
-    }
-    Err(Failure::new("interrupted; all nodes of the demo are stopped"))
+/// Catches SIGINT, SIGTERM and SIGHUP from now on. The future ends at the first of them.
+pub fn interrupted() -> Outcome<impl Future<Output = Failure>> {
+    let of = |kind| signal(kind).context("cannot listen for signals");
+    let (mut interrupt, mut terminate, mut hangup) =
+        (of(SignalKind::interrupt())?, of(SignalKind::terminate())?, of(SignalKind::hangup())?);
+    Ok(async move {
+        // All arms only wait.
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
+        }
+        Failure::new("interrupted; all nodes of the demo are stopped")
+    })
 }
 
 /// What is printed while the demo runs: numbered steps, and under each what was observed.
 #[derive(Default)]
-struct Steps {
+pub struct Steps {
     count: usize,
     title: String,
 }
 
 impl Steps {
-    fn begin(&mut self, title: &str) -> Outcome {
+    /// Prints the title of the next step.
+    pub fn begin(&mut self, title: &str) -> Outcome {
         self.count += 1;
         self.title = title.into();
         output::print(&format!("\n{:2}. {title}\n", self.count))
     }
 
-    fn saw(&self, what: &str) -> Outcome {
+    /// Prints what was observed.
+    pub fn saw(&self, what: &str) -> Outcome {
         let lines: String = what
             .lines()
             .map(|line| if line.is_empty() { "\n".into() } else { format!("    {line}\n") })
@@ -65,11 +79,11 @@ impl Steps {
     }
 
     /// Names the step, and shows the last log lines of the nodes on stderr.
-    fn failed(&self, failure: Failure, nodes: &Nodes) -> Failure {
+    pub fn failed(&self, failure: Failure, log_tails: &str) -> Failure {
         match failure {
             Failure::BrokenPipe => Failure::BrokenPipe,
             Failure::Said(why) | Failure::Usage(why) => {
-                eprint!("{}", nodes.log_tails());
+                eprint!("{log_tails}");
                 Failure::new(format_args!("step {} ({}): {why}", self.count, self.title))
             }
         }

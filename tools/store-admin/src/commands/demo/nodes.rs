@@ -79,8 +79,7 @@ impl Nodes {
             log: &node.log,
             join: peer.as_deref(),
         };
-        let process = NodeProcess::start(&start).await?;
-        let ready = process.ready.clone();
+        let (process, ready) = NodeProcess::start(&start).await?;
         node.listen = ready.listen.clone();
         node.process = Some(process);
         Ok(format!("{} serves on {}, incarnation {}", node.name, ready.listen, ready.incarnation))

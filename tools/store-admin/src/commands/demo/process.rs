@@ -1,13 +1,15 @@
 //! One node of the demo: a child process of this same program.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, Command};
 
 use crate::failure::{Context, Failure, Outcome};
 
@@ -17,12 +19,10 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Lines of a log that are shown when something failed.
 const TAIL_LINES: usize = 12;
 
-/// A running `store-admin node run`. It is killed when this is dropped, unless it is [kept](Self::keep).
-pub(super) struct NodeProcess {
+/// A running node. It is killed when this is dropped, unless it is kept.
+pub struct NodeProcess {
     child: Child,
     kept: bool,
-    /// The content of the ready line.
-    pub(super) ready: Ready,
 }
 
 /// The content of the line `ready name=… listen=… incarnation=…`.
@@ -42,23 +42,39 @@ pub(super) struct Start<'a> {
 }
 
 impl NodeProcess {
-    /// Starts a node and waits until it serves.
-    pub(super) async fn start(start: &Start<'_>) -> Outcome<Self> {
-        let mut child = command(start)?.spawn().context(format_args!("cannot start {}", start.name))?;
-        let stdout = child.stdout.take().ok_or_else(|| Failure::new("the node's stdout is not connected"))?;
-        let mut process =
-            Self { child, kept: false, ready: Ready { listen: String::new(), incarnation: String::new() } };
-        process.ready = tokio::time::timeout(PATIENCE, read_ready(stdout))
-            .await
-            .map_err(|_| {
-                Failure::new(format_args!("{} did not serve within {} s", start.name, PATIENCE.as_secs()))
-            })?
-            .context(start.name)?;
-        Ok(process)
+    /// Starts `node run` and waits until it serves.
+    pub(super) async fn start(start: &Start<'_>) -> Outcome<(Self, Ready)> {
+        let words = ["node", "run", "--name", start.name, "--listen", start.listen, "--data-dir"];
+        let mut arguments = Vec::from(words.map(OsStr::new));
+        arguments.push(start.data_dir.as_os_str());
+        arguments.extend(start.join.into_iter().flat_map(|peer| ["--join", peer]).map(OsStr::new));
+        let mut process = Self::spawn(&arguments, start.log)?;
+        let line = process.first_line(start.name).await?;
+        let other = || Failure::new(format_args!("{} said {line:?} instead of its ready line", start.name));
+        Ok((process, parse_ready(&line).ok_or_else(other)?))
+    }
+
+    /// Starts this program, and appends its stderr to `log`.
+    pub fn spawn(arguments: &[&OsStr], log: &Path) -> Outcome<Self> {
+        Ok(Self { child: command(arguments, log)?.spawn().context("cannot start a node")?, kept: false })
+    }
+
+    /// Waits for the line that a node prints when it serves.
+    ///
+    /// # Cancel safety
+    /// The line is lost.
+    pub async fn first_line(&mut self, name: &str) -> Outcome<String> {
+        let stdout = self.child.stdout.take().ok_or("its stdout is not connected").context(name)?;
+        let line = tokio::time::timeout(PATIENCE, BufReader::new(stdout).lines().next_line()).await;
+        let late = |_| Failure::new(format_args!("{name} did not serve within {} s", PATIENCE.as_secs()));
+        line.map_err(late)?.context(name)?.ok_or("it ended before it served").context(name)
     }
 
     /// SIGKILL: the process has no chance to do anything more.
-    pub(super) async fn kill(&mut self) -> Outcome {
+    ///
+    /// # Cancel safety
+    /// Safe: it may be called again.
+    pub async fn kill(&mut self) -> Outcome {
         self.child.kill().await.context("cannot kill a node")
     }
 
@@ -77,7 +93,7 @@ impl NodeProcess {
     }
 
     /// The process id, while the process runs.
-    pub(super) fn id(&self) -> Option<u32> {
+    pub fn id(&self) -> Option<u32> {
         self.child.id()
     }
 }
@@ -93,31 +109,19 @@ impl Drop for NodeProcess {
 
 /// A process group of its own, so that Ctrl-C reaches the demo and not its nodes: the demo decides whether to stop
 /// them.
-fn command(start: &Start<'_>) -> Outcome<Command> {
-    let program = std::env::current_exe().context("cannot find this program")?;
-    let log = File::options().create(true).append(true).open(start.log);
-    let log = log.context(format_args!("cannot write {}", start.log.display()))?;
+fn command(arguments: &[&OsStr], path: &Path) -> Outcome<Command> {
+    // Read once: after a rebuild or an upgrade, Linux answers with the name of the deleted file.
+    static PROGRAM: LazyLock<std::io::Result<PathBuf>> = LazyLock::new(std::env::current_exe);
+    let program = PROGRAM.as_ref().context("cannot find this program")?;
+    let log = File::options().create(true).append(true).open(path);
+    let log = log.context(format_args!("cannot write {}", path.display()))?;
     let mut command = Command::new(program);
-    command
-        .args(["node", "run", "--name", start.name, "--listen", start.listen, "--data-dir"])
-        .arg(start.data_dir);
-    if let Some(peer) = start.join {
-        command.args(["--join", peer]);
-    }
+    command.args(arguments);
     for variable in ["STORE_NODE", "STORE_SECRET_FILE", "STORE_TIMEOUT"] {
         command.env_remove(variable);
     }
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).process_group(0);
     Ok(command)
-}
-
-async fn read_ready(stdout: ChildStdout) -> Result<Ready, String> {
-    let mut line = String::new();
-    let read = BufReader::new(stdout).read_line(&mut line).await.map_err(|error| error.to_string())?;
-    if read == 0 {
-        return Err("it ended before it served".into());
-    }
-    parse_ready(&line).ok_or_else(|| format!("it said {:?} instead of its ready line", line.trim_end()))
 }
 
 fn parse_ready(line: &str) -> Option<Ready> {
@@ -130,7 +134,7 @@ fn parse_ready(line: &str) -> Option<Ready> {
 }
 
 /// The last lines of a node's log.
-pub(super) fn log_tail(name: &str, log: &PathBuf) -> String {
+pub fn log_tail(name: &str, log: &Path) -> String {
     let bytes = std::fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().collect();

@@ -11,7 +11,10 @@ const INTERVAL: Duration = Duration::from_millis(20);
 
 /// Calls `probe` until it returns `Ok`; returns that with the time that passed. An `Err` describes the current
 /// state.
-pub(super) async fn until<T>(
+///
+/// # Cancel safety
+/// As that of `probe`.
+pub async fn until<T>(
     what: &str,
     mut probe: impl AsyncFnMut() -> Result<T, String>,
 ) -> Outcome<(T, Duration)> {
