@@ -181,7 +181,7 @@ async fn a_limit_in_bytes_counts_keys_and_records_and_a_table_beyond_it_may_shri
     let node = cluster[0].node();
     let words = table::<RamWord>(node);
     words.insert(&RamWord::new("k", "x".repeat(100))).await.unwrap();
-    let now = node.store_view().unwrap().table_named(&name("ram_word")).unwrap().payload_bytes();
+    let now = words.bytes().unwrap();
     set(node, "ram_word", TableOption::BytesMax(Some(now - 1))).await;
     let full = rejection(words.insert(&RamWord::new("l", "y")).await);
     assert_eq!(

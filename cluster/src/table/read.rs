@@ -79,6 +79,15 @@ impl<R: Record> Table<R> {
         self.read(|copy| Ok(copy.len()))
     }
 
+    /// How many bytes of keys and records this node's copy holds, as the option `bytes_max` counts them. It reads no record.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn bytes(&self) -> Result<u64, ReadError> {
+        self.read(|copy| Ok(copy.payload_bytes()))
+    }
+
     /// Every record of one view: in key order, except for sets held in memory.
     ///
     /// # Errors
