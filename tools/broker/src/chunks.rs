@@ -43,7 +43,11 @@ fn bytes_of(write: &Write) -> usize {
         |pattern: &str, group: &Option<String>| pattern.len() + group.as_ref().map_or(0, String::len);
     match write {
         Write::Retain(message) => message.bytes() + 2 * message.topic.len(),
-        Write::Subscribe(row) => 2 * filter(&row.pattern, &row.group) + row.client.len(),
+        Write::Subscribe(row) => {
+            2 * filter(&row.pattern, &row.group)
+                + row.client.len()
+                + row.replay_from.as_ref().map_or(0, String::len)
+        }
         Write::Unsubscribe((pattern, _, group)) => filter(pattern, group),
         Write::Enqueue { delivery, .. } => delivery.message.bytes() + 4 * delivery.terms.identifiers.len(),
         Write::Track(packet) => packet.delivery.as_ref().map_or(0, |delivery| delivery.len()),

@@ -122,6 +122,8 @@ pub(crate) struct Limits {
     pub(crate) queue_wait_ms: u32,
     /// The sessions in the store, of all clients together.
     pub(crate) sessions_max: u32,
+    /// Their client ids, user names and wills.
+    pub(crate) sessions_bytes_max: u64,
     /// For the handshake, and then for the CONNECT.
     pub(crate) connect_timeout_ms: u32,
     /// For a packet that has begun to arrive, and for a client to read anything.
@@ -148,6 +150,7 @@ impl Default for Limits {
             queue_bytes_max: 16 << 20,
             queue_wait_ms: 5_000,
             sessions_max: 1_000_000,
+            sessions_bytes_max: 1 << 30,
             connect_timeout_ms: 10_000,
             packet_timeout_ms: 60_000,
         }

@@ -55,7 +55,7 @@ reasons! {
     TopicAliasInvalid      "topic_alias_invalid"      0x94 "the topic alias is out of range",
     PacketTooLarge         "packet_too_large"         0x95 "a packet is larger than the maximum packet size",
     ConnectionLimit        "connection_limit"         0x97 "the listener has connections_max connections",
-    SessionLimit           "session_limit"            0x97 "the cluster has sessions_max sessions",
+    SessionLimit           "session_limit"            0x97 "the sessions of the cluster are at sessions_max or sessions_bytes_max",
     SubscriptionLimit      "subscription_limit"       0x97 "the session has subscriptions_max subscriptions",
     QueueFull              "queue_full"               0x97 "the queue of a subscriber is full",
     StoreFull              "store_full"               0x97 "a table has reached its bytes_max",

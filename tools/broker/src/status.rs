@@ -12,7 +12,7 @@ pub(crate) const OBSERVATION_LIFETIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Quorum {
-    /// The store has a leader, and this node has caught up with it.
+    /// The store has a leader, this node has caught up with it, and the log has this broker's registration.
     Present,
     /// Clients wait, since this may be an election.
     Awaited,
@@ -46,8 +46,18 @@ impl Status {
         });
     }
 
-    pub(crate) fn suspend(&self, reason: Option<Reason>) {
-        self.state.send_modify(|state| state.suspension = reason);
+    pub(crate) fn suspend(&self, reason: Reason) {
+        self.state.send_modify(|state| state.suspension = Some(reason));
+    }
+
+    /// The node may be in another incarnation or cluster now, so a quorum has to be observed again.
+    pub(crate) fn resume(&self) {
+        self.state.send_modify(|state| {
+            state.suspension = None;
+            if state.quorum == Quorum::Present {
+                state.quorum = Quorum::Awaited;
+            }
+        });
     }
 
     pub(crate) fn quorum(&self) -> Quorum {

@@ -14,6 +14,7 @@ use crate::publish::publish_wills;
 use crate::reason::Reason;
 use crate::routing::service::{Peer, SERVICE};
 use crate::status::Quorum;
+use crate::store::messages::Write;
 use crate::store::tables::{Channel, Session};
 
 /// How long a take-over waits for the connection before it. That one is fenced by the claim in any case.
@@ -79,7 +80,9 @@ impl<'a> Attachment<'a> {
 
     fn check(&self, can_write: bool) -> Result<(), Reason> {
         let Broker { sessions, config, .. } = self.broker;
-        let is_full = sessions.stored.count()? >= config.limits.sessions_max.into();
+        let has_all_bytes = sessions.stored.bytes()? >= config.limits.sessions_bytes_max;
+        let is_full = has_all_bytes || sessions.stored.count()? >= config.limits.sessions_max.into();
+        let will_bytes = |session: &Session| session.will.as_ref().map_or(0, |will| will.len());
         match sessions.stored.get(&self.channel.client)? {
             // It would end the session, with the messages that were acknowledged for it.
             Some(old) if old.expiry_s > 0 && old.user.is_some() && old.user != self.session.user => {
@@ -87,6 +90,9 @@ impl<'a> Attachment<'a> {
             }
             Some(old) if old.expiry_s > 0 && !can_write => Err(Reason::Unavailable),
             _ if self.session.expiry_s > 0 && !can_write => Err(Reason::Unavailable),
+            Some(old) if has_all_bytes && will_bytes(&self.session) > will_bytes(&old) => {
+                Err(Reason::SessionLimit)
+            }
             None if is_full && session_rules::needs_record(&self.session) => Err(Reason::SessionLimit),
             _ => Ok(()),
         }
@@ -146,6 +152,11 @@ impl<'a> Attachment<'a> {
         Ok((resumed.is_some(), will))
     }
 
+    /// Commits this connection's writes; those of a durable session only while it has its client id.
+    pub(super) async fn commit(&self, writes: &mut Vec<Write>) -> Result<(), Reason> {
+        self.broker.commit(self.durable.and(Some(&self.channel)), &std::mem::take(writes)).await
+    }
+
     /// Fails if the client id is lost: a message that has waited on a hung node must not follow those of a newer
     /// connection. `None`: the connection has yet to claim its id after a partition.
     pub(super) fn held_channel(&self) -> Result<Option<&Channel>, Reason> {
@@ -178,17 +189,27 @@ impl<'a> Attachment<'a> {
     /// Releases the client id, and publishes the will if it is due. Without a quorum it waits for one, and a new
     /// connection of the client does not wait for it.
     pub(super) async fn close(&self) {
-        let mut is_released = self.release().await;
-        self.broker.clients.remove(&self.client, self.durable);
-        while !is_released {
-            tokio::time::sleep(RETRY_PAUSE).await;
-            self.broker.status.until(Quorum::Present).await;
-            is_released = self.release().await;
+        let Broker { clients, status, .. } = self.broker;
+        let mut release = std::pin::pin!(async {
+            while !self.release().await {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                status.until(Quorum::Present).await;
+            }
+        });
+        // The release is not given up: it might still commit, and take the will with it.
+        let is_released = tokio::select! {
+            biased;
+            () = &mut release => true,
+            () = status.until(Quorum::Lost) => false,
+        };
+        clients.remove(&self.client, self.durable);
+        if !is_released {
+            release.await;
         }
     }
 
     async fn release(&self) -> bool {
-        let Broker { sessions, status, closing, .. } = self.broker;
+        let Broker { sessions, closing, .. } = self.broker;
         let close = |slot: &mut Option<Session>| {
             if let Some(stored) = slot.as_mut().filter(|stored| stored.id == self.session.id) {
                 stored.clone_from(&self.session);
@@ -198,9 +219,9 @@ impl<'a> Attachment<'a> {
         };
         let will = if self.has_claimed {
             let _slot = closing.acquire().await;
-            match Box::pin(status.unless_lost(sessions.update(self.holder(), true, close))).await {
+            match Box::pin(sessions.update(self.holder(), true, close)).await {
                 Ok((_, will)) => will,
-                Err(reason) => return reason == Reason::TakenOver,
+                Err(error) => return Reason::from(error) == Reason::TakenOver,
             }
         } else {
             let will: Option<Will> =

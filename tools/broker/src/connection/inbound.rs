@@ -9,7 +9,7 @@ use crate::access::acl::Action;
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
 use crate::mqtt::topic;
-use crate::publish::{Publication, publish};
+use crate::publish::{Publication, fan_out, retain};
 use crate::reason::Reason;
 use crate::store::messages::Write;
 use crate::store::tables::InFlight;
@@ -93,37 +93,45 @@ impl Inbound {
         if self.batch.is_empty() {
             return Ok(());
         }
-        let (mut batch, ids) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids));
+        let (mut batch, mut ids) =
+            (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids).into_iter());
         self.unacknowledged = 0;
         of.broker.counters.messages_received.add(batch.len());
-        publish(of.broker, &mut batch, || of.held_channel()).await?;
-        for (publication, id) in batch.into_iter().zip(ids).filter(|(_, id)| *id != 0) {
-            let Publication { message, refusal, .. } = publication;
-            writes.extend(publication.writes);
-            let code = match (refusal, of.client.version) {
-                (Some(reason), Version::V5) => reason.code(),
-                // MQTT 3.1.1 cannot refuse a message. Its client sends this one again, perhaps to another node.
-                (Some(Reason::Unavailable), Version::V3) => return Err(Reason::Unavailable),
-                _ => 0,
-            };
-            if message.qos == 2 && code != 0 {
-                self.unreleased.remove(&id);
-            } else if let Some(session) = of.durable.filter(|_| message.qos == 2) {
-                writes.push(Write::Track(InFlight {
-                    session,
-                    is_incoming: true,
-                    id,
-                    order: 0,
-                    delivery: None,
-                }));
+        let can_write = retain(of.broker, &mut batch, || of.held_channel()).await?;
+        loop {
+            let routed = fan_out(of.broker, &mut batch, can_write).await?;
+            for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
+                wire.send(&self.answer(of, publication, id, writes)?)?;
             }
-            wire.send(&Outgoing::Ack {
-                kind: if message.qos == 2 { Ack::Pubrec } else { Ack::Puback },
-                id,
-                code,
-            })?;
+            if batch.is_empty() {
+                return Ok(());
+            }
+            // The copies of a whole batch for many sessions would not fit into memory.
+            of.commit(writes).await?;
         }
-        Ok(())
+    }
+
+    fn answer(
+        &mut self,
+        of: &Attachment<'_>,
+        publication: Publication,
+        id: u16,
+        writes: &mut Vec<Write>,
+    ) -> Result<Outgoing<'static>, Reason> {
+        let Publication { message, refusal, .. } = publication;
+        writes.extend(publication.writes);
+        let code = match (refusal, of.client.version) {
+            (Some(reason), Version::V5) => reason.code(),
+            // MQTT 3.1.1 cannot refuse a message. Its client sends this one again, perhaps to another node.
+            (Some(Reason::Unavailable), Version::V3) => return Err(Reason::Unavailable),
+            _ => 0,
+        };
+        if message.qos == 2 && code != 0 {
+            self.unreleased.remove(&id);
+        } else if let Some(session) = of.durable.filter(|_| message.qos == 2) {
+            writes.push(Write::Track(InFlight { session, is_incoming: true, id, order: 0, delivery: None }));
+        }
+        Ok(Outgoing::Ack { kind: if message.qos == 2 { Ack::Pubrec } else { Ack::Puback }, id, code })
     }
 
     /// The answer to a PUBREL.

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use futures::FutureExt;
 use tokio::time::Instant;
 
 use super::attachment::Attachment;
@@ -21,6 +22,8 @@ use crate::store::messages::{self, Write};
 const ROUND_PACKETS_MAX: usize = 256;
 /// After so many packets the subscribers get the thread, so that one fast publisher does not fill their mailboxes.
 const YIELD_AFTER_PACKETS: usize = 16;
+/// Below the time that a new connection on another node waits for this one.
+const TAKE_OVER_DELAY_MAX: Duration = Duration::from_millis(500);
 
 pub(super) struct Connection<'c, 'a> {
     attachment: &'c mut Attachment<'a>,
@@ -36,6 +39,7 @@ pub(super) struct Connection<'c, 'a> {
     rate: Option<RateLimit>,
     silence_max: Option<Duration>,
     heard_at: Instant,
+    taken_over_at: Option<Instant>,
 }
 
 impl<'c, 'a> Connection<'c, 'a> {
@@ -60,6 +64,7 @@ impl<'c, 'a> Connection<'c, 'a> {
             rate: broker.config.limits.messages_per_second_max.map(RateLimit::new),
             silence_max: (keep_alive_s > 0).then(|| Duration::from_millis(1_500) * keep_alive_s.into()),
             heard_at: Instant::now(),
+            taken_over_at: None,
         })
     }
 
@@ -102,9 +107,11 @@ impl<'c, 'a> Connection<'c, 'a> {
         let published = self.publish().await;
         let signals = self.attachment.client.mailbox.take_signals();
         self.has_queued |= signals.has_queued;
-        let packets = received.and_then(|packets| published.and(signals.close.map_or(Ok(packets), Err)));
+        let close = signals.close.filter(|reason| *reason != Reason::TakenOver || !self.has_last_packets());
+        let packets = received.and_then(|packets| published.and(close.map_or(Ok(packets), Err)));
         // Retained messages are read only when the new subscription is routed.
         let outcome = packets.and_then(|packets| Ok((packets, self.needs_sync || self.send_messages()?)));
+        self.subscriptions.store_replay(self.attachment, &mut self.writes);
         self.commit().await?;
         if matches!(outcome, Ok((1.., _))) {
             self.heard_at = Instant::now();
@@ -113,6 +120,16 @@ impl<'c, 'a> Connection<'c, 'a> {
             Box::pin(self.attachment.reassert()).await?;
         }
         outcome
+    }
+
+    /// Whether a take-over waits for another round. A client that connects again at once may have sent messages and a
+    /// DISCONNECT before, which this connection has not read yet.
+    fn has_last_packets(&mut self) -> bool {
+        if self.taken_over_at.get_or_insert_with(Instant::now).elapsed() > TAKE_OVER_DELAY_MAX {
+            return false;
+        }
+        let _ = self.wire.exchange(!self.wire.has_packet()).now_or_never();
+        self.wire.has_packet() && self.paused_until().is_none()
     }
 
     async fn receive(&mut self) -> Result<usize, Reason> {
@@ -191,7 +208,7 @@ impl<'c, 'a> Connection<'c, 'a> {
             let has_room = self.outbound.room() > 0;
             let delivery = match self.subscriptions.is_replaying() {
                 _ if self.wire.is_backlogged() => break,
-                true if has_room => self.subscriptions.replay_step(self.attachment)?,
+                true if has_room => self.subscriptions.replay_step(self.attachment, &mut self.writes)?,
                 true => return Ok(false),
                 false => match self.attachment.client.mailbox.pop(has_room) {
                     None => return Ok(self.may_dequeue()),
@@ -236,11 +253,9 @@ impl<'c, 'a> Connection<'c, 'a> {
     }
 
     async fn commit(&mut self) -> Result<(), Reason> {
-        let Attachment { broker, durable, ref channel, .. } = *self.attachment;
-        let (writes, needs_sync) = (std::mem::take(&mut self.writes), std::mem::take(&mut self.needs_sync));
-        let mut committed = broker.commit(durable.and(Some(channel)), &writes).await;
-        if needs_sync && committed.is_ok() {
-            committed = broker.route_writer.sync().await;
+        let mut committed = self.attachment.commit(&mut self.writes).await;
+        if std::mem::take(&mut self.needs_sync) && committed.is_ok() {
+            committed = self.attachment.broker.route_writer.sync().await;
         }
         committed.map(|()| self.wire.release()).inspect_err(|_| self.wire.discard())
     }

@@ -3,6 +3,8 @@
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 
+use tabularaft::ReadError;
+
 use super::attachment::Attachment;
 use crate::access::acl::Action;
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
@@ -10,7 +12,7 @@ use crate::mqtt::packet::{SendRetained, SubscribeRequest};
 use crate::mqtt::topic::{self, Filter};
 use crate::reason::Reason;
 use crate::store::messages::{self, Write};
-use crate::store::tables::Subscription;
+use crate::store::tables::{Retained, Subscription};
 
 const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
 const UNSPECIFIED_ERROR: u8 = 0x80;
@@ -27,13 +29,24 @@ struct Replay {
     options: Options,
     from: String,
     to: String,
+    /// The position in the subscription's record, from which the next connection of a durable session continues.
+    stored_from: Option<String>,
 }
 
 impl Subscriptions {
     pub(super) fn new(stored: Vec<Subscription>) -> Self {
-        let filters =
-            stored.into_iter().map(|Subscription { pattern, group, .. }| Filter { pattern, group }).collect();
-        Self { filters, replays: VecDeque::new() }
+        let (mut filters, mut replays) = (HashSet::new(), VecDeque::new());
+        for Subscription { pattern, group, options, replay_from, .. } in stored {
+            let filter = Filter { pattern, group };
+            if let Some((from, options)) = replay_from.zip(from_field(&options)) {
+                replays.push_back(Replay {
+                    stored_from: Some(from.clone()),
+                    ..Replay::new(filter.clone(), options, from)
+                });
+            }
+            filters.insert(filter);
+        }
+        Self { filters, replays }
     }
 
     /// Returns the codes for the SUBACK. A filter that is repeated counts each time, since each time it is written.
@@ -66,28 +79,24 @@ impl Subscriptions {
                 return if is_hidden { UNSPECIFIED_ERROR } else { reason.code() };
             }
         };
-        if let Some(session) = of.durable {
-            let (Filter { pattern, group }, client) = (filter.clone(), of.channel.client.clone());
-            writes.push(Write::Subscribe(Subscription {
-                pattern,
-                session,
-                group,
-                client,
-                options: to_field(&options),
-            }));
-        } else {
-            of.broker.route_writer.change(|subscribers| subscribers.insert(&filter, &of.client, options));
-        }
         let is_new = self.filters.insert(filter.clone());
         let wants_retained = request.send_retained == SendRetained::Always
             || (request.send_retained == SendRetained::IfNew && is_new);
-        if wants_retained && filter.group.is_none() {
-            if !is_new {
-                self.replays.retain(|replay| replay.filter != filter);
-            }
-            let (from, to) = topic::span(&filter.pattern);
-            self.replays.push_back(Replay { filter, options, from, to });
+        let under_way =
+            if is_new { None } else { self.replays.iter().position(|replay| replay.filter == filter) };
+        let replay_from = match under_way.and_then(|at| self.replays.remove(at)) {
+            _ if wants_retained && filter.group.is_none() => Some(topic::span(&filter.pattern).0),
+            under_way => under_way.map(|replay| replay.from),
+        };
+        let mut replay = replay_from.map(|from| Replay::new(filter.clone(), options, from));
+        if of.durable.is_some() {
+            // Most filters have no retained messages. They need no second write that ends their replay.
+            let stored = replay.as_mut().filter(|replay| !matches!(replay.first(of), Ok(None)));
+            writes.extend(subscribe(of, &filter, options, stored.map(Replay::store)));
+        } else {
+            of.broker.route_writer.change(|subscribers| subscribers.insert(&filter, &of.client, options));
         }
+        self.replays.extend(replay);
         options.qos
     }
 
@@ -137,9 +146,16 @@ impl Subscriptions {
     }
 
     /// Looks at one retained message, and returns it if it matches.
-    pub(super) fn replay_step(&mut self, of: &Attachment<'_>) -> Result<Option<Delivery>, Reason> {
+    pub(super) fn replay_step(
+        &mut self,
+        of: &Attachment<'_>,
+        writes: &mut Vec<Write>,
+    ) -> Result<Option<Delivery>, Reason> {
         let Some(replay) = self.replays.front_mut() else { return Ok(None) };
-        let Some(row) = messages::first_retained(&of.broker.node, &replay.from, &replay.to)? else {
+        let Some(row) = replay.first(of)? else {
+            if replay.stored_from.is_some() {
+                writes.extend(subscribe(of, &replay.filter, replay.options, None));
+            }
             self.replays.pop_front();
             self.replays.shrink_to(2 * self.replays.len());
             return Ok(None);
@@ -153,4 +169,48 @@ impl Subscriptions {
             Some(Delivery { message: Arc::new(message), terms })
         }))
     }
+
+    /// A durable session stores how far it has come, together with the messages that it has sent.
+    pub(super) fn store_replay(&mut self, of: &Attachment<'_>, writes: &mut Vec<Write>) {
+        if let Some(replay) = self.replays.front_mut()
+            && replay.stored_from.as_ref().is_some_and(|stored| *stored != replay.from)
+        {
+            let from = replay.store();
+            writes.extend(subscribe(of, &replay.filter, replay.options, Some(from)));
+        }
+    }
+}
+
+impl Replay {
+    fn new(filter: Filter, options: Options, from: String) -> Self {
+        Self { to: topic::span(&filter.pattern).1, filter, options, from, stored_from: None }
+    }
+
+    fn first(&self, of: &Attachment<'_>) -> Result<Option<Retained>, ReadError> {
+        messages::first_retained(&of.broker.node, &self.from, &self.to)
+    }
+
+    /// Returns the position, for the caller to write.
+    fn store(&mut self) -> String {
+        self.stored_from.insert(self.from.clone()).clone()
+    }
+}
+
+/// `None` for a transient session.
+fn subscribe(
+    of: &Attachment<'_>,
+    filter: &Filter,
+    options: Options,
+    replay_from: Option<String>,
+) -> Option<Write> {
+    let (session, Filter { pattern, group }, client) =
+        (of.durable?, filter.clone(), of.channel.client.clone());
+    Some(Write::Subscribe(Subscription {
+        pattern,
+        session,
+        group,
+        client,
+        options: to_field(&options),
+        replay_from,
+    }))
 }

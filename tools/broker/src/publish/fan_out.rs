@@ -11,6 +11,7 @@ use super::dispatch::dispatch;
 use super::queues::{Queues, is_stalled};
 use crate::access::acl::Action;
 use crate::broker::Broker;
+use crate::chunks::CHUNK_RECORDS;
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, merge_overlapping};
 use crate::reason::Reason;
 use crate::routing::forwarder::Receipt;
@@ -25,25 +26,23 @@ pub(crate) struct Publication {
     pub(crate) refusal: Option<Reason>,
     /// What goes into queues. The caller must commit it before it acknowledges.
     pub(crate) writes: Vec<Write>,
-    /// The durable sessions that want it above QoS 0.
-    to_queue: Vec<(Subscription, Terms)>,
     /// It has gone to a recipient that needs no queue.
     is_sent: bool,
 }
 
 impl Publication {
     pub(crate) fn new(message: Arc<Message>, refusal: Option<Reason>) -> Self {
-        Self { message, refusal, writes: Vec::new(), to_queue: Vec::new(), is_sent: false }
+        Self { message, refusal, writes: Vec::new(), is_sent: false }
     }
 }
 
-/// Returns when retained messages are committed, and the mailboxes on all reachable brokers have theirs.
+/// The step before [`fan_out`]: commits the retained messages. Returns whether the broker can write.
 /// `held_channel` is asked for the publisher's claim on its client id when this node has caught up.
-pub(crate) async fn publish<'a>(
+pub(crate) async fn retain<'a>(
     broker: &Broker,
     batch: &mut [Publication],
     held_channel: impl FnOnce() -> Result<Option<&'a Channel>, Reason>,
-) -> Result<(), Reason> {
+) -> Result<bool, Reason> {
     let makes_promises = batch.iter().any(|Publication { message, .. }| message.qos > 0 || message.retain);
     let can_write = makes_promises && broker.status.can_write().await?;
     let holder = if can_write { held_channel()? } else { None };
@@ -60,16 +59,19 @@ pub(crate) async fn publish<'a>(
         }
     }
     broker.commit(holder, &retained).await?;
-    fan_out(broker, batch, can_write).await
+    Ok(can_write)
 }
 
 /// Publishes messages for which no client waits. It retains none.
 pub(crate) async fn publish_own(broker: &Broker, messages: Vec<Arc<Message>>) {
     let mut batch: Vec<_> = messages.into_iter().map(|message| Publication::new(message, None)).collect();
-    let published = fan_out(broker, &mut batch, true).await;
-    let writes: Vec<_> = batch.iter_mut().flat_map(|publication| publication.writes.drain(..)).collect();
-    if let Err(reason) = published.and(broker.commit(None, &writes).await) {
-        broker.counters.messages_dropped.add(reason, batch.len());
+    while !batch.is_empty() {
+        let routed = fan_out(broker, &mut batch, true).await;
+        let count = routed.unwrap_or(batch.len());
+        let writes: Vec<_> = batch.drain(..count).flat_map(|publication| publication.writes).collect();
+        if let Err(reason) = routed.and(broker.commit(None, &writes).await) {
+            broker.counters.messages_dropped.add(reason, count);
+        }
     }
 }
 
@@ -79,52 +81,48 @@ pub(crate) async fn publish_wills(broker: &Broker, wills: Vec<Arc<Message>>) {
     publish_own(broker, wills).await;
 }
 
-async fn fan_out(broker: &Broker, batch: &mut [Publication], can_write: bool) -> Result<(), Reason> {
-    let mut fan_out = FanOut { broker, receipts: VecDeque::new() };
-    for (position, publication) in batch.iter_mut().enumerate().filter(|(_, one)| one.refusal.is_none()) {
-        fan_out.route(position, publication)?;
-    }
-    while let Some((receipt, shared)) = fan_out.receipts.pop_front() {
-        let answer = receipt.await;
-        let Some((position, others)) = shared else { continue };
-        let publication = batch.get_mut(position).expect("it is a position of this batch");
-        // Without an answer the member may have the message, and only QoS 1 allows it twice.
-        if answer.map_or(publication.message.qos == 1, |is_taken| !is_taken) {
-            fan_out.offer(position, publication, others);
+/// Hands over the first messages of a batch, and returns how many: all, or as many as have about [`CHUNK_RECORDS`] copies
+/// for durable sessions. By then the mailboxes on all reachable brokers have them.
+pub(crate) async fn fan_out(
+    broker: &Broker,
+    batch: &mut [Publication],
+    can_write: bool,
+) -> Result<usize, Reason> {
+    let (mut fan_out, mut routed) =
+        (FanOut { broker, receipts: VecDeque::new(), to_queue: VecDeque::new() }, 0);
+    while let Some(publication) = batch.get_mut(routed).filter(|_| fan_out.to_queue.len() < CHUNK_RECORDS) {
+        if publication.refusal.is_none() {
+            fan_out.route(routed, publication)?;
         }
+        routed += 1;
     }
     let mut queues = Queues::new(broker);
-    for publication in batch.iter_mut().filter(|one| !one.to_queue.is_empty()) {
-        Box::pin(enqueue(broker, &mut queues, publication, can_write)).await?;
-    }
-    Ok(())
-}
-
-async fn enqueue(
-    broker: &Broker,
-    queues: &mut Queues<'_>,
-    publication: &mut Publication,
-    can_write: bool,
-) -> Result<(), Reason> {
-    let Publication { message, refusal, writes, to_queue, is_sent } = publication;
-    let reason = if can_write { Reason::QueueFull } else { Reason::Unavailable };
-    for (row, terms) in to_queue.drain(..) {
-        if can_write && queues.reserve(row.session, &row.client, message).await? {
-            let (serial, message) = (broker.serial.fetch_add(1, Ordering::Relaxed), Arc::clone(message));
-            writes.push(Write::Enqueue {
-                session: row.session,
-                serial,
-                delivery: Delivery { message, terms },
-            });
-        } else if is_entitled(broker, &row, message)? {
-            broker.counters.messages_dropped.add(reason, 1);
-            *refusal = Some(reason);
+    // Both steps may pass a message on to the next member of a shared subscription.
+    loop {
+        if let Some((receipt, shared)) = fan_out.receipts.pop_front() {
+            let answer = receipt.await;
+            let Some((position, others)) = shared else { continue };
+            let publication = batch.get_mut(position).expect("it is a position of this batch");
+            // Without an answer the member may have the message, and only QoS 1 allows it twice.
+            if answer.map_or(publication.message.qos == 1, |is_taken| !is_taken) {
+                fan_out.offer(position, publication, others);
+            } else {
+                publication.is_sent = true;
+            }
+        } else if let Some(copy) = fan_out.to_queue.pop_front() {
+            let publication = batch.get_mut(copy.fallback.0).expect("it is a position of this batch");
+            Box::pin(fan_out.enqueue(&mut queues, copy, publication, can_write)).await?;
+        } else {
+            break;
         }
-        tokio::task::coop::consume_budget().await;
     }
     // One abandoned session must not make publishers repeat what all others have.
-    refusal.take_if(|_| can_write && (*is_sent || message.retain || !writes.is_empty()));
-    Ok(())
+    for Publication { message, refusal, writes, is_sent } in batch.iter_mut().take(routed) {
+        refusal.take_if(|reason| {
+            *reason == Reason::QueueFull && (*is_sent || message.retain || !writes.is_empty())
+        });
+    }
+    Ok(routed)
 }
 
 /// A member of a shared subscription.
@@ -137,19 +135,27 @@ enum Member {
 /// The position of a message in its batch, and the members that have not been tried.
 type Fallback = (usize, Vec<Member>);
 
+/// A message for a durable session that wants it above QoS 0.
+struct QueueCopy {
+    row: Subscription,
+    terms: Terms,
+    fallback: Fallback,
+}
+
 struct FanOut<'a> {
     broker: &'a Broker,
     receipts: VecDeque<(Receipt, Option<Fallback>)>,
+    to_queue: VecDeque<QueueCopy>,
 }
 
 impl FanOut<'_> {
     fn route(&mut self, position: usize, publication: &mut Publication) -> Result<(), Reason> {
         let Matches { exact, mut filters, mut durable } =
             self.broker.routes.lookup(&publication.message.topic)?;
-        publication.is_sent = !exact.is_empty() || !filters.is_empty();
         for members in self.take_groups(&publication.message, &mut filters, &mut durable)? {
             self.offer(position, publication, members);
         }
+        publication.is_sent |= !exact.is_empty() || !filters.is_empty();
         // The subscribers here need no route, so they are served also without a quorum.
         dispatch(self.broker, &publication.message, Recipients::Subscribers);
         let nodes = exact.iter().map(|route| &route.node).chain(filters.iter().map(|route| &route.node));
@@ -157,11 +163,38 @@ impl FanOut<'_> {
         others.sort_unstable();
         others.dedup();
         others.into_iter().for_each(|node| self.send(node, publication, Recipients::Subscribers));
-        self.serve_sessions(publication, durable)
+        self.serve_sessions(position, publication, durable)
+    }
+
+    async fn enqueue(
+        &mut self,
+        queues: &mut Queues<'_>,
+        QueueCopy { row, terms, fallback: (position, others) }: QueueCopy,
+        publication: &mut Publication,
+        can_write: bool,
+    ) -> Result<(), Reason> {
+        let (broker, message) = (self.broker, Arc::clone(&publication.message));
+        if can_write && queues.reserve(row.session, &row.client, &message).await? {
+            let (session, serial) = (row.session, broker.serial.fetch_add(1, Ordering::Relaxed));
+            publication.writes.push(Write::Enqueue {
+                session,
+                serial,
+                delivery: Delivery { message, terms },
+            });
+        } else if !others.is_empty() {
+            self.offer(position, publication, others);
+        } else if is_entitled(broker, &row, &message)? {
+            let reason = if can_write { Reason::QueueFull } else { Reason::Unavailable };
+            broker.counters.messages_dropped.add(reason, 1);
+            publication.refusal = Some(reason);
+        }
+        tokio::task::coop::consume_budget().await;
+        Ok(())
     }
 
     fn serve_sessions(
         &mut self,
+        position: usize,
         publication: &mut Publication,
         rows: Vec<Subscription>,
     ) -> Result<(), Reason> {
@@ -171,7 +204,7 @@ impl FanOut<'_> {
         let mut connected = BTreeMap::<NodeName, Vec<_>>::new();
         for (row, terms) in sessions {
             if terms.qos > 0 {
-                publication.to_queue.push((row, terms));
+                self.to_queue.push_back(QueueCopy { row, terms, fallback: (position, Vec::new()) });
             } else if let Some(channel) = self.broker.sessions.channels.get(&row.client)? {
                 connected.entry(channel.node).or_default().push((row.session, terms));
             }
@@ -224,6 +257,7 @@ impl FanOut<'_> {
             match member {
                 Member::Transient(route) if route.node == *self.broker.node.name() => {
                     if dispatch(self.broker, &publication.message, Recipients::Member(route)) {
+                        publication.is_sent = true;
                         return;
                     }
                 }
@@ -236,7 +270,13 @@ impl FanOut<'_> {
                     return self.receipts.push_back((receipt, Some((position, members))));
                 }
                 Member::Durable(row, node) => match (terms_of(&row, &publication.message), node) {
-                    (Some(terms), _) if terms.qos > 0 => return publication.to_queue.push((row, terms)),
+                    (Some(terms), _) if terms.qos > 0 => {
+                        return self.to_queue.push_back(QueueCopy {
+                            row,
+                            terms,
+                            fallback: (position, members),
+                        });
+                    }
                     (Some(terms), Some(node)) => {
                         return self.send(
                             &node,

@@ -5,4 +5,4 @@ mod fan_out;
 mod queues;
 
 pub(crate) use dispatch::dispatch;
-pub(crate) use fan_out::{Publication, publish, publish_own, publish_wills};
+pub(crate) use fan_out::{Publication, fan_out, publish_own, publish_wills, retain};

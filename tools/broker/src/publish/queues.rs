@@ -70,16 +70,19 @@ impl<'a> Queues<'a> {
         loop {
             let (oldest, (count, bytes)) =
                 (oldest(self.broker, session)?, messages::queue_size(node, session)?);
-            let room = Room {
-                messages: u64::from(config.limits.queue_messages_max).saturating_sub(count),
-                bytes: u64::from(config.limits.queue_bytes_max).saturating_sub(bytes),
+            let room_within = |limits: u64| Room {
+                messages: (limits * u64::from(config.limits.queue_messages_max)).saturating_sub(count),
+                bytes: (limits * u64::from(config.limits.queue_bytes_max)).saturating_sub(bytes),
             };
-            let is_connected = sessions.channels.contains(client)?;
+            let (room, is_connected) = (room_within(1), sessions.channels.contains(client)?);
             if room.is_left() {
                 return Ok(if is_connected { Room { messages: u64::MAX, bytes: u64::MAX } } else { room });
             }
-            // A client cannot take messages while it waits as a publisher.
-            if !is_connected || client == publisher || Instant::now() >= deadline {
+            // A client cannot take messages while it waits as a publisher. Others keep its queue full, so it gets as much again.
+            if is_connected && client == publisher {
+                return Ok(room_within(2));
+            }
+            if !is_connected || Instant::now() >= deadline {
                 let mut full_queues = full_queues.lock();
                 if full_queues.len() >= FULL_QUEUES_MAX {
                     full_queues.clear();

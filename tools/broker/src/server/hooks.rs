@@ -1,5 +1,6 @@
 //! Sends the clients away before the node drains, joins, leaves or stops, and takes them again afterwards.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -19,24 +20,29 @@ pub(super) fn attach(
     status: &Arc<Status>,
     running: &Arc<OnceLock<Arc<Broker>>>,
 ) -> NodeBuilder {
-    let [stopping, starting] = [(); 2].map(|()| (Arc::clone(status), Arc::clone(running)));
+    let has_left = Arc::new(AtomicBool::new(false));
+    let [stopping, starting] =
+        [(); 2].map(|()| (Arc::clone(status), Arc::clone(running), Arc::clone(&has_left)));
     // The store runs its prepare hooks for each of these changes, while it can still write.
     builder
         .prepare("mqtt_clients", move |change| {
-            let (status, running) = stopping.clone();
+            let (status, running, has_left) = stopping.clone();
+            has_left.fetch_or(change == Change::Leave, Ordering::Relaxed);
             Box::pin(suspend(status, running.get().cloned(), change))
         })
-        .rebooted("mqtt_clients", move |change| {
-            let (status, running) = &starting;
-            // A node that has left is an empty cluster. Clients would find no session there, and reach nobody.
-            let has_left = change == Change::Leave
-                && running.get().is_some_and(|broker| broker.node.members().len() <= 1);
-            if has_left {
+        .rebooted("mqtt_clients", move |_| {
+            let (status, running, has_left) = &starting;
+            // A node that has left is an empty cluster, also after an undrain or a failed join. Clients would find no
+            // session there, and reach nobody.
+            let is_alone = running.get().is_some_and(|broker| broker.node.members().len() <= 1);
+            if has_left.fetch_and(is_alone, Ordering::Relaxed) && is_alone {
                 tracing::warn!(
                     "this broker has left its cluster, and takes no clients until it joins or restarts"
                 );
+                status.suspend(Reason::Moved);
+            } else {
+                status.resume();
             }
-            status.suspend(has_left.then_some(Reason::Moved));
             Box::pin(async {})
         })
 }
@@ -48,7 +54,7 @@ async fn suspend(status: Arc<Status>, broker: Option<Arc<Broker>>, change: Chang
         Change::Drain | Change::Leave => Reason::Moved,
         _ => Reason::ShuttingDown,
     };
-    status.suspend(Some(reason));
+    status.suspend(reason);
     if let Some(broker) = broker {
         let close = async {
             let clients = broker.clients.all();

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tabularaft::{ChangeKind, Lifecycle, SubscribeError};
+use tabularaft::services::Provider;
+use tabularaft::{ChangeKind, Lifecycle, Node, SubscribeError};
 use tokio::time::{sleep, timeout};
 
 use crate::broker::Broker;
@@ -11,6 +12,7 @@ use crate::config::PartitionPolicy;
 use crate::mqtt::message::Message;
 use crate::publish::publish_own;
 use crate::reason::Reason;
+use crate::routing::service::SERVICE;
 use crate::status::{OBSERVATION_LIFETIME, Quorum};
 use crate::store::tables::{Ban, Queued};
 
@@ -31,7 +33,8 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
                 && matches!(timeout(OBSERVATION_LIFETIME, broker.routes.catch_up()).await, Ok(Ok(())));
             caught_up_at = has_caught_up.then_some(asked_at);
         }
-        let quorum = if caught_up_at.is_some_and(|at| at.elapsed() < OBSERVATION_LIFETIME) {
+        let is_current = caught_up_at.is_some_and(|at| at.elapsed() < OBSERVATION_LIFETIME);
+        let quorum = if is_current && is_registered(node) {
             missed_since = None;
             Quorum::Present
         } else if missed_since.get_or_insert_with(Instant::now).elapsed() < patience {
@@ -50,6 +53,13 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
         }
         sleep(POLL_INTERVAL).await;
     }
+}
+
+/// After a join, a restart or a purge the node registers the broker again in the background. Until then other brokers
+/// forward no messages to it, and their SUBACKs do not wait for it.
+fn is_registered(node: &Node) -> bool {
+    let is_own = |broker: &Provider| Some(broker.incarnation) == node.incarnation();
+    node.providers(SERVICE).is_ok_and(|brokers| brokers.iter().any(is_own))
 }
 
 /// Wakes a connection when any broker has queued a message for its session.

@@ -23,7 +23,9 @@ use crate::store::messages::Write;
 use crate::store::tables::{Ban, Channel, InFlight, Queued, Retained, Session, Subscription};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
-/// The pause after a scan as a multiple of its duration: scans take 5 % of a core at most.
+/// On a busy machine a scan takes long without using a core, and wills must not wait for 20 times that.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The pause after a scan as a multiple of its duration: scans of up to 250 ms take 5 % of a core at most.
 const PAUSE_FACTOR: u32 = 20;
 
 struct Findings {
@@ -38,7 +40,7 @@ struct Findings {
 pub(super) async fn run(broker: Arc<Broker>) {
     let mut scan_time = Duration::ZERO;
     loop {
-        tokio::time::sleep(PAUSE_MIN.max(scan_time * PAUSE_FACTOR)).await;
+        tokio::time::sleep((scan_time * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         broker.status.until(Quorum::Present).await;
         if !matches!(broker.node.resolve(SERVICE), Ok(Some(first)) if first.node == *broker.node.name()) {
             continue;

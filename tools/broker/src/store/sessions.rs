@@ -1,12 +1,16 @@
 //! Who holds a client id, and the session under it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use tabularaft::{Node, ReadError, Rejection, Table, TransactionError, Tx, WriteError};
+use tabularaft::{Node, ReadError, Rejection, Table, TransactionError, TransactionOptions, Tx, WriteError};
 
 use super::messages::{Write, apply, fence};
 use super::tables::{Channel, InFlight, Session, Subscription};
 use crate::mqtt::message::Message;
+
+/// An update waits out the loss of a quorum. If its outcome were unknown, nobody would publish the will that it takes.
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct Sessions {
     node: Node,
@@ -53,12 +57,15 @@ impl Sessions {
             }
             Ok((session.map(|session| session.id), will))
         };
-        match self.node.transaction(|tx| update(tx, true)).await {
+        let options = TransactionOptions { timeout: Some(UPDATE_TIMEOUT), ..TransactionOptions::default() };
+        let run = |retains| self.node.transaction_with(options, move |tx| update(tx, retains));
+        let committed = match run(true).await {
             Err(TransactionError::Write(WriteError::Rejected(Rejection::TableFull { .. }))) => {
-                self.node.transaction(|tx| update(tx, false)).await
+                run(false).await
             }
             outcome => outcome,
-        }
+        };
+        Ok(committed?.value)
     }
 
     /// All that a connection needs to resume a session. No other node is asked.

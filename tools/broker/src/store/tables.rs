@@ -63,6 +63,8 @@ pub(crate) struct Subscription {
     pub(crate) group: Option<String>,
     pub(crate) client: String,
     pub(crate) options: Bytes,
+    /// The client has yet to get the retained messages from this topic on.
+    pub(crate) replay_from: Option<String>,
 }
 
 /// A message that waits for a durable session, in the order of its publisher's log `index` and `serial` number.
@@ -80,7 +82,7 @@ pub(crate) struct Queued {
 
 /// A packet id in use. It has no `delivery` after the PUBREC.
 #[derive(Record, Serialize, Deserialize, Clone)]
-#[record(table = "in_flight", kind = "ordered-set", copy = "disc")]
+#[record(table = "in_flight", kind = "ordered-set", copy = "disc", bytes_max = 1073741824)]
 pub(crate) struct InFlight {
     #[key]
     pub(crate) session: u64,

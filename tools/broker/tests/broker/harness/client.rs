@@ -27,6 +27,7 @@ pub(crate) struct Client {
     skipped: VecDeque<Packet>,
     last_packet_id: u16,
     connack: Option<ConnAck>,
+    disconnect: Option<Disconnect>,
 }
 
 pub(crate) fn message(topic: &str, qos: QoS, payload: &str) -> Publish {
@@ -50,7 +51,7 @@ fn unexpected(packet: impl std::fmt::Debug) -> io::Error {
 impl Client {
     pub(crate) fn over(stream: impl Stream + 'static) -> Self {
         let (input, skipped) = Default::default();
-        Self { stream: Box::new(stream), input, skipped, last_packet_id: 0, connack: None }
+        Self { stream: Box::new(stream), input, skipped, last_packet_id: 0, connack: None, disconnect: None }
     }
 
     /// A connection that has sent nothing yet.
@@ -259,15 +260,14 @@ impl Client {
         self.closed().await;
     }
 
-    /// Reads to the end of the connection. Returns the broker's DISCONNECT.
+    /// Reads to the end of the connection. Returns the broker's DISCONNECT. It is cancel-safe.
     pub(crate) async fn closed(&mut self) -> Option<Disconnect> {
-        let mut disconnect = None;
         loop {
             match self.try_next().await {
-                Ok(Packet::Disconnect(packet)) => disconnect = Some(packet),
+                Ok(Packet::Disconnect(packet)) => self.disconnect = Some(packet),
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::TimedOut => panic!("the connection stays open"),
-                Err(_) => return disconnect,
+                Err(_) => return self.disconnect.take(),
             }
         }
     }

@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
+use rustix::process::{
+    Pid, Resource, Rlimit, Signal, WaitOptions, getrlimit, kill_process, setrlimit, waitpid,
+};
 use tabularaft::Secret;
 use tabularaft::admin::AdminClient;
 use tabularaft_tests::reserved_port::ReservedPort;
@@ -171,8 +173,10 @@ impl Broker {
         status
     }
 
+    /// Returns when all threads have stopped. The signal alone lets them run on for a moment.
     pub(crate) fn pause(&self) {
         self.signal(Signal::STOP);
+        waitpid(Pid::from_raw(self.pid().cast_signed()), WaitOptions::UNTRACED).unwrap();
     }
 
     pub(crate) fn resume(&self) {

@@ -1,6 +1,6 @@
-//! What a client may ask for. Durable sessions take another path, so each test runs for both kinds.
+//! What a client may ask for. Durable sessions take another path, so most tests run for both kinds.
 
-use super::peer::{CONNECT_3, Peer};
+use super::peer::{CONNECT_3, Peer, bytes};
 use crate::harness::Broker;
 
 /// A transient and a durable session. The clean start ends the session before.
@@ -145,4 +145,53 @@ async fn properties_are_passed_on_in_order_and_version_3_gets_none() {
         peer.ask(message, &format!("40(0001) {}", message.replace("0001", "~1"))).await;
         version_3.hears("30('a' <x>)").await;
     }
+}
+
+#[tokio::test]
+async fn a_session_that_is_resumed_gets_the_retained_messages_that_it_had_yet_to_get() {
+    let broker = Broker::start("limits.in_flight_max = 1").await;
+    let (mut publisher, resume) = (Peer::new(&broker).await, "10('MQTT' 05 00 0000 (11 FFFFFFFF) 'c')");
+    for topic in ["a", "b", "c"] {
+        publisher.ask(&format!("33('{topic}' 0001 () <x>)"), "40(0001)").await;
+    }
+    let mut peer = Peer::with(&broker, resume).await;
+    peer.subscribe("#", 1).await;
+    peer.hears("33('a' ~1 () <x>)").await;
+    for (unacknowledged, next) in [("a", "33('b' ~2 () <x>)"), ("b", "33('c' ~2 () <x>)"), ("c", "")] {
+        peer = Peer::with(&broker, resume).await;
+        peer.hears(&format!("3B('{unacknowledged}' ~1 () <x>)")).await;
+        peer.ask("40(~1)", next).await;
+        peer.hears_nothing().await;
+    }
+    // The replay has ended for good, so this comes once.
+    publisher.ask("33('d' 0001 () <x>)", "40(0001)").await;
+    peer.hears("32('d' ~2 () <x>)").await;
+    peer.say("40(~2)").await.hears_nothing().await;
+    Peer::with(&broker, resume).await.hears_nothing().await;
+}
+
+#[tokio::test]
+async fn a_take_over_comes_after_the_messages_and_the_disconnect_that_have_arrived() {
+    let broker =
+        Broker::start("limits = { queue_messages_max = 1, in_flight_max = 1, queue_wait_ms = 600000 }").await;
+    let (mut slow, mut watcher) =
+        (Peer::with(&broker, "10('MQTT' 05 00 0000 (11 FFFFFFFF) 's')").await, Peer::new(&broker).await);
+    slow.subscribe("a", 1).await;
+    watcher.subscribe("b", 0).await;
+    let mut old = Peer::with(&broker, "10('MQTT' 05 06 0000 () 'c' () 'b' 'will')").await;
+    old.publish("a", "").await;
+    slow.hears("32('a' ~1 ())").await;
+    old.publish("a", "").await;
+    // The old connection waits for room in the queue, and reads nothing meanwhile.
+    old.say("32('a' 0001 ())").await;
+    broker.until_metric("messages_received", 3).await;
+    old.say("30('b' () <last>) E0()").await;
+    let (mut new, connect) = (Peer::open(broker.mqtt).await, "10('MQTT' 05 02 0000 () 'c')");
+    let received = broker.metric("bytes_received").await;
+    new.say(connect).await;
+    broker.until_metric("bytes_received", received + bytes(connect).len() as u64).await;
+    slow.say("40(~1)").await;
+    assert_eq!(new.connect("").await, Some(0));
+    watcher.hears("30('b' () <last>)").await;
+    assert_eq!(broker.metric("wills_published").await, 0);
 }

@@ -8,12 +8,12 @@ use tokio::net::TcpSocket;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at};
 
-use super::peer::{CONNECT_5, Peer, bytes};
+use super::peer::{CONNECT_3, CONNECT_5, Peer, bytes};
 use crate::harness::{Broker, Client, Cluster};
-use crate::scenarios::scale::size;
+use crate::scenarios::scale::{OVERLOADED, at_once, size};
 
 /// The most memory that each broker has had.
-fn peaks_mib(cluster: &Cluster) -> Vec<u64> {
+fn peaks_mib(cluster: &[Broker]) -> Vec<u64> {
     let peak = |broker: &Broker| {
         let status = std::fs::read_to_string(format!("/proc/{}/status", broker.pid())).unwrap();
         status.split_once("VmHWM:").unwrap().1.split_whitespace().next().unwrap().parse::<u64>().unwrap()
@@ -22,7 +22,7 @@ fn peaks_mib(cluster: &Cluster) -> Vec<u64> {
     cluster.iter().map(peak).collect()
 }
 
-fn assert_bounded(cluster: &Cluster, before: &[u64], growth_mib_max: u64) {
+fn assert_bounded(cluster: &[Broker], before: &[u64], growth_mib_max: u64) {
     let after = peaks_mib(cluster);
     println!("peak memory in MiB: {before:?} before, {after:?} after");
     assert!(after.iter().zip(before).all(|(after, before)| *after <= before + growth_mib_max));
@@ -36,8 +36,10 @@ async fn sum(cluster: &Cluster, metric: &str) -> u64 {
 async fn clients_that_subscribe_to_all_and_never_read_cost_bounded_memory_and_hold_up_no_other() {
     const MESSAGES: u64 = 500;
     let (clients, payload) = (size(200, 2_000), "x".repeat(256 << 10));
-    let cluster =
-        Cluster::start("limits = { mailbox_bytes_max = 1000000, packet_timeout_ms = 600000 }").await;
+    let cluster = Cluster::start(&format!(
+        "{OVERLOADED}limits.mailbox_bytes_max = 1000000\nlimits.packet_timeout_ms = 600000"
+    ))
+    .await;
     let before = peaks_mib(&cluster);
     // With QoS 1 the window fills, and with QoS 0 the socket.
     let deaf = join_all((0..clients).map(async |number| {
@@ -59,6 +61,25 @@ async fn clients_that_subscribe_to_all_and_never_read_cost_bounded_memory_and_ho
     assert_bounded(&cluster, &before, 62);
     drop((deaf, reader));
     cluster.until_metric("cluster_routes", 0).await;
+}
+
+#[tokio::test]
+async fn a_burst_for_many_durable_sessions_is_routed_in_parts() {
+    let broker = [Broker::start(&format!("{OVERLOADED}limits.queue_messages_max = 1")).await];
+    // Each match of a message has a copy of the client id.
+    at_once(200, async |number| {
+        let mut peer = Peer::with(&broker[0], &format!("10('MQTT' 04 00 0000 '{number:01000}')")).await;
+        peer.ask("82(0001 '#' 01)", "90(0001 01)").await;
+        peer.say("E0()").await.end().await;
+    })
+    .await;
+    broker[0].until_metric("cluster_connections", 0).await;
+    let (mut publisher, before) = (Peer::with(&broker[0], CONNECT_3).await, peaks_mib(&broker));
+    publisher.ask(&"32('a' 0001)".repeat(256), &"40(0001)".repeat(256)).await;
+    assert_eq!(broker[0].metric("cluster_queued").await, 200);
+    assert_eq!(broker[0].metric("messages_dropped/queue_full").await, 255 * 200);
+    // All matches together have 60 MiB.
+    assert_bounded(&broker, &before, 40);
 }
 
 #[tokio::test]
@@ -105,6 +126,8 @@ async fn visit(broker: SocketAddr, number: usize, first_at: Instant, seconds: u3
         // One address would run out of ports.
         socket.bind(([127, 0, 1, 1 + (number % 250) as u8], 0).into()).unwrap();
         let mut peer = Peer::from(Client::over(socket.connect(broker).await.unwrap()));
+        // All other visitors may be served first.
+        peer.patience *= 10;
         assert_eq!(peer.connect(CONNECT_5).await, Some(0));
         waits.push(began.elapsed());
         peer.say(ENDS[number % ENDS.len()].0).await;
@@ -114,7 +137,7 @@ async fn visit(broker: SocketAddr, number: usize, first_at: Instant, seconds: u3
 
 #[tokio::test]
 async fn a_storm_of_connects_and_bad_packets_is_counted_and_leaves_nothing_behind() {
-    let ((clients, seconds), cluster) = (size((200, 1), (10_000, 10)), Cluster::start("").await);
+    let ((clients, seconds), cluster) = (size((200, 1), (10_000, 10)), Cluster::start(OVERLOADED).await);
     let (mut publisher, mut reader) = (Peer::new(&cluster[0]).await, Peer::new(&cluster[1]).await);
     reader.subscribe("#", 0).await;
     let (before, began, mut visitors) = (peaks_mib(&cluster), Instant::now(), JoinSet::new());

@@ -89,6 +89,32 @@ async fn at_sessions_max_only_clients_that_need_no_new_record_connect() {
     assert_eq!(broker.metric("connects_refused/session_limit").await, 1);
 }
 
+#[tokio::test]
+async fn at_sessions_bytes_max_no_session_begins_and_no_will_grows() {
+    let broker = Broker::start("limits.sessions_bytes_max = 2000").await;
+    let mut peers = Vec::new();
+    for (id, will_bytes, code) in
+        [("a", 1_000, 0), ("b", 1_000, 0), ("c", 1, 0x97), ("a", 1_001, 0x97), ("a", 1_000, 0)]
+    {
+        let connect =
+            format!("10('MQTT' 05 04 0000 (11 FFFFFFFF) '{id}' () 't' '{}')", "x".repeat(will_bytes));
+        let mut peer = Peer::open(broker.mqtt).await;
+        assert_eq!(peer.connect(&connect).await, Some(code), "{id} {will_bytes}");
+        peers.push(peer);
+    }
+    Peer::new(&broker).await;
+}
+
+/// Clients could fill the memory of all nodes through each of these.
+#[tokio::test]
+async fn the_tables_of_messages_and_subscriptions_have_a_bytes_max() {
+    let broker = Broker::start("").await;
+    for table in ["queue", "in_flight", "retained", "subscription"] {
+        let info = broker.admin().await.table(&table.parse().unwrap()).await.unwrap();
+        assert_eq!(info.def.options.bytes_max, Some(1 << 30), "{table}");
+    }
+}
+
 /// Each write has the client id, so 1 MB of these would put 250 MB into the log.
 #[tokio::test]
 async fn a_filter_that_one_packet_repeats_counts_each_time() {
@@ -175,6 +201,26 @@ async fn a_publisher_waits_for_a_connected_client_with_a_full_queue_only_for_que
     assert!(began.elapsed() >= Duration::from_millis(300));
     peer.ask("40(~1)", "32('a' ~2 () <queued>)").await;
     publisher.publish("a", "there is room again").await;
+}
+
+#[tokio::test]
+async fn a_client_that_publishes_into_its_own_full_queue_gets_as_much_room_again() {
+    let broker =
+        Broker::start("limits = { queue_messages_max = 1, in_flight_max = 1, queue_wait_ms = 600000 }").await;
+    let (mut publisher, mut peer) = (Peer::new(&broker).await, Peer::with(&broker, &durable("c")).await);
+    peer.subscribe("a", 1).await;
+    publisher.publish("a", "in flight").await;
+    peer.hears("32('a' ~1 () <in flight>)").await;
+    publisher.publish("a", "queued").await;
+    peer.publish("a", "own").await;
+    peer.ask("32('a' 0001 ())", "40(0001 97)").await;
+    // Other publishers still wait.
+    publisher.say("32('a' 0001 () <last>)").await;
+    broker.until_metric("messages_received", 5).await;
+    for (number, payload) in (1..).zip(["queued", "own", "last"]) {
+        peer.ask(&format!("40(~{number})"), &format!("32('a' ~{} () <{payload}>)", number + 1)).await;
+    }
+    publisher.hears("40(0001)").await;
 }
 
 #[tokio::test]

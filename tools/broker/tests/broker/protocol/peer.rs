@@ -6,6 +6,7 @@
 
 use std::net::SocketAddr;
 use std::str::Chars;
+use std::time::Duration;
 
 use tokio::io::AsyncReadExt as _;
 
@@ -66,12 +67,13 @@ fn code(packet: &[u8]) -> Option<u8> {
 
 pub(super) struct Peer {
     pub(super) client: Client,
+    pub(super) patience: Duration,
     ids: Vec<[u8; 2]>,
 }
 
 impl From<Client> for Peer {
     fn from(client: Client) -> Self {
-        Self { client, ids: Vec::new() }
+        Self { client, patience: PATIENCE, ids: Vec::new() }
     }
 }
 
@@ -118,7 +120,7 @@ impl Peer {
             }
             std::io::Result::Ok([packet, body].concat())
         };
-        tokio::time::timeout(PATIENCE, read).await.expect("a packet or the end comes").ok()
+        tokio::time::timeout(self.patience, read).await.expect("a packet or the end comes").ok()
     }
 
     /// These packets must come next.

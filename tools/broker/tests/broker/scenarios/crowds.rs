@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::process::{Child, Command};
 
 use super::durability::replayed;
-use super::scale::{at_once, grace, is_full, report, short_grace, size};
+use super::scale::{OVERLOADED, at_once, grace, is_full, report, short_grace, size};
 use super::store::{assert_equal_copies, route, until_no_clients, until_routes};
 use crate::harness::QoS::AtLeastOnce;
 use crate::harness::{Broker, Client, Cluster, Options, message, retained, text};
@@ -34,7 +34,7 @@ async fn device(address: SocketAddr, options: Options) -> Client {
 
 #[tokio::test]
 async fn the_rows_of_a_killed_node_go_in_few_entries_and_each_will_is_published_once() {
-    let (mut cluster, count) = (Cluster::start(&short_grace()).await, size(200, 5_000));
+    let (mut cluster, count) = (Cluster::start(&(short_grace() + OVERLOADED)).await, size(200, 5_000));
     let _clients = at_once(count, async |number| {
         let mut client =
             device(cluster[0].mqtt, Options::transient(&number.to_string()).will("wills", 0)).await;
@@ -87,7 +87,7 @@ async fn the_rows_of_a_killed_node_go_in_few_entries_and_each_will_is_published_
 
 #[tokio::test]
 async fn the_clients_of_a_killed_node_find_their_sessions_and_messages_on_the_others() {
-    let (mut cluster, count) = (Cluster::start(&short_grace()).await, size(200, 5_000));
+    let (mut cluster, count) = (Cluster::start(&(short_grace() + OVERLOADED)).await, size(200, 5_000));
     // Only the transient ones have routes.
     let is_durable = |number| number % 5 != 0;
     let options = |number: u64| {
@@ -129,7 +129,7 @@ async fn the_clients_of_a_killed_node_find_their_sessions_and_messages_on_the_ot
 
 #[tokio::test]
 async fn clients_that_connect_and_subscribe_at_once_share_log_entries() {
-    let (cluster, count) = (Cluster::start("").await, size(200, 2_000));
+    let (cluster, count) = (Cluster::start(OVERLOADED).await, size(200, 2_000));
     let connect =
         at_once(count, async |number| cluster[number as usize % 3].client(&number.to_string()).await);
     let (mut clients, connects) = measure(&cluster[0], connect).await;
@@ -195,7 +195,7 @@ async fn sessions_that_end_at_once_share_log_entries_and_let_other_writes_pass()
         return be_crowd(address.parse().unwrap(), each).await;
     }
     // Beyond 14,000 connections to one address, Linux needs milliseconds to find a free port.
-    let cluster = Cluster::start("[[listener]]\naddress = '127.0.0.1:0'").await;
+    let cluster = Cluster::start(&format!("{OVERLOADED}[[listener]]\naddress = '127.0.0.1:0'")).await;
     let (mut crowds, count) = (Vec::new(), 6 * each);
     for listener in 0..2 {
         crowds.extend(cluster.iter().map(|broker| spawn_crowd(broker.listener(listener))));

@@ -3,6 +3,7 @@
 use tabularaft::LocalData;
 use tabularaft::admin::NodeRole;
 use tabularaft::admin::protocol::ControlRequest;
+use tabularaft_tests::retry;
 
 use super::durability::replayed;
 use super::scale::size;
@@ -63,6 +64,37 @@ async fn a_node_that_drains_leaves_or_stops_tells_its_clients_and_takes_its_rows
     until_no_clients(&cluster[1..]).await;
 }
 
+/// The node registers the broker again in the background. Until then no other broker forwards to it, or waits for it.
+#[tokio::test]
+async fn a_broker_that_has_joined_again_serves_only_when_the_others_know_it() {
+    let cluster = Cluster::start("").await;
+    let (admin, peer) = (cluster[0].admin().await, cluster[1].store.to_string());
+    let mut publisher = cluster[1].client("publisher").await;
+    for round in 0..5 {
+        admin.leave(|_| {}).await.unwrap();
+        admin.join(&peer, LocalData::Discard, |_| {}).await.unwrap();
+        let mut client = subscriber(&cluster[0], Options::transient("device")).await;
+        for payload in [&round.to_string(), "end"] {
+            publisher.publish(message("news", AtLeastOnce, payload)).await;
+        }
+        assert_eq!(cluster[1].metric("messages_dropped").await, 0);
+        assert_eq!(client.payloads_until("end").await, [round.to_string()]);
+    }
+}
+
+#[tokio::test]
+async fn a_broker_that_has_left_takes_no_clients_after_an_undrain() {
+    let cluster = Cluster::start("").await;
+    let admin = cluster[0].admin().await;
+    admin.control(ControlRequest::Drain).await.unwrap();
+    admin.leave(|_| {}).await.unwrap();
+    admin.control(ControlRequest::Undrain).await.unwrap();
+    let has_warned = async || cluster[0].log().contains("this broker has left its cluster");
+    cluster[0].until("its reboot hook has run", has_warned).await;
+    let refusal = Client::open(cluster[0].mqtt).await.try_handshake(&Options::transient("c")).await.unwrap();
+    assert_eq!(refusal.code, ConnectReturnCode::ServerMoved);
+}
+
 /// What has arrived at the machine of a broker.
 fn received_bytes(broker: &Broker) -> u64 {
     let links = std::fs::read_to_string(format!("/proc/{}/net/dev", broker.pid())).unwrap();
@@ -85,9 +117,9 @@ async fn no_client_notices_a_fourth_node_that_is_killed_while_it_copies_and_then
     cluster.machines().narrow(3, true).unwrap();
     let fourth = cluster.add();
     fourth.spawn();
-    fourth
-        .until("it copies", async || fourth.readyz().await.is_some() && received_bytes(fourth) > 1_000_000)
-        .await;
+    // With its data directory the process is on its machine. A request would wait in the narrow link.
+    let has_started = || fourth.dir.path().join("data").exists();
+    fourth.until("it copies", async || has_started() && received_bytes(fourth) > 1_000_000).await;
     assert!(received_bytes(fourth) < 6_000_000, "the copy is over");
     fourth.kill();
     traffic.progress().await;
@@ -104,8 +136,9 @@ async fn no_message_is_lost_when_the_leader_is_restarted_again_and_again() {
     let traffic = Traffic::start(&cluster, size(40, 200), PATIENCE).await;
     for node in 0..3 {
         if leader(&cluster).await != node {
-            let transfer = ControlRequest::TransferLeader(Some(cluster[node].name.parse().unwrap()));
-            cluster[node].admin().await.control(transfer).await.unwrap();
+            let transfer = || ControlRequest::TransferLeader(Some(cluster[node].name.parse().unwrap()));
+            let admin = cluster[node].admin().await;
+            retry("it leads", PATIENCE, || admin.control(transfer())).await;
         }
         cluster[node].stop().await;
         traffic.progress().await;

@@ -173,3 +173,21 @@ async fn with_serve_local_three_lone_nodes_serve_their_own_and_settle_a_duplicat
     assert_whole(&cluster, &mut residents, &["before"]).await;
     twins[0].ping().await;
 }
+
+/// The release of its client id is sent before the loss of the quorum is known, and commits afterwards.
+#[tokio::test]
+async fn the_will_of_a_client_that_goes_without_a_quorum_is_published_when_the_quorum_returns() {
+    let mut cluster = Cluster::start(&format!("{SERVE_LOCAL}partition.after_ms = 500")).await;
+    let first = leader(&cluster).await;
+    cluster.rotate_left(first);
+    let mut watcher = cluster[0].client("watcher").await;
+    watcher.subscribe("wills", AtLeastOnce).await;
+    let device = Options::transient("device").will("wills", 0).connect(&cluster[0]).await;
+    cluster[1..].iter().for_each(Broker::pause);
+    drop(device);
+    assert_refuses(&cluster[0], &Options::durable("durable")).await;
+    cluster[1..].iter().for_each(Broker::resume);
+    assert_eq!(watcher.receive().await.payload, "device");
+    cluster.until_metric("cluster_sessions", 0).await;
+    assert_eq!(cluster[0].metric("wills_published").await, 1);
+}

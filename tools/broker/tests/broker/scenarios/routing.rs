@@ -9,7 +9,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::scale::{at_once, size};
 use super::store::{assert_equal_copies, leader, route, routes, until_routes};
 use crate::harness::QoS::{AtLeastOnce, AtMostOnce, ExactlyOnce};
-use crate::harness::{Cluster, Options, PATIENCE, message, text};
+use crate::harness::{Broker, Cluster, Options, PATIENCE, message, text};
 
 fn numbers(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
@@ -180,7 +180,7 @@ async fn a_message_that_is_published_elsewhere_right_after_the_suback_arrives() 
         let (subscriber, publisher) = (round % 6, (round + 1 + round / 6 % 2) % 3);
         let (topic, last_level) = (format!("{round}/a"), ["a", "+"][round / 12 % 2]);
         clients[subscriber].subscribe(&format!("{round}/{last_level}"), AtMostOnce).await;
-        clients[publisher].publish(message(&topic, AtMostOnce, "")).await;
+        clients[publisher].publish(message(&topic, AtLeastOnce, "")).await;
         assert_eq!(clients[subscriber].receive().await.topic, topic);
     }
 }
@@ -265,4 +265,23 @@ async fn a_shared_subscription_passes_over_a_dying_member_and_queues_only_when_n
     publish_jobs().await;
     assert_eq!(cluster[0].metric("cluster_queued").await, 40);
     assert_eq!(Options::durable("away").connect(&cluster[1]).await.payloads_until("39").await, numbers(39));
+}
+
+#[tokio::test]
+async fn a_shared_subscription_passes_over_a_durable_member_whose_queue_is_full() {
+    let broker =
+        Broker::start("limits = { queue_messages_max = 1, in_flight_max = 1, queue_wait_ms = 300 }").await;
+    let (mut stuck, mut working) =
+        (Options::durable("stuck").connect(&broker).await, broker.client("working").await);
+    stuck.subscribe("$share/workers/jobs", AtLeastOnce).await;
+    working.subscribe("$share/workers/jobs", AtMostOnce).await;
+    working.subscribe("end", AtMostOnce).await;
+    let mut publisher = broker.client("publisher").await;
+    for job in numbers(60) {
+        publisher.publish(message("jobs", AtLeastOnce, &job)).await;
+    }
+    publisher.publish(message("end", AtLeastOnce, "end")).await;
+    // One is in flight to the other member, and one in its queue.
+    assert_eq!(working.payloads_until("end").await.len(), 58);
+    assert_eq!(broker.metric("messages_dropped").await, 0);
 }

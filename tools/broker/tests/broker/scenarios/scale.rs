@@ -7,6 +7,9 @@ use futures::StreamExt as _;
 /// Fewer than the kernel lets wait at a listener.
 const AT_ONCE_MAX: usize = 2_000;
 
+/// For tests that overload the brokers on purpose. On a busy machine the default times would refuse their clients.
+pub(crate) const OVERLOADED: &str = "partition.after_ms = 60000\nstore.write_timeout_ms = 60000\nstore.election_ms = 3000\nlimits.connect_timeout_ms = 120000\n";
+
 pub(super) fn is_full() -> bool {
     std::env::var("BROKER_SCALE").is_ok_and(|scale| scale == "full")
 }
@@ -25,7 +28,7 @@ pub(super) fn short_grace() -> String {
 }
 
 /// The results of `count` concurrent jobs, in their order.
-pub(super) async fn at_once<T>(count: u64, job: impl AsyncFn(u64) -> T) -> Vec<T> {
+pub(crate) async fn at_once<T>(count: u64, job: impl AsyncFn(u64) -> T) -> Vec<T> {
     futures::stream::iter(0..count).map(|number| job(number)).buffered(AT_ONCE_MAX).collect().await
 }
 
