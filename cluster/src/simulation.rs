@@ -66,6 +66,8 @@ pub enum Mutation {
     TokenUnchecked,
     /// A holder extends its lease without a quorum.
     LeaseUnconfirmed,
+    /// A call whose outcome is unknown is reported as not sent.
+    CallsDenied,
 }
 
 struct Simulation {

@@ -41,6 +41,7 @@ async fn after_a_recovery_no_lost_version_matches_and_no_lost_position_is_gone_o
     cluster.wait_leader().await;
     let words = cluster[0].node().table::<DiscWord>().unwrap();
     let lost_version = write(&words, &word, 20).await;
+    let lost_token = cluster[0].node().lock("l").acquire(PATIENCE).await.unwrap().token().clone();
     let lost = words.subscribe().unwrap().1.position();
     let known = cluster.add("other@localhost");
     cluster.start_alone(known).await.unwrap();
@@ -71,6 +72,9 @@ async fn after_a_recovery_no_lost_version_matches_and_no_lost_position_is_gone_o
         changes.next().await.unwrap().unwrap();
     }
     assert!(changes.try_next().unwrap().is_none());
+    let guard = cluster[2].node().lock("l").acquire(PATIENCE).await.unwrap();
+    assert!(guard.token().number() > lost_token.number(), "fencing tokens rise across a recovery too");
+    words.with_token(&lost_token).insert(&word).await.unwrap_err();
 }
 
 #[tokio::test(flavor = "multi_thread")]

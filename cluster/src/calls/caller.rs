@@ -171,6 +171,10 @@ impl Caller {
             let may_repeat = match &error {
                 CallError::NoSuchService { .. } => self.destination.target.instance.is_none(),
                 CallError::NodeDown(_) | CallError::NotSent(_) => true,
+                CallError::Unknown(why) if simulation::has(Mutation::CallsDenied) => {
+                    *last = None;
+                    return Err(CallError::NotSent(why.clone()));
+                }
                 CallError::Unknown(_) => request.is_idempotent || simulation::has(Mutation::CallsRepeated),
                 _ => return Err(error),
             };
@@ -208,7 +212,6 @@ impl Caller {
             };
             match obstacle {
                 Obstacle::Final(error) => return Err(error),
-
                 Obstacle::Transient(error) => {
                     note(last, &error);
                     if !self.recover(request, address).await {

@@ -16,7 +16,8 @@ pub struct DowningConfig {
     pub stable_after_ms: u64,
     /// If they still change so long after `stable_after_ms`, the node is down. Default: never.
     pub down_all_when_unstable_ms: Option<u64>,
-    /// What a node does once it is down. Default `rejoin`.
+    /// What a node does once it is down. Default `rejoin`. Set `stay` on all voters if any node has it: only such a
+    /// leader waits `ram_grace_ms` for a member that is down, which may hold the last copy of a ram table.
     pub on_down: OnDown,
 }
 

@@ -8,6 +8,7 @@ use super::report::Report;
 pub(super) const TWO_NAME_HOLDERS: &str = "a unique name has two holders";
 pub(super) const NAME_MISSING: &str = "a name is not listed for exactly the services that have it";
 pub(super) const RAN_TWICE: &str = "a call that is not idempotent ran twice";
+pub(super) const RAN_UNSENT: &str = "a call ran although its error denies that";
 pub(super) const OUT_OF_ORDER: &str = "a call ran after a later one of its caller";
 pub(super) const STALE_WRITE: &str = "the store has accepted a write under an old token";
 pub(super) const TWO_LOCK_HOLDERS: &str = "a lock has two holders";
@@ -93,7 +94,7 @@ fn calls(history: &[Line], report: &mut Report) -> Result<(), String> {
             ensure(ran.contains(&(&line.key, number)), "an answered call never ran", line)
         }
         Event::Call { number, r#type: Outcome::Fail } => {
-            ensure(!ran.contains(&(&line.key, number)), "a call ran although its error denies that", line)
+            ensure(!ran.contains(&(&line.key, number)), RAN_UNSENT, line)
         }
         Event::Repeated { below, count } => {
             let seen = repeats.iter().filter(|(caller, number)| **caller == line.key && *number < below);
@@ -174,7 +175,6 @@ mod tests {
         let (call, file) = (|r#type| Event::Call { number: 0, r#type }, |token| Event::FileWrite { token });
         for (events, expected) in [
             (vec![call(Outcome::Ok)], "never ran"),
-            (vec![call(Outcome::Fail), run()], "denies"),
             (vec![run(), run(), Event::Repeated { below: 1, count: 0 }], "more often"),
             (vec![Event::Grant { token: 1 }; 2], "granted twice"),
             (vec![file(2), file(1), Event::Write { token: 1, version: 3 }], "drops a valid write"),

@@ -14,10 +14,11 @@ use super::history::{Event, LOCK, Line, MS, Outcome, SINGLETON};
 use super::report::Report;
 
 /// The weakened builds, each with a fault that exposes it, and with what its checker says.
-pub(crate) const WEAKENED: [(Mutation, Fault, &str); 6] = [
+pub(crate) const WEAKENED: [(Mutation, Fault, &str); 7] = [
     (Mutation::NamesUnchecked, Pause, checks::TWO_NAME_HOLDERS),
     (Mutation::NamesNotRestored, Pause, checks::NAME_MISSING),
     (Mutation::CallsRepeated, Kill, checks::RAN_TWICE),
+    (Mutation::CallsDenied, Kill, checks::RAN_UNSENT),
     (Mutation::CallsUnordered, Pause, checks::OUT_OF_ORDER),
     (Mutation::TokenUnchecked, Pause, checks::STALE_WRITE),
     (Mutation::LeaseUnconfirmed, Partition, checks::TWO_LOCK_HOLDERS),

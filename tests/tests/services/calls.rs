@@ -130,6 +130,25 @@ fn a_service_that_hangs_fills_only_its_own_mailbox_and_its_senders_queues() {
     });
 }
 
+#[test]
+fn the_calls_of_a_caller_that_is_killed_leave_the_mailbox_at_their_deadlines() {
+    let (mut cluster, ledger) = (cluster(3), Ledger::default());
+    let _held = serve(&mut cluster, 1, "slow", ledger.service(1).concurrency(1));
+    let load = |cluster: &mut Cluster| {
+        let info = cluster.run(0, async |node| node.proxy("slow").describe().await).unwrap();
+        (info.running, info.waiting)
+    };
+    cluster.with_node(2, |node| {
+        let proxy = node.proxy("slow").timeout(ms(2_000));
+        tokio::spawn(async move { join_all([&60_000; 10].map(|for_ms| proxy.call(SLEEP, for_ms))).await });
+    });
+    cluster.advance(ms(500));
+    assert_eq!(load(&mut cluster), (1, 9));
+    cluster.kill(2);
+    cluster.advance(ms(2_000));
+    assert_eq!(load(&mut cluster), (0, 0));
+}
+
 fn group() -> (Cluster, Ledger) {
     let (mut cluster, ledger) = (cluster(4), Ledger::default());
     (1..4).for_each(|at| ledger.serve(&mut cluster, at, Offer::group("web")).keep());

@@ -27,6 +27,8 @@ fn a_call_waits_for_its_node_until_the_book_says_something_about_it() {
             };
             assert_eq!(tokio::join!(proxy.call(SLEEP, &0), reload).0, expected, "{text}");
         }
+        book.set_wait(true);
+        assert_eq!(proxy.call(SLEEP, &0).await, Err(CallError::UnknownNode("x".into())));
     });
 }
 

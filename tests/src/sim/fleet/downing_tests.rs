@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
 use tabularaft::discovery::{DiscoveryFuture, Lease, LocalNode};
-use tabularaft::{DowningStrategy, MemberStatus, NodeConfig, OnDown, StopCause};
+use tabularaft::{DowningStrategy, Lifecycle, MemberStatus, NodeConfig, OnDown, StopCause};
 
 use super::harness::Fleet;
 use super::script::HookLog;
@@ -128,8 +128,11 @@ fn a_downed_node_exits_or_stays_down_if_so_set() {
         let (mut fleet, logs) = Fleet::formed(3, |config| {
             (config.downing.stable_after_ms, config.downing.on_down) = (1_000, on_down)
         });
+        let mut events = fleet.node(2).lifecycle();
         fleet.world.partition(&[2]);
         fleet.pass(5_000);
+        let event = events.try_recv().unwrap();
+        assert!(matches!(&event, Lifecycle::Down { why } if why.contains("keep-majority")), "{event:?}");
         if on_down == OnDown::Exit {
             let cause = fleet.run(2, async |node| node.when_stopped().await);
             assert!(matches!(&cause, StopCause::Down(why) if why.contains("keep-majority")), "{cause}");

@@ -50,6 +50,7 @@ pub(super) fn membership(seed: u64) -> Result<Figures, String> {
         DowningStrategy::KeepMajority,
         DowningStrategy::KeepOldest { down_if_alone: true },
         DowningStrategy::StaticQuorum { size: 3 },
+        DowningStrategy::KeepReferee { name: "n2@localhost".parse().map_err(|_| "the referee has no name")? },
         DowningStrategy::DownAll,
     ];
     let (config, random) = (&mut run.fleet.config, &mut run.random);
