@@ -10,6 +10,7 @@ use crate::clock;
 use crate::listener::Listener;
 use crate::mqtt::message::{Message, Options, from_field};
 use crate::mqtt::packet::{NEVER, Version};
+use crate::store::routes::exact_routes;
 use crate::store::tables::{
     Ban, Channel, FilterRoute, InFlight, Queued, Retained, Route, Session, Subscription, User,
 };
@@ -101,7 +102,7 @@ impl Scan<'_> {
 
     fn routes(&mut self) -> Result<(), ReadError> {
         let Self { view, query, listing } = self;
-        each(view, |Route { topic, node }| {
+        each(view, |Route { topic, node, .. }| {
             row!(listing, query; &topic, node.as_str(), Cell::Empty, Cell::Empty);
             Ok(())
         })?;
@@ -119,7 +120,7 @@ impl Scan<'_> {
             if topic != last {
                 let only = || &*topic..=&*topic;
                 row!(listing, query; &topic,
-                    view.table::<Route>()?.get_all(&topic)?.len() as u64
+                    exact_routes(&view.table()?, &topic)?.len() as u64
                         + view.table::<FilterRoute>()?.scan().leading(only()).count()?,
                     view.table::<Subscription>()?.scan().leading(only()).count()?);
             }

@@ -2,6 +2,7 @@
 
 use tabularaft::schema::CompoundKey;
 use tabularaft::{Node, ReadError, ReadTable, Record, Table, TransactionError};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::tables::{FilterRoute, Route, Subscription};
 use crate::mqtt::topic;
@@ -27,7 +28,7 @@ impl Routes {
     pub(crate) fn lookup(&self, topic: &str) -> Result<Matches, ReadError> {
         let view = self.node.view()?;
         Ok(Matches {
-            exact: view.open(&self.exact)?.get_all(topic)?,
+            exact: exact_routes(&view.open(&self.exact)?, topic)?,
             filters: matching(&view.open(&self.filters)?, topic)?,
             durable: matching(&view.open(&self.durable)?, topic)?,
         })
@@ -39,7 +40,8 @@ impl Routes {
             .transaction(|tx| {
                 let (exact, filters) = (tx.open(&self.exact)?, tx.open(&self.filters)?);
                 changes.iter().try_for_each(|(route, is_wanted)| {
-                    let plain = || Route { topic: route.pattern.clone(), node: route.node.clone() };
+                    let hash = xxh3_64(route.pattern.as_bytes());
+                    let plain = || Route { topic: route.pattern.clone(), node: route.node.clone(), hash };
                     match (route.group.is_none() && !topic::has_wildcard(&route.pattern), is_wanted) {
                         (true, true) => exact.insert(&plain()),
                         (true, false) => exact.delete_object(&plain()),
@@ -55,6 +57,12 @@ impl Routes {
     pub(crate) async fn catch_up(&self) -> Result<(), ReadError> {
         self.exact.linearize().await.map(drop)
     }
+}
+
+pub(crate) fn exact_routes(table: &ReadTable<'_, Route>, topic: &str) -> Result<Vec<Route>, ReadError> {
+    let mut routes = table.get_all(xxh3_64(topic.as_bytes()))?;
+    routes.retain(|route| route.topic == topic);
+    Ok(routes)
 }
 
 fn matching<R>(table: &ReadTable<'_, R>, topic: &str) -> Result<Vec<R>, ReadError>
