@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_schema::NodeId;
+
 use crate::error::{JoinError, Mismatch};
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
@@ -120,10 +122,11 @@ fn declared_tables() -> Result<Vec<(String, String)>, JoinError> {
 }
 
 /// Whether the cluster knows this node under another id, which the node was given for a rejoin and was killed
-/// before it could use; or whether autoheal applies. `None`: the peer does not answer that.
-pub(crate) async fn may_rejoin(node: &NodeShared, peer: &str) -> Option<bool> {
+/// before it could use; or whether autoheal applies. `None`: the peer does not answer, or has not applied the removal.
+pub(crate) async fn may_rejoin(node: &NodeShared, id: NodeId, peer: &str) -> Option<bool> {
     let peers = node.peers_without_id(node.storage.identity().map(|identity| identity.cluster_id));
     let call = Call::MayRejoin {
+        node: id,
         name: node.name.clone(),
         address: node.advertise(),
         autoheal: node.config.membership.autoheal,

@@ -64,8 +64,9 @@ pub(crate) async fn accept_removal(
     peers: Vec<String>,
     at: LogIndex,
 ) {
+    let Some(id) = notified.upgrade().map(|replica| replica.node()) else { return };
     for peer in peers {
-        match crate::membership::may_rejoin(node, &peer).await {
+        match crate::membership::may_rejoin(node, id, &peer).await {
             // The report does not apply any more: the node runs another replica by now, perhaps under the other id.
             _ if !node.is_run_by(&notified) => return,
             Some(true) => return node.rejoin_later(peer),

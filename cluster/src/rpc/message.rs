@@ -63,8 +63,8 @@ pub(crate) enum Call {
     Lock { group: u32, keys: Vec<RecordKey> },
     /// Releases the lock.
     Unlock { group: u32, lock: LockId },
-    /// Whether a node whose id was removed joins again by itself.
-    MayRejoin { name: NodeName, address: String, autoheal: bool },
+    /// Whether a node whose id was removed joins again by itself. Only a member that has applied the removal answers.
+    MayRejoin { node: NodeId, name: NodeName, address: String, autoheal: bool },
     /// Whether this node also finds that the process of another node is gone.
     IsGone { node: NodeId },
     /// Addresses of nodes, including the sender's; the answer contains those that the receiver knows.

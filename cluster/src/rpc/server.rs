@@ -122,7 +122,10 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::Checkpoint => checkpoint(replica).await,
         Call::Indexes { table } => Answer::Indexes(crate::indexes::reports(&replica, table)),
         Call::Removed { node: removed, at } => note_removal(node, &replica, removed, at),
-        Call::MayRejoin { name, address, autoheal } => {
+        Call::MayRejoin { node, .. } if replica.store.view().system().removal(node).is_none() => {
+            Answer::Failed(format!("this node has not applied the removal of node {node}"))
+        }
+        Call::MayRejoin { name, address, autoheal, .. } => {
             Answer::MayRejoin(may_rejoin(&replica, &name, &address, autoheal))
         }
         Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, keys).await),

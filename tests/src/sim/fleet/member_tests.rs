@@ -3,7 +3,7 @@
 use tabularaft::MemberStatus::{Exiting, Joining, Leaving, Removed, Up, WeaklyUp};
 use tabularaft::discovery::Form;
 use tabularaft::simulation::{self, Mutation};
-use tabularaft::{LabelOverride, MemberEventKind, RemovalReason, RemoveOptions};
+use tabularaft::{LabelOverride, Lifecycle, MemberEventKind, RemovalReason, RemoveOptions};
 
 use super::harness::Fleet;
 use super::trials;
@@ -145,6 +145,23 @@ fn with_autoheal_a_node_that_autoclean_removed_comes_back_through_the_reboot_cyc
     fleet.pass(1_000);
     assert!(fleet.has(2, "meanwhile"));
     assert_eq!(logs[2].take(), "prepare Rejoin, reboot Rejoin");
+}
+
+/// That member still lists the node, so it would take the removal for a rejoin that was interrupted.
+#[test]
+fn a_removed_node_does_not_follow_a_member_that_has_missed_the_removal() {
+    let (mut fleet, _) = Fleet::formed(5, |_| {});
+    fleet.run(1, async |node| node.transfer_leader(Some(node.name())).await).unwrap();
+    for host in 1..4 {
+        fleet.world.network.wires().block(host, 0);
+    }
+    let (mut events, name) = (fleet.node(4).lifecycle(), fleet.node(4).name().clone());
+    fleet
+        .run(1, async move |node| node.remove(&name, RemoveOptions { live: true, force: false }).await)
+        .unwrap();
+    fleet.until("it reacts", |_| !events.is_empty());
+    let event = events.try_recv().unwrap();
+    assert!(matches!(event, Lifecycle::Removed { .. }), "{event:?}");
 }
 
 /// ME-8
