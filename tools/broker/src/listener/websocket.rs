@@ -43,7 +43,6 @@ pub(super) async fn accept(
     Ok(Box::new(WebSocket { frames: frames.map_err(|_| Reason::Handshake)?, unread: Bytes::new() }))
 }
 
-#[expect(clippy::result_large_err, reason = "the library prescribes the type")]
 fn choose_subprotocol(request: &Request, mut response: Response) -> Result<Response, ErrorResponse> {
     let lists =
         request.headers().get_all(SEC_WEBSOCKET_PROTOCOL).iter().filter_map(|list| list.to_str().ok());

@@ -31,8 +31,11 @@ pub(crate) type Receipt = oneshot::Receiver<bool>;
 pub(crate) struct Forwarder {
     node: Node,
     counters: Arc<Counters>,
-    links: Mutex<HashMap<NodeName, (Arc<Link>, JoinHandle<()>)>>,
+    links: Mutex<HashMap<NodeName, RunningLink>>,
 }
+
+/// A link, and the task that sends its batches.
+type RunningLink = (Arc<Link>, JoinHandle<()>);
 
 struct Link {
     to: Incarnation,
