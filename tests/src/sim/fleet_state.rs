@@ -5,7 +5,7 @@ mod apply;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::simulation::{self, NodeFault};
-use tabularaft::{Node, NodeName};
+use tabularaft::{Node, NodeName, ReadError};
 
 use super::client_log::ClientLog;
 use super::copy_modes::CopyModes;
@@ -206,11 +206,13 @@ impl FleetState {
     pub(super) fn bring_back(&mut self) {
         let now_ms = self.world.now_ms();
         let Situation { outside, members, .. } = self.situation();
-        let elsewhere = |host: &Host| {
-            let standing = self.node(*host).and_then(Node::standing);
-            standing.is_some_and(|standing| standing.cluster != self.cluster)
+        // A failed join restores what the node was before: a cluster of its own, or a member that was removed.
+        let is_astray = |node: &Node| {
+            node.standing().is_some_and(|standing| standing.cluster != self.cluster)
+                || matches!(node.services(), Err(ReadError::NotMember { .. }))
         };
-        let astray: Vec<Host> = members.into_iter().filter(elsewhere).collect();
+        let astray: Vec<Host> =
+            members.into_iter().filter(|host| self.node(*host).is_some_and(is_astray)).collect();
         for host in outside.into_iter().chain(astray) {
             let is_due = self.asked.get(&host).is_none_or(|asked| now_ms >= asked + JOIN_EVERY_MS);
             if is_due && self.node(host).is_some() {
