@@ -10,7 +10,7 @@ use tabularaft::{Boot, CopyMode, CopyModes, Module, NodeName, Record, schema};
 pub(crate) struct Route {
     pub(crate) topic: String,
     pub(crate) node: NodeName,
-    /// Of the topic. A bag is a sorted tree, in which short keys that begin differently are found a third faster.
+    /// Of the topic. A bag is a sorted tree, and short keys that begin differently make it smaller and its search shorter.
     #[key]
     pub(crate) hash: u64,
 }
