@@ -10,6 +10,7 @@ use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, RemovalR
 
 use super::leadership;
 use crate::membership;
+use crate::membership::leader_answer::answer_of;
 use crate::membership::outcome::RemoveOptions;
 use crate::node::config::NodeConfig;
 use crate::node::shared::NodeShared;
@@ -52,7 +53,7 @@ impl Autopilot {
     }
 
     /// Removes the nodes that died while they joined. Neither Raft nor the failure detector watches them.
-    async fn clean_joiners(&mut self, replica: &Arc<Replica>, after: Duration) {
+    async fn clean_joiners(&mut self, replica: &Replica, after: Duration) {
         let (system, before) = (Arc::clone(replica.store.view().system()), std::mem::take(&mut self.joiners));
         for (&node, Member { name, address, .. }) in
             system.members.iter().filter(|(_, member)| member.start == 0)
@@ -142,10 +143,11 @@ async fn mark_down(replica: &Replica, dead: BTreeSet<NodeId>) {
 }
 
 /// The removal is an operator's without `--force`: it is refused unless a majority of the remaining voters answers.
-async fn autoclean(replica: &Arc<Replica>, node: NodeId) {
+async fn autoclean(replica: &Replica, node: NodeId) {
     let system = Arc::clone(replica.store.view().system());
     let Some(member) = system.members.get(&node) else { return };
-    match membership::remove(replica, node, RemoveOptions::default(), RemovalReason::Autoclean).await {
+    let removed = membership::remove(replica, node, RemoveOptions::default(), RemovalReason::Autoclean).await;
+    match answer_of(replica, removed) {
         Answer::Done => {
             tracing::warn!(member = %member.name, "autoclean has removed a dead member");
             simulation::mark!("member that autoclean removed");

@@ -2,7 +2,7 @@
 
 use tabularaft_store::LogIndex;
 
-use crate::raft::RaftError;
+use crate::raft::{RaftError, RaftHandle};
 use crate::replica::Replica;
 use crate::rpc::message::Answer;
 use crate::runtime;
@@ -11,11 +11,16 @@ use crate::write::{Op, Request};
 const WRITE_MS: u64 = 10_000;
 
 /// Maps [`RaftError::NotLeader`] to a redirect, and any other error to a failure.
-pub(super) fn refusal(replica: &Replica, error: RaftError, context: &str) -> Answer {
-    match error {
+pub(crate) fn answer_of(replica: &Replica, outcome: Result<Answer, RaftError>) -> Answer {
+    outcome.unwrap_or_else(|error| match error {
         RaftError::NotLeader => not_leader(replica),
-        other => Answer::Failed(format!("{context}{other}")),
-    }
+        other => Answer::Failed(other.to_string()),
+    })
+}
+
+/// This node's Raft, if it leads.
+pub(super) fn leading(replica: &Replica) -> Result<&RaftHandle, RaftError> {
+    replica.raft().filter(|_| replica.is_leading()).ok_or(RaftError::NotLeader)
 }
 
 /// Writes all operations in one entry of this leader. They are based on the voters as it knows them.
@@ -31,10 +36,10 @@ pub(super) async fn write_in_term(replica: &Replica, ops: Vec<Op>) -> Result<Log
 }
 
 /// Writes all operations in one entry, under whichever leader.
-pub(super) async fn write(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, String> {
+pub(super) async fn write(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
     let deadline = runtime::now() + runtime::ms(WRITE_MS);
     let done = replica.write(Request::transaction(Vec::new(), ops, None), deadline).await;
-    done.map(|done| done.index).map_err(|error| error.to_string())
+    done.map(|done| done.index).map_err(|error| RaftError::Failed(error.to_string()))
 }
 
 pub(crate) fn not_leader(replica: &Replica) -> Answer {

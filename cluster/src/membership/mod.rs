@@ -32,7 +32,7 @@ pub(crate) mod remove;
 mod vote_changes;
 mod voters;
 
-pub(crate) use admit::{Applicant, admit, finish};
+pub(crate) use admit::{admit, finish};
 pub(crate) use compatibility::check_joiner;
 pub use export_tables::LocalData;
 pub(crate) use join::{join, join_cluster};

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
 
-use super::leader_answer::{not_leader, refusal, write_in_term};
+use super::leader_answer::{leading, write_in_term};
 use super::presence::is_alive_after_retries;
 use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
 use crate::membership::outcome::RemoveOptions;
@@ -31,12 +31,12 @@ const NOTIFY_MS: u64 = 1_000;
 
 /// Removes a member, dead or alive, and fences its id.
 pub(crate) async fn remove(
-    replica: &Arc<Replica>,
+    replica: &Replica,
     node: NodeId,
     options: RemoveOptions,
     reason: RemovalReason,
-) -> Answer {
-    let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
+) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
     let view = replica.store.view();
     let member = view.system().members.get(&node).cloned();
     // The caller may have asked an earlier leader, which removed the node and died before it answered.
@@ -46,40 +46,33 @@ pub(crate) async fn remove(
         // The log has the address of its start; it may have moved since.
         let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
         if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
-            return Answer::Failed(format!(
+            return Ok(Answer::Failed(format!(
                 "{0} runs: `store-admin cluster leave` at {0} takes it out in good order; \
                  to remove it all the same, use --live",
                 member.name
-            ));
+            )));
         }
     }
     if member.is_none() && !was_member {
-        return Answer::Failed(format!("node id {node} is not a member of the cluster"));
+        return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
     }
     if node == replica.node() {
         return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.is_leading() {
-        return not_leader(replica);
+        return Err(RaftError::NotLeader);
     }
     // Under the lock: a member may have left while this request waited for it.
     if reason == RemovalReason::Autoclean && is_needed_for_minimum(replica, node) {
-        return Answer::Failed(
-            "fewer than autoclean_voters_min members that may vote would be left".to_owned(),
-        );
+        let why = "fewer than autoclean_voters_min members that may vote would be left";
+        return Ok(Answer::Failed(why.to_owned()));
     }
-    let removed = async {
-        fence(replica, raft, node, options.force, reason).await?;
-        dismiss(replica, raft, node, member.as_ref().map(|member| member.address.clone())).await
-    };
-    match removed.await {
-        Ok(()) => Answer::Done,
-        Err(error) => {
-            let name = member.map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
-            refusal(replica, error, &format!("{name} stays a member: "))
-        }
-    }
+    let name = member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
+    let stays = |error: RaftError| error.context(format!("{name} stays a member"));
+    fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
+    dismiss(replica, raft, node, member.map(|member| member.address)).await.map_err(stays)?;
+    Ok(Answer::Done)
 }
 
 fn is_needed_for_minimum(replica: &Replica, node: NodeId) -> bool {
@@ -100,9 +93,7 @@ async fn fence(
     reason: RemovalReason,
 ) -> Result<(), RaftError> {
     take_vote(replica, raft, node, force).await?;
-    let view = replica.store.view();
-    let Some(member) = view.system().members.get(&node).cloned() else { return Ok(()) };
-    drop(view);
+    let Some(member) = replica.store.view().system().members.get(&node).cloned() else { return Ok(()) };
     let ops = vec![
         Op::Member(MemberChange::Remove { node, reason }),
         Op::Schema(SchemaChange::ForgetNode(member.name)),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
-use super::leader_answer::{not_leader, refusal, write};
+use super::leader_answer::{leading, not_leader, write};
 use super::presence::presence_of;
 use super::voters::{Candidate, steps, wanted};
 use crate::raft::{RaftError, RaftHandle};
@@ -72,26 +72,19 @@ pub(super) async fn take_vote(
 
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
 /// asks the next leader.
-pub(super) async fn transfer_leadership(replica: &Arc<Replica>, raft: &RaftHandle) -> Answer {
+pub(super) async fn transfer_leadership(replica: &Replica, raft: &RaftHandle) -> Result<Answer, RaftError> {
     let one_at_a_time = replica.membership.lock().await;
-    let prepared = async {
-        let able = able(replica, raft).await;
-        complete(replica, raft, &able).await?;
-        let voters = raft.membership().voters;
-        let others = candidates(replica, raft, Some(replica.node()), |node| able.contains(&node));
-        let wanted = wanted(&others, voters_max(replica));
-        possible_steps(replica, &voters, &wanted, &able)?;
-        let mut successors = &(&voters & &wanted) & &able;
-        if successors.is_empty() {
-            successors = &wanted & &able;
-            propose(replica, raft, &voters | &successors, &able).await?;
-        }
-        Ok(successors)
-    };
-    let successors = match prepared.await {
-        Ok(successors) => successors,
-        Err(error) => return refusal(replica, error, ""),
-    };
+    let able = able(replica, raft).await;
+    complete(replica, raft, &able).await?;
+    let voters = raft.membership().voters;
+    let others = candidates(replica, raft, Some(replica.node()), |node| able.contains(&node));
+    let wanted = wanted(&others, voters_max(replica));
+    possible_steps(replica, &voters, &wanted, &able)?;
+    let mut successors = &(&voters & &wanted) & &able;
+    if successors.is_empty() {
+        successors = &wanted & &able;
+        propose(replica, raft, &voters | &successors, &able).await?;
+    }
     if let Some(next) = raft.most_up_to_date(&successors)
         && let Err(error) = raft.hand_over_to(next).await
     {
@@ -101,44 +94,37 @@ pub(super) async fn transfer_leadership(replica: &Arc<Replica>, raft: &RaftHandl
     let mut leadership = replica.leadership.clone();
     let replaced = leadership.wait_for(|leadership| leadership.leader().is_some());
     let _ = runtime::within(runtime::ms(HANDED_OVER_MS), replaced).await;
-    not_leader(replica)
+    Ok(not_leader(replica))
 }
 
 /// Takes the vote of a node that is about to stop. The node gets no new one: first it reports that it is stopping,
 /// then it does not answer.
-pub(crate) async fn take_vote_of_stopping(replica: &Arc<Replica>, node: NodeId) -> Answer {
-    let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
+pub(crate) async fn take_vote_of_stopping(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
     if node == replica.node() {
         return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
-    match take_vote(replica, raft, node, false).await {
-        Ok(()) => Answer::Done,
-        Err(error) => refusal(replica, error, ""),
-    }
+    take_vote(replica, raft, node, false).await?;
+    Ok(Answer::Done)
 }
 
 /// Takes the vote of a node that leaves, and marks it as leaving, so that it gets no new one.
-pub(crate) async fn begin_leave(replica: &Arc<Replica>, of: Incarnation) -> Answer {
-    let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
+pub(crate) async fn begin_leave(replica: &Replica, of: Incarnation) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
     if of.node == replica.node() {
         return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
-    if let Err(error) = take_vote(replica, raft, of.node, false).await {
-        return refusal(
-            replica,
-            error,
-            &format!("{} stays a member: ", names(replica, &BTreeSet::from([of.node]))),
-        );
-    }
+    let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
+    take_vote(replica, raft, of.node, false).await.map_err(|error| error.context(stays()))?;
     // An incarnation that is down, or not announced yet, leaves without this status.
     if let Err(error) =
         replica.change_members(vec![MemberChange::Status { of, status: MemberStatus::Leaving }]).await
     {
         tracing::debug!(%error, "a member is not marked as leaving");
     }
-    Answer::Done
+    Ok(Answer::Done)
 }
 
 /// Gives one of the `stable` learners the vote of an `absent` voter, or of one in a crowded zone, by one joint change.
@@ -165,39 +151,40 @@ pub(crate) async fn replace_voter(
 }
 
 /// Sets whether a member may vote, for an operator.
-pub(crate) async fn set_may_vote(replica: &Arc<Replica>, node: NodeId, may_vote: bool) -> Answer {
-    let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
+pub(crate) async fn set_may_vote(
+    replica: &Replica,
+    node: NodeId,
+    may_vote: bool,
+) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
     if node == replica.node() && !may_vote {
         return transfer_leadership(replica, raft).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.store.view().system().members.contains_key(&node) {
-        return Answer::Failed(format!("node id {node} is not a member of the cluster"));
+        return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
     }
     // The vote is taken before the setting is written, so that an impossible change is refused and not recorded.
-    if !may_vote && let Err(error) = take_vote(replica, raft, node, false).await {
-        return refusal(replica, error, "");
+    if !may_vote {
+        take_vote(replica, raft, node, false).await?;
     }
-    if let Err(why) = write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await {
-        return Answer::Failed(why);
-    }
-    match adjust(replica, raft).await {
-        Ok(()) => Answer::Done,
-        Err(error) => refusal(replica, error, "it may vote from now on, and does not yet: "),
-    }
+    write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
+    let adjusted = adjust(replica, raft).await;
+    adjusted.map_err(|error| error.context("it may vote from now on, and does not yet".to_owned()))?;
+    Ok(Answer::Done)
 }
 
 /// Gives a vote, if one is due, to a node that has become a member for good.
-pub(crate) async fn consider(replica: &Arc<Replica>, node: NodeId) -> Answer {
-    let Some(raft) = replica.raft().filter(|_| replica.is_leading()) else { return not_leader(replica) };
+pub(crate) async fn consider(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
     // The node may have applied its announcement before this leader has.
     let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_announced);
     replica.wait_until(runtime::ms(ANNOUNCEMENT_MS), is_known).await;
     let _one_at_a_time = replica.membership.lock().await;
-    match adjust(replica, raft).await {
-        Ok(()) => Answer::Done,
-        Err(error) => refusal(replica, error, &format!("node id {node} is not a voter yet: ")),
-    }
+    adjust(replica, raft)
+        .await
+        .map_err(|error| error.context(format!("node id {node} is not a voter yet")))?;
+    Ok(Answer::Done)
 }
 
 /// A change of voters takes two entries if a majority of the old voters and one of the new voters need not overlap.

@@ -38,6 +38,16 @@ pub(crate) enum RaftError {
     Failed(String),
 }
 
+impl RaftError {
+    /// Puts what a failure has prevented before its text. `NotLeader` is no failure: the next leader is asked.
+    pub(crate) fn context(self, prevented: String) -> Self {
+        match self {
+            Self::NotLeader => self,
+            why => Self::Failed(format!("{prevented}: {why}")),
+        }
+    }
+}
+
 /// A shared handle on this node's Raft.
 #[derive(Clone)]
 pub(crate) struct RaftHandle {

@@ -7,6 +7,7 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::membership::leader_answer::answer_of;
 use crate::membership::removal_watch::{accept_removal, other_members};
 use crate::membership::{self, incarnation_check};
 use crate::node::shared::NodeShared;
@@ -93,6 +94,7 @@ async fn forward(
 
 async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) -> Answer {
     let Some(replica) = node.replica_for(cluster_id) else { return answer_without_replica(node, &call) };
+    let as_leader = |outcome| answer_of(&replica, outcome);
     match call {
         Call::ReadIndex { group: GROUP } => match replica.raft() {
             Some(raft) => read_index(raft).await,
@@ -101,17 +103,21 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::JoinCheck(request) => membership::check_joiner(node, &replica, &request).await,
         Call::FindCluster(theirs) => crate::discovery::probe::answer(node, &theirs),
         Call::Probe(matrix) => crate::failure_detector::prober::answer(&replica, matrix),
-        Call::BeginLeave(of) => membership::begin_leave(&replica, of).await,
+        Call::BeginLeave(of) => as_leader(membership::begin_leave(&replica, of).await),
         Call::TransferLeader { term, to } => crate::members::leadership::answer(&replica, term, to).await,
         Call::Reach { name, address } => membership::presence::answer_reach(&replica, &name, &address).await,
         Call::JoinAdmit { name, address, may_vote, copies } => {
-            membership::admit(&replica, membership::Applicant { name, address, may_vote, copies }).await
+            as_leader(membership::admit(&replica, name, address, may_vote, copies).await)
         }
-        Call::JoinFinish { node } => membership::finish(&replica, node).await,
-        Call::JoinVote { node } => membership::consider(&replica, node).await,
-        Call::MayVote { node, may_vote } => membership::set_may_vote(&replica, node, may_vote).await,
-        Call::TakeVote { node } => membership::take_vote_of_stopping(&replica, node).await,
-        Call::Remove { node, options, reason } => membership::remove(&replica, node, options, reason).await,
+        Call::JoinFinish { node } => as_leader(membership::finish(&replica, node).await),
+        Call::JoinVote { node } => as_leader(membership::consider(&replica, node).await),
+        Call::MayVote { node, may_vote } => {
+            as_leader(membership::set_may_vote(&replica, node, may_vote).await)
+        }
+        Call::TakeVote { node } => as_leader(membership::take_vote_of_stopping(&replica, node).await),
+        Call::Remove { node, options, reason } => {
+            as_leader(membership::remove(&replica, node, options, reason).await)
+        }
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::tables::compare::own_digests(&replica, token, of).await,
