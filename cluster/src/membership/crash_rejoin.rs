@@ -141,10 +141,6 @@ async fn ask(replica: &Replica) -> Heard {
 /// What the node at this address reports about itself. `None` if it knows no voters: it is still starting.
 async fn account(replica: &Replica, id: NodeId, address: String) -> Option<(NodeId, String, Presence)> {
     let address = replica.peers.address_of(id).unwrap_or(address);
-    match replica.peers.call_within(&address, &Call::Presence, ANSWER_MS).await {
-        Ok(Answer::Presence(presence)) if !presence.electorate.sets.is_empty() => {
-            Some((id, address, presence))
-        }
-        _ => None,
-    }
+    let presence = replica.peers.presence_at(&address, ANSWER_MS).await?;
+    (!presence.electorate.sets.is_empty()).then_some((id, address, presence))
 }

@@ -153,7 +153,7 @@ async fn ask(peers: &Peers, replica: &Replica, address: &str, within_ms: u64) ->
     // While Raft runs, the log changes, and `raft::restored_log` checks it.
     let last = replica.complete_until().filter(|_| replica.raft().is_none());
     let call = Call::CheckIncarnation { incarnation: replica.incarnation, last };
-    match peers.call_until(address, &call, runtime::now() + runtime::ms(within_ms)).await {
+    match peers.call_within(address, &call, within_ms).await {
         Ok(Answer::Incarnation(status)) => Some(status),
         _ => None,
     }

@@ -9,7 +9,6 @@ use crate::error::NotReady;
 use crate::node::shared::NodeShared;
 use crate::raft::Hearing;
 use crate::replica::Replica;
-use crate::rpc::message::{Answer, Call};
 use crate::runtime;
 use crate::transport::Lane;
 
@@ -127,7 +126,9 @@ async fn why_unled(replica: &Replica) -> Option<String> {
         Hearing::Silence => {
             let leader = replica.leadership.borrow().leader();
             if let Some((id, address)) = leader
-                && is_led_by(replica, id, &address).await
+                && let Some(presence) = replica.peers.presence_at(&address, PROBE_MS).await
+                && presence.node == id
+                && presence.leads
             {
                 return Some(format!(
                     "no heartbeat from the leader {}: this node reaches it at {address}, but it does not reach this node at {}",
@@ -138,12 +139,6 @@ async fn why_unled(replica: &Replica) -> Option<String> {
             Some("no leader: a majority of the voters is needed".to_owned())
         }
     }
-}
-
-/// Whether that node is reachable, and reports that it leads.
-async fn is_led_by(replica: &Replica, id: NodeId, address: &str) -> bool {
-    let answer = replica.peers.call_within(address, &Call::Presence, PROBE_MS).await;
-    matches!(answer, Ok(Answer::Presence(presence)) if presence.node == id && presence.leads)
 }
 
 /// Checks which voters are reachable.

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use crate::rpc::error::PeerError;
 use crate::rpc::fault_log::{FaultLog, Report};
 use crate::rpc::learned_addresses::{ADDRESSES_MAX, LearnedAddresses, NodeAddress};
-use crate::rpc::message::{Answer, Call, decode};
+use crate::rpc::message::{Answer, Call, Presence, decode};
 use crate::runtime;
 use crate::simulation::{self, Mutation};
 use crate::transport::{
@@ -240,6 +240,14 @@ impl Peers {
             decode(&answer.await?)
         };
         runtime::until(deadline, exchange).await.unwrap_or(Err(PeerError::TimedOut(waited)))
+    }
+
+    /// What the node at this address reports about itself within `ms`, whichever node that is.
+    pub(crate) async fn presence_at(&self, address: &str, ms: u64) -> Option<Presence> {
+        match self.call_within(address, &Call::Presence, ms).await {
+            Ok(Answer::Presence(presence)) => Some(presence),
+            _ => None,
+        }
     }
 
     pub(crate) async fn close(&self) {

@@ -128,11 +128,8 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::Checkpoint => checkpoint(replica).await,
         Call::Indexes { table } => Answer::Indexes(crate::indexes::reports(&replica, table)),
         Call::Removed { node: removed, at } => note_removal(node, &replica, removed, at),
-        Call::MayRejoin { node, .. } if replica.store.view().system().removal(node).is_none() => {
-            Answer::Failed(format!("this node has not applied the removal of node {node}"))
-        }
-        Call::MayRejoin { name, address, autoheal, .. } => {
-            Answer::MayRejoin(may_rejoin(&replica, &name, &address, autoheal))
+        Call::MayRejoin { node, name, address, autoheal } => {
+            may_rejoin(&replica, node, &name, &address, autoheal)
         }
         Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, keys).await),
         Call::Unlock { group: GROUP, lock } => {
@@ -180,16 +177,19 @@ fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId,
     Answer::Done
 }
 
-fn may_rejoin(replica: &Replica, name: &NodeName, address: &str, autoheal: bool) -> bool {
+fn may_rejoin(replica: &Replica, node: NodeId, name: &NodeName, address: &str, autoheal: bool) -> Answer {
     let view = replica.store.view();
+    if view.system().removal(node).is_none() {
+        return Answer::Failed(format!("this node has not applied the removal of node {node}"));
+    }
     if let Some((_, member)) = view.system().member_named(name) {
         // A member that has not started yet may do so at another address.
-        return member.address == address || member.start == 0;
+        return Answer::MayRejoin(member.address == address || member.start == 0);
     }
     let mut removed = view.system().removed.values().filter(|removed| removed.name == *name);
     let last = removed
         .rfind(|removed| !matches!(removed.reason, RemovalReason::JoinFailed | RemovalReason::Replaced));
-    autoheal && last.is_some_and(|removed| removed.reason == RemovalReason::Autoclean)
+    Answer::MayRejoin(autoheal && last.is_some_and(|removed| removed.reason == RemovalReason::Autoclean))
 }
 
 /// Exchanges addresses: afterwards each side knows those of both.

@@ -60,10 +60,7 @@ pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFu
         {
             let is_diskless = match *id == replica.node() {
                 true => Some(node.storage.is_diskless()),
-                false => match replica.peers.call_within(address, &Call::Presence, 5 * ANSWER_MS).await {
-                    Ok(Answer::Presence(presence)) => Some(presence.diskless),
-                    _ => None,
-                },
+                false => replica.peers.presence_at(address, 5 * ANSWER_MS).await.map(|its| its.diskless),
             };
             let Some(is_diskless) = is_diskless else {
                 return Err(format!(
