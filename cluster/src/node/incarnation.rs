@@ -20,9 +20,8 @@ use crate::node::background::When;
 use crate::node::boot_tables;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
-use crate::node::storage::Opened;
 use crate::raft::Peer;
-use crate::replica::{Replica, ReplicaParts};
+use crate::replica::{Opened, Replica};
 use crate::rpc::client::Peers;
 use crate::runtime;
 use crate::write::Op;
@@ -40,16 +39,7 @@ impl NodeShared {
         let is_member = identity.is_none_or(|identity| identity.removed.is_none());
         let introduction = if is_member { introduction } else { introduction.anonymous() };
         let peers = Peers::new(self.transport.clone(), introduction, Some(Arc::clone(&opened.store)));
-        Replica::open(ReplicaParts {
-            name: self.name.clone(),
-            incarnation: opened.incarnation,
-            advertise: self.advertise(),
-            config: self.config.clone(),
-            store: opened.store,
-            log: opened.log,
-            storage: opened.storage,
-            peers: Arc::new(peers),
-        })
+        Replica::open(self.name.clone(), self.config.clone(), opened, Arc::new(peers))
     }
 
     /// Begins an incarnation on the data of the last one, and participates in Raft as soon as that is safe. A

@@ -18,7 +18,7 @@ use super::reason::Reason;
 use crate::error::StartError;
 use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
-use crate::replica::Replica;
+use crate::replica::{Opened, Replica};
 use crate::runtime;
 use crate::simulation::{self, Mutation};
 
@@ -62,17 +62,6 @@ impl Default for StorageSeams {
             forget_crashes: false,
         }
     }
-}
-
-/// The store and the log of one incarnation.
-pub(crate) struct Opened {
-    pub(crate) store: Arc<Store>,
-    pub(crate) log: RaftLog,
-    /// Notifies when a checkpoint was written, and when the store or the log has failed.
-    pub(crate) storage: watch::Receiver<()>,
-    pub(crate) incarnation: Incarnation,
-    /// The machine crashed since the last incarnation: what was only written to its page cache may be gone.
-    pub(crate) machine_crashed: bool,
 }
 
 impl NodeStorage {

@@ -12,8 +12,9 @@ use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
 use super::plan::Known;
 use super::{Plan, RecoverError};
 use crate::node::config::NodeConfig;
-use crate::node::storage::{NodeStorage, Opened, StorageSeams};
+use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::raft::{self, Peer};
+use crate::replica::Opened;
 use crate::runtime;
 
 /// A stopped node's data, opened to recover the cluster from it.

@@ -43,17 +43,15 @@ const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long stopping waits for tasks to end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a replica is made of.
-pub(crate) struct ReplicaParts {
-    pub(crate) name: NodeName,
-    pub(crate) incarnation: Incarnation,
-    /// Where peers reach this node.
-    pub(crate) advertise: String,
-    pub(crate) config: NodeConfig,
+/// The store and the log of one incarnation.
+pub(crate) struct Opened {
     pub(crate) store: Arc<Store>,
     pub(crate) log: RaftLog,
+    /// Notifies when a checkpoint was written, and when the store or the log has failed.
     pub(crate) storage: watch::Receiver<()>,
-    pub(crate) peers: Arc<Peers>,
+    pub(crate) incarnation: Incarnation,
+    /// The machine crashed since the last incarnation: what was only written to its page cache may be gone.
+    pub(crate) machine_crashed: bool,
 }
 
 /// A running store, and Raft once this node may participate in it.
@@ -102,8 +100,8 @@ struct Idle {
 
 impl Replica {
     /// Serves local reads from now on; nothing of Raft runs until [`Replica::start_raft`].
-    pub(crate) fn open(parts: ReplicaParts) -> Arc<Self> {
-        let ReplicaParts { name, incarnation, advertise, config, store, log, storage, peers } = parts;
+    pub(crate) fn open(name: NodeName, config: NodeConfig, opened: Opened, peers: Arc<Peers>) -> Arc<Self> {
+        let Opened { store, log, storage, incarnation, .. } = opened;
         let at = store.view().applied().map_or(0, |position| position.index);
         let (applied_tx, applied) = watch::channel(at);
         let (leadership_tx, leadership) = watch::channel(Leadership::UNKNOWN);
@@ -125,7 +123,7 @@ impl Replica {
         Arc::new(Self {
             name,
             incarnation,
-            advertise,
+            advertise: peers.own_address().to_owned(),
             config,
             store,
             log,

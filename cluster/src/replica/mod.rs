@@ -18,4 +18,4 @@ pub(crate) mod read_index;
 pub(crate) mod reconcile;
 pub(crate) mod ttl;
 
-pub(crate) use handle::{Replica, ReplicaParts};
+pub(crate) use handle::{Opened, Replica};
