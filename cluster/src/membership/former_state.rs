@@ -79,7 +79,7 @@ impl Former {
 }
 
 /// Runs work on the data directory, on a thread for blocking work.
-pub(super) async fn on_disk<T: Send + 'static>(
+pub(crate) async fn on_disk<T: Send + 'static>(
     node: &Arc<NodeShared>,
     work: impl FnOnce(&NodeShared) -> Result<T, StartError> + Send + 'static,
 ) -> Result<T, StartError> {

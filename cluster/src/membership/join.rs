@@ -208,7 +208,7 @@ async fn join_as_learner(
     node.lifecycle.emit(Lifecycle::Admitted { node: id });
     let entered = async {
         let replica = copied(node, joining, id, at).await?;
-        node.set_replica(Some(Arc::clone(&replica)));
+        node.replica.store(Some(Arc::clone(&replica)));
         node.start_raft(&replica, true).await.map_err(|error| rolled_back("starting raft", &error))?;
         node.lifecycle.emit(Lifecycle::CatchingUp);
         be_added(node, &replica, joining).await?;
@@ -340,7 +340,7 @@ async fn copied(
     let step = "copying the tables";
     let failed = |why: &dyn std::fmt::Display| rolled_back(step, why);
     let opened = on_disk(node, move |node| {
-        node.storage.assign_identity(cluster_id, id, &node.advertise())?;
+        node.storage.assign_identity(node.storage.new_identity(cluster_id, id, node.advertise()))?;
         node.storage.begin_incarnation()
     });
     let replica = node.open_replica(opened.await.map_err(|error| failed(&error))?);

@@ -15,6 +15,7 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::MemberChange;
 
 use crate::error::StartError;
+use crate::membership::former_state::on_disk;
 use crate::membership::{crash_rejoin, incarnation_check};
 use crate::node::background::When;
 use crate::node::boot_tables;
@@ -51,11 +52,7 @@ impl NodeShared {
         Box::pin(async move {
             let opened = match former {
                 Some(former) => self.storage.continue_in_memory(former)?,
-                None => {
-                    let node = Arc::clone(self);
-                    let opened = runtime::blocking(move || node.storage.begin_incarnation()).await;
-                    opened.map_err(|error| StartError::Raft(error.to_string()))??
-                }
+                None => on_disk(self, |node| node.storage.begin_incarnation()).await?,
             };
             let machine_crashed = opened.machine_crashed;
             let replica = self.open_replica(opened);
@@ -70,7 +67,7 @@ impl NodeShared {
                 tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
                 replica.note_removal(removal.reason);
             }
-            self.set_replica(Some(Arc::clone(&replica)));
+            self.replica.store(Some(Arc::clone(&replica)));
             if replica.removal().is_some() {
                 return Ok(replica);
             }
@@ -108,7 +105,7 @@ impl NodeShared {
     /// Founds a cluster of one, with the tables of the modules' boot hooks. An interrupted founding is completed:
     /// each step may be repeated. `left`: the node has just left another cluster.
     pub(crate) async fn bootstrap(self: &Arc<Self>, left: bool) -> Result<(), StartError> {
-        let cluster_id = self.storage.begin_founding(FIRST_NODE, &self.advertise(), left)?;
+        let cluster_id = self.storage.begin_founding(FIRST_NODE, self.advertise(), left)?;
         let replica = self.start_replica(None).await?;
         let failed =
             |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));

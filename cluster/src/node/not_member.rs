@@ -61,11 +61,17 @@ impl NodeShared {
         tokio::spawn(change);
     }
 
-    /// Marks the node as removed, in a task of its own: the change ends the replica that learned of the removal,
-    /// and the tasks of that replica.
+    /// The cluster has removed the node of this replica. The node keeps its data, and does not vote. This runs in a
+    /// task of its own: the change ends the replica that learned of the removal, and the tasks of that replica.
     pub(crate) fn become_removed_later(self: &Arc<Self>, notified: Weak<Replica>, at: LogIndex) {
         let node = Arc::clone(self);
-        let change: BoxFuture<'static, ()> = Box::pin(async move { node.become_removed(notified, at).await });
+        let change: BoxFuture<'static, ()> = Box::pin(async move {
+            let Some(_cycle) = node.lock_membership(&notified).await else { return };
+            node.storage.mark_removed(format!("removed from the cluster at log index {at}"));
+            node.lifecycle.emit(Lifecycle::Removed { at });
+            node.formation.note_membership_change();
+            node.run_again().await;
+        });
         tokio::spawn(change);
     }
 
@@ -74,15 +80,6 @@ impl NodeShared {
         let node = Arc::clone(self);
         let change: BoxFuture<'static, ()> = Box::pin(async move { node.accept(notified, status).await });
         tokio::spawn(change);
-    }
-
-    /// The cluster has removed the node of this replica. The node keeps its data, and does not vote.
-    async fn become_removed(self: &Arc<Self>, notified: Weak<Replica>, at: LogIndex) {
-        let Some(_cycle) = self.lock_membership(&notified).await else { return };
-        self.storage.mark_removed(format!("removed from the cluster at log index {at}"));
-        self.lifecycle.emit(Lifecycle::Removed { at });
-        self.formation.note_membership_change();
-        self.run_again().await;
     }
 
     async fn accept(self: &Arc<Self>, notified: Weak<Replica>, status: IncarnationStatus) {

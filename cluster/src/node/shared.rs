@@ -149,10 +149,6 @@ impl NodeShared {
         self.replica().ok_or_else(|| MembershipError::Refused(self.why_no_replica()))
     }
 
-    pub(crate) fn set_replica(&self, replica: Option<Arc<Replica>>) {
-        self.replica.store(replica);
-    }
-
     pub(crate) fn disconnect_all(&self) {
         self.listeners.lock().iter().for_each(Listener::disconnect_all);
     }

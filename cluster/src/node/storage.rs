@@ -137,29 +137,36 @@ impl NodeStorage {
         self.try_change(|identity| identity.all_synced = identity.incarnation() == incarnation)
     }
 
-    /// Makes the identity of a node that joins a cluster.
-    pub(crate) fn assign_identity(
-        &self,
-        cluster_id: u128,
-        node: NodeId,
-        advertise: &str,
-    ) -> Result<(), StartError> {
-        self.make_identity(cluster_id, node, advertise, |_| {})
+    /// The identity that this node would have under an id in a cluster.
+    pub(crate) fn new_identity(&self, cluster_id: u128, node: NodeId, advertise: String) -> Identity {
+        let identity = Identity::new(&self.config.cluster_name, cluster_id, self.name.clone(), node);
+        Identity { advertise: Some(advertise), boot_id: self.boot_id.clone(), ..identity }
+    }
+
+    /// Makes it the node's identity, on disk first.
+    pub(crate) fn assign_identity(&self, identity: Identity) -> Result<(), StartError> {
+        if let Some(dir) = self.dir() {
+            identity.save(&dir)?;
+        }
+        *self.identity.lock() = Some(identity);
+        Ok(())
     }
 
     /// Makes the identity of a node that founds a cluster, unless an earlier start did. Returns the cluster's id.
     pub(crate) fn begin_founding(
         &self,
         node: NodeId,
-        advertise: &str,
+        advertise: String,
         left: bool,
     ) -> Result<u128, StartError> {
         if let Some(begun) = self.identity().filter(|identity| identity.founding) {
             return Ok(begun.cluster_id);
         }
         let cluster_id = runtime::random_u128();
-        self.make_identity(cluster_id, node, advertise, |identity| {
-            (identity.founding, identity.left) = (true, left)
+        self.assign_identity(Identity {
+            founding: true,
+            left,
+            ..self.new_identity(cluster_id, node, advertise)
         })?;
         Ok(cluster_id)
     }
@@ -171,24 +178,6 @@ impl NodeStorage {
             identity.crash_pending = false;
         });
         Ok(ended?)
-    }
-
-    fn make_identity(
-        &self,
-        cluster_id: u128,
-        node: NodeId,
-        advertise: &str,
-        complete: impl FnOnce(&mut Identity),
-    ) -> Result<(), StartError> {
-        let mut identity = Identity::new(&self.config.cluster_name, cluster_id, self.name.clone(), node);
-        complete(&mut identity);
-        identity.advertise = Some(advertise.to_owned());
-        identity.boot_id.clone_from(&self.boot_id);
-        if let Some(dir) = self.dir() {
-            identity.save(&dir)?;
-        }
-        *self.identity.lock() = Some(identity);
-        Ok(())
     }
 
     /// Begins an incarnation: opens the store and the log that the last one left.

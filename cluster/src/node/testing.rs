@@ -192,7 +192,7 @@ impl Node {
 impl Remains {
     /// Releases the data directory and closes the checkpoint, after the node's runtime has ended.
     pub fn bury(&self) {
-        self.node.set_replica(None);
+        self.node.replica.store(None);
         self.node.coordination.services.close();
         self.node.storage.close();
     }
