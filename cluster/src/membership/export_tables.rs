@@ -1,5 +1,6 @@
 //! Local records, and what becomes of them when their node joins a cluster.
 
+use std::error::Error;
 use std::fs::{self, File, OpenOptions};
 use std::io::{BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -40,14 +41,14 @@ pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, S
         let [definition, records] = free_paths(dir, copy.def().name.as_str());
         let json =
             serde_json::to_string_pretty(&**copy.def()).map_err(|error| failed(&definition, &error))?;
-        write_file(&definition, |out| writeln!(out, "{json}").map_err(|error| error.to_string()))?;
-        write_file(&records, |out| write_records(copy, out).map_err(|error| error.to_string()))?;
+        write_file(&definition, |out| Ok(writeln!(out, "{json}")?))?;
+        write_file(&records, |out| write_records(copy, out))?;
         files.extend([definition, records]);
     }
     Ok(files)
 }
 
-fn write_records(copy: &TableView, out: &mut impl Write) -> Result<(), Box<dyn std::error::Error>> {
+fn write_records(copy: &TableView, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     for record in copy.rows() {
         let record = record?;
         let bytes = copy.record_bytes(&record)?;
@@ -58,16 +59,14 @@ fn write_records(copy: &TableView, out: &mut impl Write) -> Result<(), Box<dyn s
 
 fn write_file(
     path: &Path,
-    write: impl FnOnce(&mut BufWriter<File>) -> Result<(), String>,
+    write: impl FnOnce(&mut BufWriter<File>) -> Result<(), Box<dyn Error>>,
 ) -> Result<(), (PathBuf, String)> {
-    let written = || {
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-        let mut out = BufWriter::new(file.map_err(|error| error.to_string())?);
+    let written = || -> Result<(), Box<dyn Error>> {
+        let mut out = BufWriter::new(OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?);
         write(&mut out)?;
-        let file = out.into_inner().map_err(|error| error.to_string())?;
-        file.sync_all().map_err(|error| error.to_string())
+        Ok(out.into_inner()?.sync_all()?)
     };
-    written().map_err(|why| (path.to_owned(), why))
+    written().map_err(|why| (path.to_owned(), why.to_string()))
 }
 
 /// Names for a definition and its records that no earlier export has: exports are never overwritten.

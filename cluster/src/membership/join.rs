@@ -18,7 +18,7 @@ use crate::membership::outcome::{Joined, RemoveOptions};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
+use crate::replica::{Replica, disk_failure};
 use crate::rpc::leader::LeaderClient;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;
@@ -33,6 +33,8 @@ const FINISH_TIMEOUT: Duration = Duration::from_secs(300);
 const LAST_STEPS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a failed join waits until its new id is removed.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
+
+const ADMISSION_STEP: &str = "being admitted";
 
 /// A join that has passed the check.
 struct Joining {
@@ -204,7 +206,10 @@ async fn join_as_learner(
     joining: &Joining,
     retired: Option<&Retired>,
 ) -> Result<Arc<Replica>, JoinError> {
-    let MemberId { id, at, replaces } = admitted(node, joining).await?;
+    let answer = ask_for_admission(node, joining).await?;
+    let Answer::Admitted { node: id, at, replaces } = answer else {
+        return Err(rolled_back(ADMISSION_STEP, &format!("the leader answered {answer:?}")));
+    };
     node.lifecycle.emit(Lifecycle::Admitted { node: id });
     let entered = async {
         let replica = copied(node, joining, id, at).await?;
@@ -217,17 +222,13 @@ async fn join_as_learner(
         }
         Ok(replica)
     };
-    let replica = match entered.await {
-        Ok(replica) => replica,
-        Err(failed) => {
-            // A member that replaced another one of the same name is kept, so that the settings for the name
-            // survive: the next attempt replaces it.
-            if !replaces {
-                withdraw(node, joining, id).await;
-            }
-            return Err(failed);
-        }
-    };
+    let entered = entered.await;
+    // A member that replaced another one of the same name is kept, so that the settings for the name survive: the
+    // next attempt replaces it.
+    if entered.is_err() && !replaces {
+        withdraw(node, joining, id).await;
+    }
+    let replica = entered?;
     node.start_member_tasks(&replica);
     Ok(replica)
 }
@@ -241,11 +242,13 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
         let added = replica.leader().call(&finish, &members, FINISH_TIMEOUT).await;
         added.map(drop).map_err(|why| rolled_back(step, &why))
     };
+    let watched = Arc::downgrade(replica);
     tokio::select! {
         // All arms may be dropped: the leader may still carry out a dropped call, as if its answer were lost.
         biased;
         added = unless_stopping(node, step, added) => added,
-        why = disk_failure(replica) => Err(rolled_back(step, &why)),
+        // A replica whose log or store has failed will not catch up.
+        Some(failure) = disk_failure::failed(&watched) => Err(rolled_back(step, &failure.why)),
     }
 }
 
@@ -294,37 +297,16 @@ async fn unless_stopping<T>(
     }
 }
 
-/// Resolves when the log or the store of this replica has failed: it will not catch up.
-async fn disk_failure(replica: &Arc<Replica>) -> String {
-    match crate::replica::disk_failure::failed(&Arc::downgrade(replica)).await {
-        Some(failure) => failure.why,
-        None => std::future::pending().await,
-    }
-}
-
-/// The membership that the leader has given a joiner.
-struct MemberId {
-    id: NodeId,
-    /// The log index from which on it is a member.
-    at: LogIndex,
-    /// Whether it replaced a member of the same name.
-    replaces: bool,
-}
-
-async fn admitted(node: &Arc<NodeShared>, joining: &Joining) -> Result<MemberId, JoinError> {
+async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<Answer, JoinError> {
     let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
     let copies = joining.copies.clone().into_iter().collect();
     let (name, address, may_vote) = (node.name.clone(), node.advertise(), node.config.voter);
     let call = Call::JoinAdmit { name, address, may_vote, copies };
-    let step = "being admitted";
     let admission = async {
-        match leader.call(&call, &joining.members(), ADMISSION_TIMEOUT).await {
-            Ok(Answer::Admitted { node: id, at, replaces }) => Ok(MemberId { id, at, replaces }),
-            Ok(other) => Err(rolled_back(step, &format!("the leader answered {other:?}"))),
-            Err(why) => Err(rolled_back(step, &why)),
-        }
+        let answer = leader.call(&call, &joining.members(), ADMISSION_TIMEOUT).await;
+        answer.map_err(|why| rolled_back(ADMISSION_STEP, &why))
     };
-    let admission = unless_stopping(node, step, admission).await;
+    let admission = unless_stopping(node, ADMISSION_STEP, admission).await;
     leader.peers.close().await;
     admission
 }
