@@ -14,6 +14,7 @@ use super::subscription::MemberSubscription;
 use crate::error::{MembershipError, ReadError};
 use crate::events::{Feed, Selector, SubscribeError};
 use crate::failure_detector::reachability::{Reachability, ReachabilityEvent};
+use crate::membership;
 use crate::membership::removal_watch::other_members;
 use crate::node::handle::Node;
 use crate::node::reason::{Reason, StopCause};
@@ -168,11 +169,7 @@ impl Node {
     /// If the future is dropped, the leader may or may not change.
     pub async fn transfer_leader(&self, to: Option<&NodeName>) -> Result<(), MembershipError> {
         let replica = self.inner.member_replica()?;
-        let id = |name: &NodeName| {
-            let id = replica.store.view().system().member_named(name).map(|(id, _)| id);
-            id.ok_or_else(|| MembershipError::NoSuchMember(name.clone()))
-        };
-        let to = to.map(id).transpose()?;
+        let to = to.map(|name| membership::member_id(&replica, name)).transpose()?;
         leadership::request(&replica, to).await
     }
 }
@@ -205,17 +202,15 @@ fn set_address(node: Arc<NodeShared>, address: String) -> BoxFuture<'static, Res
 /// The first member that answers dials the address. If none does, this node dials it.
 async fn check_leads_here(replica: &Replica, address: &str) -> Result<(), MembershipError> {
     let call = Call::Reach { name: replica.name.clone(), address: address.to_owned() };
-    let mut answer = None;
-    for member in other_members(replica) {
-        if answer.is_none() {
-            answer = replica.peers.call_within(&member, &call, REACH_MS).await.ok();
+    let answer = async {
+        for member in other_members(replica) {
+            if let Ok(answer) = replica.peers.call_within(&member, &call, REACH_MS).await {
+                return answer;
+            }
         }
-    }
-    let answer = match answer {
-        Some(answer) => answer,
-        None => crate::membership::presence::answer_reach(replica, &replica.name, address).await,
+        membership::presence::answer_reach(replica, &replica.name, address).await
     };
-    match answer {
+    match answer.await {
         Answer::Failed(why) => Err(MembershipError::Refused(why)),
         _ => Ok(()),
     }

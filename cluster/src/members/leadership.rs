@@ -16,8 +16,6 @@ use crate::replica::Replica;
 use crate::rpc::message::{Answer, Call};
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a successor may take to acknowledge the newest entry.
-const NEWEST_ENTRY_MS: u64 = 1_000;
 
 /// Returns once `to` leads; without it, once there was an election.
 pub(crate) fn request(replica: &Replica, to: Option<NodeId>) -> BoxFuture<'_, Result<(), MembershipError>> {
@@ -76,9 +74,7 @@ pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Mem
     });
     while let Some((&node, member)) = others.pop() {
         let presence = presence_of(replica, node, &member.address).await;
-        if presence.is_some_and(|presence| presence.can_vote())
-            && raft.wait_for_log_on(node, NEWEST_ENTRY_MS).await.is_ok()
-        {
+        if presence.is_some_and(|presence| presence.can_vote()) && raft.has_newest_log(node).await {
             let _no_change_of_voters = replica.membership.lock().await;
             replica.hand_over_to(raft, node).await;
             return true;

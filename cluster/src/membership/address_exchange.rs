@@ -52,13 +52,7 @@ pub(super) fn next_look(replica: &Replica) -> Next {
 
 /// Whether this node has a leader that a majority answers, and has announced this incarnation with its address.
 pub(crate) fn is_connected(replica: &Replica) -> bool {
-    replica.hearing().leader(replica.node()).is_some() && is_announced(replica)
-}
-
-fn is_announced(replica: &Replica) -> bool {
-    let view = replica.store.view();
-    let known = view.system().members.get(&replica.node());
-    known.is_some_and(|member| member.start == replica.incarnation.start)
+    replica.hearing().leader(replica.node()).is_some() && replica.own_status().is_some()
 }
 
 /// Exchanges addresses with all nodes that this one knows. Returns whether it has learned any.

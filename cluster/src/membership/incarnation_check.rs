@@ -16,7 +16,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
-use tabularaft_store::{Incarnation, Position};
+use tabularaft_store::{Incarnation, Member, Position};
 
 use super::address_exchange;
 use super::removal_watch::{RoundRobin, other_members};
@@ -50,13 +50,8 @@ pub(crate) async fn check(
             false => IncarnationStatus::Duplicate { at: replica.advertise.clone() },
         };
     }
-    let view = replica.store.view();
-    let Some((newest, address)) =
-        view.system().members.get(&asking.node).map(|member| (member.start, member.address.clone()))
-    else {
-        return IncarnationStatus::Current;
-    };
-    drop(view);
+    let member = replica.store.view().system().members.get(&asking.node).cloned();
+    let Some(Member { start: newest, address, .. }) = member else { return IncarnationStatus::Current };
     if newest != asking.start && is_another_at_work(replica, asking, &address).await {
         return IncarnationStatus::Duplicate { at: address };
     }
@@ -89,9 +84,7 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     places.extend(
         replica.crash_state.remembered().into_iter().flat_map(|known| known.voters.values().cloned()),
     );
-    let view = replica.store.view();
-    places.extend(view.system().members.get(&replica.node()).map(|own| own.address.clone()));
-    drop(view);
+    places.extend(replica.store.view().system().members.get(&replica.node()).map(|own| own.address.clone()));
     places.remove(&replica.advertise);
     // Connections without the node id: if another node runs under it, no peer may look for that node here. They
     // carry the cluster id: a node that has left answers for another cluster, in which the same id may be its own.

@@ -129,13 +129,10 @@ pub(crate) fn remove_member<'a>(
         if *name == node.name {
             return Ok(Removed::Ignored);
         }
-        let (replica, id) = member(node, name)?;
-        ask_own_leader(
-            &replica,
-            &Call::Remove { node: id, options, reason: RemovalReason::Operator },
-            CHANGE_TIMEOUT,
-        )
-        .await?;
+        let replica = node.replica().ok_or(MembershipError::NotInCluster)?;
+        let call =
+            Call::Remove { node: member_id(&replica, name)?, options, reason: RemovalReason::Operator };
+        ask_own_leader(&replica, &call, CHANGE_TIMEOUT).await?;
         Ok(Removed::Removed)
     })
 }
@@ -147,8 +144,9 @@ pub(crate) fn let_vote<'a>(
     may_vote: bool,
 ) -> BoxFuture<'a, Result<(), MembershipError>> {
     Box::pin(async move {
-        let (replica, id) = member(node, name)?;
-        ask_own_leader(&replica, &Call::MayVote { node: id, may_vote }, CHANGE_TIMEOUT).await?;
+        let replica = node.replica().ok_or(MembershipError::NotInCluster)?;
+        let call = Call::MayVote { node: member_id(&replica, name)?, may_vote };
+        ask_own_leader(&replica, &call, CHANGE_TIMEOUT).await?;
         Ok(())
     })
 }
@@ -166,11 +164,10 @@ pub(crate) async fn give_vote_back(replica: &Replica) {
     }
 }
 
-fn member(node: &NodeShared, name: &NodeName) -> Result<(Arc<Replica>, NodeId), MembershipError> {
-    let replica = node.replica().ok_or(MembershipError::NotInCluster)?;
+/// The id of the member with this name.
+pub(crate) fn member_id(replica: &Replica, name: &NodeName) -> Result<NodeId, MembershipError> {
     let id = replica.store.view().system().member_named(name).map(|(id, _)| id);
-    let id = id.ok_or_else(|| MembershipError::NoSuchMember(name.clone()))?;
-    Ok((replica, id))
+    id.ok_or_else(|| MembershipError::NoSuchMember(name.clone()))
 }
 
 async fn ask_own_leader(replica: &Replica, call: &Call, timeout: Duration) -> Result<Answer, LeaderError> {

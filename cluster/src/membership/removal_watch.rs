@@ -39,15 +39,16 @@ impl Reconcile for RemovalWatch {
         if !replica.leads_a_majority() {
             // The log of a crash-recovering node, which does not run Raft yet, may be outdated.
             let in_own_log = replica.raft().and_then(|_| removed_in_own_log(replica));
-            let found = match in_own_log {
-                // One member after the other: the first may be unable to help.
-                Some(at) => self.asked_next.next_of(other_members(replica)).map(|peer| (vec![peer], at)),
-                None => {
-                    reported_removal(replica, &mut self.asked_next).await.map(|(peer, at)| (vec![peer], at))
+            // One member after the other: the first may be unable to help. Any member can report the removal, so the
+            // cost of a check does not grow with the number of members.
+            if let Some(peer) = self.asked_next.next_of(other_members(replica)) {
+                let found = match in_own_log {
+                    Some(at) => Some(at),
+                    None => reported_removal(replica, &peer).await,
+                };
+                if let (Some(at), Some(node)) = (found, self.node.upgrade()) {
+                    accept_removal(&node, Arc::downgrade(replica), vec![peer], at).await;
                 }
-            };
-            if let (Some((peers, at)), Some(node)) = (found, self.node.upgrade()) {
-                accept_removal(&node, Arc::downgrade(replica), peers, at).await;
             }
         }
         address_exchange::next_look(replica)
@@ -81,14 +82,11 @@ fn removed_in_own_log(replica: &Replica) -> Option<LogIndex> {
     replica.store.view().system().removal(replica.node())
 }
 
-/// The member that reports the removal, and the log index of the removal. Any member can report it, so each check
-/// asks only the next one, and its cost does not grow with the number of members.
-async fn reported_removal(replica: &Replica, asked_next: &mut RoundRobin) -> Option<(String, LogIndex)> {
-    let address = asked_next.next_of(other_members(replica))?;
-    let connected = replica.peers.connect(&address, Lane::Calls, None);
-    let answer = runtime::within(runtime::ms(ANSWER_MS), connected).await;
-    let error = answer?.err()?;
-    PeerError::from(error).removal().map(|at| (address, at))
+/// The log index of this node's removal, if the member at this address reports one.
+async fn reported_removal(replica: &Replica, address: &str) -> Option<LogIndex> {
+    let connected = replica.peers.connect(address, Lane::Calls, None);
+    let answer = runtime::within(runtime::ms(ANSWER_MS), connected).await?;
+    PeerError::from(answer.err()?).removal()
 }
 
 /// Selects the member to ask next: all in turn, beginning with a random one.

@@ -1,7 +1,7 @@
 //! The leader's changes of voters. Each is checked before it is proposed, after a change that an earlier leader
 //! began has been completed or undone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, NodeName};
@@ -16,8 +16,6 @@ use crate::rpc::message::Answer;
 use crate::runtime;
 use crate::write::Op;
 
-/// How long a learner may take to acknowledge the newest entry. A slower one is no candidate for now.
-const NEWEST_ENTRY_MS: u64 = 1_000;
 /// How long a leader waits to apply the announcement of a node that asks for a vote.
 const ANNOUNCEMENT_MS: u64 = 1_000;
 /// How long a leader that has handed over waits to learn of the new leader.
@@ -301,19 +299,15 @@ fn is_announced(member: &Member) -> bool {
 
 /// The voters that answer, and the learners that are fit to vote.
 async fn able(replica: &Replica, raft: &RaftHandle) -> BTreeSet<NodeId> {
-    let (view, membership) = (replica.store.view(), raft.membership());
-    let members: BTreeMap<NodeId, Member> = view.system().members.clone();
-    drop(view);
-    let asked = members.iter().filter(|(node, member)| {
+    let (system, membership) = (Arc::clone(replica.store.view().system()), raft.membership());
+    let asked = system.members.iter().filter(|(node, member)| {
         let is_learner = membership.learners.contains(node);
         membership.voters.contains(node) || (is_learner && member.may_vote && is_announced(member))
     });
     let asked = asked.map(|(node, member)| async {
         let answers = *node == replica.node()
             || presence_of(replica, *node, &member.address).await.is_some_and(|presence| presence.can_vote());
-        let is_fit = answers
-            && (membership.voters.contains(node)
-                || raft.wait_for_log_on(*node, NEWEST_ENTRY_MS).await.is_ok());
+        let is_fit = answers && (membership.voters.contains(node) || raft.has_newest_log(*node).await);
         is_fit.then_some(*node)
     });
     futures::future::join_all(asked).await.into_iter().flatten().collect()

@@ -23,6 +23,8 @@ use crate::simulation::{self, Mutation};
 
 /// How long a majority may take to agree to a membership change.
 const CHANGE_MS: u64 = 10_000;
+/// How long a node may take to acknowledge the newest entry. A slower one gets no vote and no leadership for now.
+const NEWEST_ENTRY_MS: u64 = 1_000;
 /// How long metrics may be behind.
 const METRICS_MS: u64 = 1_000;
 
@@ -170,6 +172,10 @@ impl RaftHandle {
                 "it has not acknowledged the newest log entry within {within_ms} ms"
             ))),
         }
+    }
+
+    pub(crate) async fn has_newest_log(&self, node: NodeId) -> bool {
+        self.wait_for_log_on(node, NEWEST_ENTRY_MS).await.is_ok()
     }
 
     /// Makes these the voters, with at most one joint-consensus change. Removed voters remain as learners. This

@@ -362,14 +362,6 @@ impl Replica {
         closed.await.unwrap_or(false)
     }
 
-    /// A leader that stops transfers leadership to the voter with the most up-to-date log, so that no node has to
-    /// detect its absence first.
-    async fn hand_over(&self, raft: &RaftHandle) {
-        if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading()) {
-            self.hand_over_to(raft, next).await;
-        }
-    }
-
     /// Asks this voter to take over, and waits a moment until another node leads.
     pub(crate) async fn hand_over_to(&self, raft: &RaftHandle, next: NodeId) {
         if let Err(error) = raft.hand_over_to(next).await {
@@ -394,7 +386,11 @@ impl Replica {
     /// Stops everything but the store and the log, which another replica may take over.
     pub(crate) async fn pause(&self) {
         if let Some(raft) = self.raft() {
-            self.hand_over(raft).await;
+            // A leader hands over to the voter with the most up-to-date log, so that no node has to detect its absence.
+            if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading())
+            {
+                self.hand_over_to(raft, next).await;
+            }
             raft.stop().await;
             self.wait_for_last_apply().await;
         }
