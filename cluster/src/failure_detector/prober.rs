@@ -30,8 +30,6 @@ type Probed = (NodeId, bool, Option<Matrix>);
 
 struct Prober {
     detector: Detector,
-    /// The watched members, with their distances.
-    subjects: BTreeMap<NodeId, Duration>,
     in_flight: FuturesUnordered<BoxFuture<'static, Probed>>,
     waiting: BTreeMap<NodeId, usize>,
     periodic_at: Instant,
@@ -96,7 +94,6 @@ impl Prober {
     fn new(replica: &Replica) -> Self {
         Self {
             detector: Detector::new(replica.config.failure_detector.clone()),
-            subjects: BTreeMap::new(),
             in_flight: FuturesUnordered::new(),
             waiting: BTreeMap::new(),
             periodic_at: runtime::now(),
@@ -128,9 +125,9 @@ impl Prober {
             return;
         }
         self.news_at = None;
-        self.choose_subjects(replica);
+        let subjects = self.choose_subjects(replica);
         let Ok(call) = Call::Probe(replica.matrix.borrow().clone()).encode() else { return };
-        for (&node, &distance) in &self.subjects {
+        for (node, distance) in subjects {
             let waiting = self.waiting.entry(node).or_default();
             if *waiting < PROBES_PER_SUBJECT_MAX {
                 *waiting += 1;
@@ -141,7 +138,8 @@ impl Prober {
         }
     }
 
-    fn choose_subjects(&mut self, replica: &Replica) {
+    /// The members to watch from now on, with their distances.
+    fn choose_subjects(&mut self, replica: &Replica) -> BTreeMap<NodeId, Duration> {
         let system = Arc::clone(replica.store.view().system());
         if !Arc::ptr_eq(&system, &self.system) {
             replica
@@ -153,9 +151,10 @@ impl Prober {
         let subjects = matrix::subjects(replica.node(), started, |node| links.get(&node) == Some(&false));
         let zone = |node| system.members.get(&node).and_then(Member::zone);
         let distance = |node| replica.config.failure_detector.distance(zone(replica.node()), zone(node));
-        self.subjects = subjects.into_iter().map(|node| (node, distance(node))).collect();
-        self.detector.watch(runtime::now(), &self.subjects);
+        let subjects = subjects.into_iter().map(|node| (node, distance(node))).collect();
+        self.detector.watch(runtime::now(), &subjects);
         self.system = system;
+        subjects
     }
 }
 

@@ -108,7 +108,7 @@ async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_la
 async fn ask(replica: &Replica) -> Heard {
     let mut heard = Heard { electorates: vec![replica.electorate()], ..Heard::default() };
     let mut to_ask =
-        replica.crash_state.remembered().map(|remembered| remembered.voters.clone()).unwrap_or_default();
+        replica.crash_state.remembered.get().map(|remembered| remembered.voters.clone()).unwrap_or_default();
     let mut asked = BTreeSet::from([replica.node()]);
     loop {
         to_ask.retain(|id, _| asked.insert(*id));

@@ -14,29 +14,12 @@ pub(crate) struct CrashState {
     /// This incarnation began after a crash of the machine; see `crash_rejoin`.
     crashed: AtomicBool,
     /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.
-    remembered: OnceLock<StoredVoters>,
-    /// Members whose ids are lost: their nodes run again without them.
-    gone: Mutex<BTreeSet<NodeId>>,
+    pub(crate) remembered: OnceLock<StoredVoters>,
+    /// Members whose ids are lost: other nodes run at their addresses, so they will not return under these ids.
+    pub(crate) gone: Mutex<BTreeSet<NodeId>>,
 }
 
 impl CrashState {
-    pub(crate) fn remember(&self, remembered: StoredVoters) {
-        let _ = self.remembered.set(remembered);
-    }
-
-    pub(crate) fn remembered(&self) -> Option<&StoredVoters> {
-        self.remembered.get()
-    }
-
-    /// Another node runs at this member's address: the member will not return under its id.
-    pub(crate) fn note_gone(&self, member: NodeId) {
-        self.gone.lock().insert(member);
-    }
-
-    pub(crate) fn gone(&self) -> BTreeSet<NodeId> {
-        self.gone.lock().clone()
-    }
-
     pub(crate) fn note_crash(&self) {
         self.crashed.store(true, Ordering::Release);
     }

@@ -82,7 +82,7 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     // The log may name more members than the checkpoint. This node's former address counts too: a copy of its data
     // may have been started there.
     places.extend(
-        replica.crash_state.remembered().into_iter().flat_map(|known| known.voters.values().cloned()),
+        replica.crash_state.remembered.get().into_iter().flat_map(|known| known.voters.values().cloned()),
     );
     places.extend(replica.store.view().system().members.get(&replica.node()).map(|own| own.address.clone()));
     places.remove(&replica.advertise);

@@ -11,8 +11,7 @@ use super::RecoverError;
 pub struct DamagedNode {
     dir: DataDir,
     name: NodeName,
-    cluster: Option<String>,
-    advertise: Option<String>,
+    identity: Option<Identity>,
 }
 
 impl DamagedNode {
@@ -22,17 +21,13 @@ impl DamagedNode {
     /// [`RecoverError`] if the node runs, or its name is not known.
     pub fn open(data_dir: &Path, name: Option<NodeName>) -> Result<Self, RecoverError> {
         let dir = DataDir::open(data_dir)?;
-        let identity = match Identity::load(data_dir) {
-            Ok(identity) => identity,
-            Err(error) => {
-                tracing::warn!(%error, "the identity file cannot be read");
-                None
-            }
-        };
+        let identity = Identity::load(data_dir).unwrap_or_else(|error| {
+            tracing::warn!(%error, "the identity file cannot be read");
+            None
+        });
         let known = identity.as_ref().map(|identity| identity.node.clone());
         let name = name.or(known).ok_or_else(|| RecoverError::NoName { path: data_dir.to_owned() })?;
-        let advertise = identity.as_ref().and_then(|identity| identity.advertise.clone());
-        Ok(Self { dir, name, cluster: identity.map(|identity| identity.cluster), advertise })
+        Ok(Self { dir, name, identity })
     }
 
     /// The node's name, under which it rejoins.
@@ -44,13 +39,13 @@ impl DamagedNode {
     /// The name of its cluster, if the identity file says so.
     #[must_use]
     pub fn cluster(&self) -> Option<&str> {
-        self.cluster.as_deref()
+        self.identity.as_ref().map(|identity| identity.cluster.as_str())
     }
 
     /// Where its peers reached it, if the identity file says so.
     #[must_use]
     pub fn advertise(&self) -> Option<&str> {
-        self.advertise.as_deref()
+        self.identity.as_ref()?.advertise.as_deref()
     }
 
     /// Moves log, checkpoint and identity away, but not the tables with local content, which no other node has,

@@ -169,15 +169,17 @@ impl Replica {
         let (store, log) = (Arc::clone(&self.store), self.log.clone());
         let replayed = runtime::blocking(move || crate::raft::replay(&store, &log)).await;
         let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
-        self.crash_state.remember(replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?);
+        let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+        let _ = self.crash_state.remembered.set(remembered);
         Ok(())
     }
 
     /// The voters, as far as this node knows them.
     pub(crate) fn electorate(&self) -> Electorate {
-        let newest = || self.crash_state.remembered().map(|known| known.newest.clone()).unwrap_or_default();
+        let newest =
+            || self.crash_state.remembered.get().map(|known| known.newest.clone()).unwrap_or_default();
         let sets = self.raft().map_or_else(newest, RaftHandle::voter_sets);
-        Electorate { last: self.last_position(), sets, gone: self.crash_state.gone() }
+        Electorate { last: self.last_position(), sets, gone: self.crash_state.gone.lock().clone() }
     }
 
     /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
