@@ -5,7 +5,7 @@
 
 use std::io;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tabularaft_store::log::{Durability, LogEntry};
@@ -25,10 +25,8 @@ pub(crate) fn to_log(entry: Entry) -> io::Result<(LogEntry, Durability)> {
         }
         EntryPayload::Blank => (Bytes::from_static(&[TAG_BLANK]), Durability::Synced),
         EntryPayload::Membership(membership) => {
-            let mut bytes = BytesMut::new();
-            bytes.put_u8(TAG_MEMBERSHIP);
-            bytes.put_slice(&encode(&membership)?);
-            (bytes.freeze(), Durability::Synced)
+            let bytes = postcard::to_extend(&membership, vec![TAG_MEMBERSHIP]).map_err(io::Error::other)?;
+            (Bytes::from(bytes), Durability::Synced)
         }
     };
     Ok((LogEntry { position, payload }, durability))

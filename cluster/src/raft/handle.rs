@@ -16,7 +16,7 @@ use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
 use super::restored_log::RestoredLogCheck;
 use super::state_machine::StateMachine;
-use super::types::{Applied, Metrics, Payload, Peer, TypeConfig, position};
+use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, position};
 use crate::error::ReadError;
 use crate::runtime;
 use crate::simulation::{self, Mutation};
@@ -54,6 +54,7 @@ impl RaftError {
 #[derive(Clone)]
 pub(crate) struct RaftHandle {
     pub(super) raft: Raft<TypeConfig, StateMachine>,
+    pub(super) metrics: MetricsReceiver,
     pub(super) heard: HeardLeaders,
     pub(super) divergence: Arc<DivergenceCheck>,
     pub(super) restored_log: Arc<RestoredLogCheck>,
@@ -155,7 +156,7 @@ impl RaftHandle {
         // The metrics may lag behind the reply that confirmed the new node.
         let is_in = move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
         let _ = self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added").await;
-        let newest = self.raft.metrics().borrow_watched().last_log_index;
+        let newest = self.metrics.borrow_watched().last_log_index;
         let acknowledged = move |metrics: &Metrics| {
             let replicated = metrics.replication.as_ref();
             replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
@@ -210,15 +211,13 @@ impl RaftHandle {
 
     /// The address in the Raft membership, for a node that is no longer a member of the cluster.
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         metrics.membership_config.membership().get_node(&node).map(|peer| peer.address.clone())
     }
 
     /// The node among these, except this leader, with the most up-to-date log.
     pub(crate) fn most_up_to_date(&self, nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let replicated = metrics.replication.as_ref()?;
         let others = nodes.iter().copied().filter(|id| *id != metrics.id);
         others.max_by_key(|id| replicated.get(id).and_then(|at| at.map(|at| at.index)))
@@ -226,7 +225,7 @@ impl RaftHandle {
 
     /// The last log position that the node has acknowledged to this leader.
     pub(crate) fn acknowledged_by(&self, node: NodeId) -> Option<Position> {
-        super::hearing::acknowledged_by(&self.raft.metrics().borrow_watched(), node)
+        super::hearing::acknowledged_by(&self.metrics.borrow_watched(), node)
     }
 
     /// Compares the log with what this node has acknowledged to the leader, before it takes the leader's message.
@@ -252,7 +251,7 @@ impl RaftHandle {
     /// deposed, so a dead leader is treated as if it had transferred leadership to this node. Reads never depend
     /// on the lease: they ask a majority.
     pub(crate) async fn elect_in_place_of_dead_leader(&self) -> Result<(), RaftError> {
-        let vote = self.raft.metrics().borrow_watched().vote;
+        let vote = self.metrics.borrow_watched().vote;
         let request = TransferLeaderRequest::new(vote, self.node(), None);
         self.raft.handle_transfer_leader(request).await.map_err(failed)?.map_err(failed)
     }
@@ -281,8 +280,7 @@ impl RaftHandle {
     }
 
     pub(crate) fn membership(&self) -> MembershipView {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
         MembershipView {
             voters: membership.voter_ids().collect(),
@@ -293,20 +291,19 @@ impl RaftHandle {
 
     /// Whether the log is replicated to no other node.
     pub(crate) fn is_alone(&self) -> bool {
-        self.raft.metrics().borrow_watched().membership_config.membership().nodes().count() == 1
+        self.metrics.borrow_watched().membership_config.membership().nodes().count() == 1
     }
 
     /// The voters of the newest membership, with the addresses they were admitted with: two sets in a joint
     /// configuration.
     pub(crate) fn voter_sets(&self) -> Vec<BTreeMap<NodeId, String>> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         super::offline_apply::voter_sets(metrics.membership_config.membership())
     }
 
     /// Whether a majority has answered this leader within `ms`; a leader without a majority commits nothing.
     pub(crate) fn has_majority(&self, ms: u64) -> bool {
-        super::hearing::majority_answered(&self.raft.metrics().borrow_watched(), crate::runtime::ms(ms))
+        super::hearing::majority_answered(&self.metrics.borrow_watched(), runtime::ms(ms))
     }
 
     /// This node's contact with a leader or, if it leads, with a majority, within `within_ms`.
@@ -325,15 +322,8 @@ impl RaftHandle {
     /// which another node reports: the last leader may have been heard just before all voters lost power.
     pub(crate) fn matches_quorum(&self, known_term: u64, within_ms: u64) -> bool {
         let has_own_id = |set: &BTreeSet<NodeId>| set.contains(&self.node());
-        let votes = self
-            .raft
-            .metrics()
-            .borrow_watched()
-            .membership_config
-            .membership()
-            .get_joint_config()
-            .iter()
-            .any(has_own_id);
+        let membership = Arc::clone(&self.metrics.borrow_watched().membership_config);
+        let votes = membership.membership().get_joint_config().iter().any(has_own_id);
         if votes || simulation::has(Mutation::DivergenceUnchecked) {
             return true;
         }
@@ -343,27 +333,25 @@ impl RaftHandle {
 
     /// When this leader last heard from each other node; `None`: not since it became the leader.
     pub(crate) fn last_contacts(&self) -> BTreeMap<NodeId, Option<std::time::Instant>> {
-        let now = crate::runtime::now();
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let now = runtime::now();
+        let metrics = self.metrics.borrow_watched();
         let others = metrics.heartbeat.iter().flatten().filter(|(node, _)| **node != metrics.id);
         others.map(|(node, at)| (*node, at.as_ref().and_then(|at| now.checked_sub(at.elapsed())))).collect()
     }
 
     /// Whether this node is the leader of its term, even if it is not ready to decide writes yet.
     pub(crate) fn leads(&self) -> bool {
-        self.raft.metrics().borrow_watched().state.is_leader()
+        self.metrics.borrow_watched().state.is_leader()
     }
 
     /// The newest term in which this node has voted, and for whom.
     pub(crate) fn voted(&self) -> (u64, NodeId) {
-        let vote = self.raft.metrics().borrow_watched().vote;
+        let vote = self.metrics.borrow_watched().vote;
         (vote.leader_id.term, vote.leader_id.voted_for)
     }
 
     pub(crate) fn status(&self) -> RaftStatus {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         RaftStatus {
             term: metrics.current_term,
             committed: metrics.local_committed.map_or(0, |id| id.index),

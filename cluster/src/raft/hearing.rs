@@ -13,12 +13,10 @@ use openraft::async_runtime::watch::WatchReceiver;
 use serde::{Deserialize, Serialize};
 use tabularaft_store::Position;
 
-use super::types::{Metrics, TypeConfig, Vote, position};
+use super::types::{Metrics, MetricsReceiver, Vote, position};
 use crate::mutex::Mutex;
 use crate::node::config::NodeConfig;
 use crate::runtime;
-
-type MetricsReceiver = openraft::type_config::alias::WatchReceiverOf<TypeConfig, Metrics>;
 
 /// What a leader sends with each append and each heartbeat. Wire format.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -66,11 +64,10 @@ impl MajorityWatch {
 
     /// Whether entries are committed, if there are any to commit.
     pub(super) fn commits(&self) -> bool {
-        let Some((last, committed)) = self.metrics.get().map(|metrics| {
+        let Some(metrics) = self.metrics.get() else { return false };
+        let (last, committed) = {
             let metrics = metrics.borrow_watched();
             (metrics.last_log_index.unwrap_or(0), metrics.cluster_committed.map_or(0, |id| id.index))
-        }) else {
-            return false;
         };
         let mut commits = self.commits.lock();
         commits.waited(last, committed, runtime::now()) < self.commits_within
@@ -131,17 +128,6 @@ struct Heard {
     with_majority: Option<HeardLeader>,
 }
 
-impl HeardLeaders {
-    pub(super) fn note(&self, vote: &Vote, at: Instant, majority_answers: bool) {
-        let leader = HeardLeader { node: vote.leader_id.voted_for, term: vote.leader_id.term, at };
-        let mut heard = self.0.lock();
-        heard.last = Some(leader);
-        if majority_answers {
-            heard.with_majority = Some(leader);
-        }
-    }
-}
-
 /// This node's contact with a leader within a given time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hearing {
@@ -169,6 +155,15 @@ impl Hearing {
 }
 
 impl HeardLeaders {
+    pub(super) fn note(&self, vote: &Vote, at: Instant, majority_answers: bool) {
+        let leader = HeardLeader { node: vote.leader_id.voted_for, term: vote.leader_id.term, at };
+        let mut heard = self.0.lock();
+        heard.last = Some(leader);
+        if majority_answers {
+            heard.with_majority = Some(leader);
+        }
+    }
+
     /// The contact that a node which does not lead has had within `within_ms`.
     pub(super) fn hearing(&self, within_ms: u64) -> Hearing {
         let heard = self.0.lock();

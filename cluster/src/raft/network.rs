@@ -15,7 +15,6 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::codec;
@@ -108,15 +107,13 @@ impl Link {
             biased;
             connected = self.network.peers.connect(&address, lane, Some(self.target)) => connected,
             () = self.moved_from(&address) => {
-                return Err(RPCError::Unreachable(Unreachable::from_string("the peer has moved")));
+                return Err(unreachable_because("the peer has moved"));
             }
         };
         let connection = connected.map_err(|error| unreachable(&error))?;
         if !self.network.peers.is_current(connection.peer()) {
             // Neither its vote nor its acknowledgement counts.
-            return Err(RPCError::Unreachable(Unreachable::from_string(
-                "the peer's data was restored, or copied",
-            )));
+            return Err(unreachable_because("the peer's data was restored, or copied"));
         }
         Ok(connection)
     }
@@ -125,17 +122,11 @@ impl Link {
         let bytes = encode(message)?;
         let exchange = async {
             let connection = self.connection(Lane::Heartbeats).await?;
-            connection
-                .start(bytes, Order::Any)
-                .await
-                .map_err(|error| unreachable(&error))?
-                .await
-                .map_err(|error| unreachable(&error))
+            let sent = connection.start(bytes, Order::Any).await.map_err(|error| unreachable(&error))?;
+            sent.await.map_err(|error| unreachable(&error))
         };
-        match tokio::time::timeout(option.hard_ttl(), exchange).await {
-            Ok(answer) => decode(&answer?),
-            Err(_) => Err(RPCError::Unreachable(Unreachable::from_string("no answer in time"))),
-        }
+        let answer = crate::runtime::within(option.hard_ttl(), exchange).await;
+        decode(&answer.ok_or_else(|| unreachable_because("no answer in time"))??)
     }
 }
 
@@ -276,7 +267,7 @@ fn encode(message: &RaftMessage) -> Rpc<Bytes> {
         .map_err(|error| RPCError::Network(NetworkError::new(&error)))
 }
 
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Rpc<T> {
+fn decode(bytes: &[u8]) -> Rpc<RaftAnswer> {
     codec::decode(bytes).map_err(|error| RPCError::Network(NetworkError::new(&error)))
 }
 
@@ -284,6 +275,10 @@ fn unreachable(error: &(impl std::error::Error + 'static)) -> RPCError<TypeConfi
     RPCError::Unreachable(Unreachable::new(error))
 }
 
+fn unreachable_because(why: &str) -> RPCError<TypeConfig> {
+    RPCError::Unreachable(Unreachable::from_string(why))
+}
+
 fn unexpected() -> RPCError<TypeConfig> {
-    RPCError::Unreachable(Unreachable::from_string("the peer's Raft is not running"))
+    unreachable_because("the peer's Raft is not running")
 }

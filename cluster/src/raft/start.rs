@@ -58,10 +58,12 @@ pub(crate) async fn start(
         StateMachine::new(parts.store, parts.log, parts.applied),
     );
     let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
-    majority.begin(raft.metrics());
+    let metrics = raft.metrics();
+    majority.begin(metrics.clone());
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
     let (divergence, restored_log) = (Arc::new(divergence), Arc::new(restored_log));
-    Ok((RaftHandle { raft, heard: HeardLeaders::default(), divergence, restored_log, majority }, watch))
+    let heard = HeardLeaders::default();
+    Ok((RaftHandle { raft, metrics, heard, divergence, restored_log, majority }, watch))
 }
 
 fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openraft::ConfigError> {

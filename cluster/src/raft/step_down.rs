@@ -101,8 +101,7 @@ impl RaftHandle {
     /// How long ago a majority last answered this leader of the term, at most since it `began`; `None` if it does
     /// not lead other nodes in it.
     fn majority_heard_ago(&self, term: u64, began: Instant) -> Option<Duration> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         if !metrics.state.is_leader() || metrics.vote.leader_id.term != term {
             return None;
         }
