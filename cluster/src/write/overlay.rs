@@ -1,7 +1,6 @@
 //! The changes of entries in flight: the sequencer decides on the newest view with these on top.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Bound;
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
@@ -26,7 +25,7 @@ pub(crate) struct PendingRow {
 /// Changes decided but not yet applied, in the order of their entries.
 #[derive(Debug, Default)]
 pub(crate) struct Overlay {
-    rows: BTreeMap<RecordKey, Pending>,
+    pub(super) rows: BTreeMap<RecordKey, Pending>,
     /// Invariant: holds exactly the keys of `rows`, once per entry that changed them.
     entries: VecDeque<(u64, Vec<RecordKey>)>,
     /// The values of unique indexes that these changes claim.
@@ -41,18 +40,6 @@ impl Overlay {
             return None;
         }
         self.rows.get(&(table, key.clone()))
-    }
-
-    /// The changed records of `table` whose keys start with `prefix`, in key order.
-    pub(crate) fn prefix<'a>(
-        &'a self,
-        table: TableId,
-        prefix: &'a Bytes,
-    ) -> impl Iterator<Item = (&'a Bytes, &'a Pending)> {
-        self.rows
-            .range((Bound::Included((table, prefix.clone())), Bound::Unbounded))
-            .take_while(move |((t, key), _)| *t == table && key.starts_with(prefix))
-            .map(|((_, key), pending)| (key, pending))
     }
 
     pub(crate) fn set(&mut self, entry: u64, table: TableId, key: Bytes, row: Option<PendingRow>) {
@@ -91,6 +78,17 @@ impl Overlay {
     }
 }
 
+/// The changes of `table` whose keys start with `prefix`, in key order.
+pub(super) fn with_prefix<'a, T>(
+    rows: &'a BTreeMap<RecordKey, T>,
+    table: TableId,
+    prefix: &'a Bytes,
+) -> impl Iterator<Item = (&'a Bytes, &'a T)> {
+    rows.range((table, prefix.clone())..)
+        .take_while(move |((of, key), _)| *of == table && key.starts_with(prefix))
+        .map(|((_, key), row)| (key, row))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -117,8 +115,9 @@ mod tests {
         overlay.set(1, TableId(1), Bytes::from_static(b"ab"), row(1));
         overlay.set(1, TableId(1), Bytes::from_static(b"b"), row(2));
         overlay.set(1, TableId(2), Bytes::from_static(b"ac"), row(3));
-        let found: Vec<_> =
-            overlay.prefix(TableId(1), &Bytes::from_static(b"a")).map(|(key, _)| key.clone()).collect();
+        let found: Vec<_> = with_prefix(&overlay.rows, TableId(1), &Bytes::from_static(b"a"))
+            .map(|(key, _)| key.clone())
+            .collect();
         assert_eq!(found, vec![Bytes::from_static(b"ab")]);
     }
 }

@@ -1,7 +1,6 @@
 //! The effects of one request so far. They are adopted as a whole: a rejection half-way leaves nothing behind.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
@@ -9,7 +8,7 @@ use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
 
 use super::decided_state::DecidedState;
 use super::lock_table::RecordKey;
-use super::overlay::PendingRow;
+use super::overlay::{PendingRow, with_prefix};
 use super::quota::{Count, Growth, check_growth, check_writable, is_limited};
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Rewritten;
@@ -101,16 +100,9 @@ impl<'a> PendingEffects<'a> {
         self.rows.get(&(table, key.clone()))
     }
 
-    /// The changed records of `table` whose keys start with `prefix`, in key order.
-    pub(super) fn changed_with_prefix(
-        &self,
-        table: TableId,
-        prefix: &Bytes,
-    ) -> impl Iterator<Item = (&Bytes, &Option<PendingRow>)> {
-        self.rows
-            .range((Bound::Included((table, prefix.clone())), Bound::Unbounded))
-            .take_while(move |((t, key), _)| *t == table && key.starts_with(prefix))
-            .map(|((_, key), row)| (key, row))
+    /// Whether this request or an entry in flight changes the record.
+    pub(super) fn is_changed_since_view(&self, table: TableId, key: &Bytes) -> bool {
+        self.changed(table, key).is_some() || self.state.overlay.get(table, key).is_some()
     }
 
     /// The storage keys and versions of all records whose keys start with `key`, as those of a bag do.
@@ -124,8 +116,9 @@ impl<'a> PendingEffects<'a> {
             let stored = found.map_err(|error| not_applicable(copy, error))?;
             keys.insert(Bytes::copy_from_slice(stored.key()), stored.version());
         }
-        let in_flight = self.state.overlay.prefix(copy.id(), key).map(|(key, pending)| (key, &pending.row));
-        for (key, row) in in_flight.chain(self.changed_with_prefix(copy.id(), key)) {
+        let in_flight =
+            with_prefix(&self.state.overlay.rows, copy.id(), key).map(|(key, pending)| (key, &pending.row));
+        for (key, row) in in_flight.chain(with_prefix(&self.rows, copy.id(), key)) {
             match row {
                 Some(row) => keys.insert(key.clone(), row.version),
                 None => keys.remove(key),
@@ -254,9 +247,7 @@ impl<'a> PendingEffects<'a> {
 
     /// How many bytes the record takes as it is stored, which may be in the shape of a former version.
     fn stored_bytes(&self, copy: &TableView, key: &Bytes) -> Result<Option<usize>, Rejection> {
-        let is_changed =
-            self.changed(copy.id(), key).is_some() || self.state.overlay.get(copy.id(), key).is_some();
-        if copy.upgrade().is_none() || is_changed {
+        if copy.upgrade().is_none() || self.is_changed_since_view(copy.id(), key) {
             return Ok(self.row(copy, key)?.map(|row| row.value.len()));
         }
         let row = copy.get(key).map_err(|error| not_applicable(copy, error))?;

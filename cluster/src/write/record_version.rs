@@ -104,9 +104,7 @@ pub(super) fn rewrite(
     }
     let mut count = 0;
     for record in records {
-        if pending.changed(table, &record.key).is_some()
-            || pending.state.overlay.get(table, &record.key).is_some()
-        {
+        if pending.is_changed_since_view(table, &record.key) {
             continue;
         }
         let row = copy.get(&record.key).map_err(|error| not_applicable(copy, error))?;
