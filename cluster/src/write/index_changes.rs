@@ -71,7 +71,13 @@ pub(super) fn changed_entries(
     Ok(entries)
 }
 
-fn gather(copy: &TableView, index: &IndexView, row: Option<&PendingRow>, values: &mut IndexValues) {
+/// Replaces `values` by those that the record has in the index.
+pub(super) fn gather(
+    copy: &TableView,
+    index: &IndexView,
+    row: Option<&PendingRow>,
+    values: &mut IndexValues,
+) {
     match row {
         Some(row) => copy.index_values(index, &row.value, values),
         None => values.clear(),

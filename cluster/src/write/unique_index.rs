@@ -10,7 +10,8 @@ use tabularaft_schema::{
 };
 use tabularaft_store::{Duplicates, IndexBounds, IndexState, IndexView, TableView, View, key_of_storage_key};
 
-use super::overlay::PendingRow;
+use super::index_changes::gather;
+use super::overlay::Pending;
 use super::pending_effects::PendingEffects;
 use super::rejection::{DuplicateValue, Rejection, name, not_applicable};
 use super::size::abridged;
@@ -25,7 +26,7 @@ pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<Unique
     let mut values = IndexValues::default();
     for ((table, key), row) in &pending.rows {
         let (Some(row), Some(copy)) = (row, pending.state.view.table(*table)) else { continue };
-        for (position, index) in enforced(copy) {
+        for (position, index) in copy.indexes().iter().enumerate().filter(|(_, index)| index.is_enforced()) {
             require_complete(copy, index)?;
             copy.index_values(index, &row.value, &mut values);
             for value in values.iter().filter(|value| !index.is_missing(value)) {
@@ -51,23 +52,19 @@ fn holder_of(
 ) -> Option<Bytes> {
     let (value, overlay) = (&claimed.2, pending.state.overlay);
     let mut values = IndexValues::default();
-    let others = |key: &Bytes| key != own && pending.changed(copy.id(), key).is_none();
+    let mut has_value = |now: &Pending| {
+        gather(copy, index, now.row.as_ref(), &mut values);
+        values.contains(value)
+    };
+    let is_other = |key: &Bytes| key != own && pending.changed(copy.id(), key).is_none();
     for entry in index.entries(&IndexBounds::value(value), false) {
         let key = Bytes::copy_from_slice(entry.storage_key());
-        if !others(&key) {
-            continue;
-        }
-        let in_flight = overlay.get(copy.id(), &key);
-        if in_flight.is_none_or(|now| has(copy, index, now.row.as_ref(), value, &mut values)) {
+        if is_other(&key) && overlay.get(copy.id(), &key).is_none_or(&mut has_value) {
             return Some(key);
         }
     }
-    let mut claimants = overlay.claims.of(claimed).filter(|key| others(key));
-    let holder = claimants.find(|key| {
-        let row = overlay.get(copy.id(), key).and_then(|now| now.row.as_ref());
-        has(copy, index, row, value, &mut values)
-    });
-    holder.cloned()
+    let mut claimants = overlay.claims.of(claimed).filter(|key| is_other(key));
+    claimants.find(|key| overlay.get(copy.id(), key).is_some_and(&mut has_value)).cloned()
 }
 
 /// Rejects a change of the schema that asks for an impossible index.
@@ -120,22 +117,6 @@ pub(crate) fn refuse_duplicates(
         values: found.count,
         first: found.first.iter().map(listed).collect(),
     })
-}
-
-fn enforced(copy: &TableView) -> impl Iterator<Item = (usize, &IndexView)> {
-    copy.indexes().iter().enumerate().filter(|(_, index)| index.is_enforced())
-}
-
-fn has(
-    copy: &TableView,
-    index: &IndexView,
-    row: Option<&PendingRow>,
-    value: &[u8],
-    values: &mut IndexValues,
-) -> bool {
-    let Some(row) = row else { return false };
-    copy.index_values(index, &row.value, values);
-    values.contains(value)
 }
 
 fn require_complete(copy: &TableView, index: &IndexView) -> Result<(), Rejection> {
