@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot};
 
-use super::lock_service::{LockAnswer, LockRequest};
+use super::lock_service::LockAnswer;
 use super::lock_table::{LockId, RecordKey};
 use super::sequencer::Work;
 use crate::rpc::leader::LeaderClient;
@@ -25,7 +25,7 @@ pub(crate) struct LockClient {
 /// Asks this node's own sequencer.
 pub(crate) async fn lock_local(sequencer: &mpsc::Sender<Work>, keys: Vec<RecordKey>) -> LockAnswer {
     let (reply, answer) = oneshot::channel();
-    if sequencer.send(Work::Lock(LockRequest { keys, reply })).await.is_err() {
+    if sequencer.send(Work::Lock { keys, reply }).await.is_err() {
         return LockAnswer::Unavailable;
     }
     answer.await.unwrap_or(LockAnswer::Unavailable)

@@ -31,12 +31,6 @@ pub(crate) enum LockAnswer {
     Refused(Rejection),
 }
 
-/// A request for locks.
-pub(crate) struct LockRequest {
-    pub(crate) keys: Vec<RecordKey>,
-    pub(crate) reply: oneshot::Sender<LockAnswer>,
-}
-
 /// The records to lock. Fails if they are too large for one request to change: one answer holds all of them.
 fn records_at(keys: &[RecordKey], state: DecidedState<'_>) -> Result<Vec<Option<Bytes>>, Rejection> {
     let (mut records, mut bytes) = (Vec::with_capacity(keys.len()), 0);
@@ -64,13 +58,18 @@ impl LockService {
         Self { term, table: LockTable::default(), asking: HashMap::new() }
     }
 
-    pub(super) fn ask(&mut self, request: LockRequest, state: DecidedState<'_>) {
+    pub(super) fn ask(
+        &mut self,
+        keys: Vec<RecordKey>,
+        reply: oneshot::Sender<LockAnswer>,
+        state: DecidedState<'_>,
+    ) {
         if self.table.waiting() >= WAITING_MAX {
-            let _ = request.reply.send(LockAnswer::Unavailable);
+            let _ = reply.send(LockAnswer::Unavailable);
             return;
         }
-        let lock = self.table.ask(request.keys);
-        self.asking.insert(lock, request.reply);
+        let lock = self.table.ask(keys);
+        self.asking.insert(lock, reply);
         self.grant(state);
     }
 
@@ -106,15 +105,13 @@ impl LockService {
 
     fn answer(&mut self, number: u64, keys: &[RecordKey], state: DecidedState<'_>) {
         let Some(reply) = self.asking.remove(&number) else { return self.table.release(number) };
-        let (answer, is_granted) = match records_at(keys, state) {
-            Ok(records) => {
-                let lock = LockId { term: self.term, number };
-                (LockAnswer::Granted { lock, records }, true)
-            }
-            Err(rejection) => (LockAnswer::Refused(rejection), false),
+        let answer = match records_at(keys, state) {
+            Ok(records) => LockAnswer::Granted { lock: LockId { term: self.term, number }, records },
+            Err(rejection) => LockAnswer::Refused(rejection),
         };
+        let is_refused = matches!(answer, LockAnswer::Refused(_));
         // If the caller has gone or the request was refused, the lock is free again.
-        if reply.send(answer).is_err() || !is_granted {
+        if reply.send(answer).is_err() || is_refused {
             self.table.release(number);
         }
     }

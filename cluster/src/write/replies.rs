@@ -9,14 +9,7 @@ use super::request::Committed;
 use crate::rpc::message::RequestOutcome;
 
 /// The log index of an entry, once it is applied.
-#[derive(Debug, Clone, Default)]
-pub(super) struct EntryIndex(Arc<OnceLock<LogIndex>>);
-
-impl EntryIndex {
-    pub(super) fn set(&self, index: LogIndex) {
-        let _ = self.0.set(index);
-    }
-}
+pub(super) type EntryIndex = Arc<OnceLock<LogIndex>>;
 
 /// The reply to one batch, whose requests may be in several entries. It is kept with the last of them. If it is
 /// dropped, the batch is sent again.
@@ -36,7 +29,7 @@ impl PendingReply {
         let outcome = |pending| match pending {
             PendingOutcome::Final(outcome) => Some(outcome),
             PendingOutcome::InEntry(entry, results) => {
-                let index = *entry.0.get()?;
+                let index = *entry.get()?;
                 Some(RequestOutcome::Committed(Committed { index, results }))
             }
         };

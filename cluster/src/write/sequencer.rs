@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 
 use super::decide::Decider;
 use super::in_flight::{InFlight, Next};
-use super::lock_service::{LockRequest, LockService};
-use super::lock_table::LockId;
+use super::lock_service::{LockAnswer, LockService};
+use super::lock_table::{LockId, RecordKey};
 use super::pending_effects::Rules;
 use super::replies::{EntryIndex, PendingOutcome, PendingReply};
 use super::request::{Committed, Request};
@@ -30,7 +30,7 @@ pub(crate) enum Work {
     /// Decide a batch of requests.
     Batch { batch: WriteBatch, reply: oneshot::Sender<Vec<RequestOutcome>> },
     /// Lock these records.
-    Lock(LockRequest),
+    Lock { keys: Vec<RecordKey>, reply: oneshot::Sender<LockAnswer> },
     /// Release a lock.
     Unlock(LockId),
 }
@@ -186,7 +186,7 @@ impl Sequencer {
         while let Some(work) = next {
             match work {
                 Work::Batch { batch, reply } => self.take(state, &mut open, batch, reply).await?,
-                Work::Lock(request) => state.locks.ask(request, state.decider.state(&open.view)),
+                Work::Lock { keys, reply } => state.locks.ask(keys, reply, state.decider.state(&open.view)),
                 Work::Unlock(lock) => state.locks.release(lock, state.decider.state(&open.view)),
             }
             let has_room = open.entry == entry && open.bytes < ENTRY_BYTES;
@@ -371,7 +371,7 @@ impl Sequencer {
 
     fn answer(entry: Proposed, outcome: ProposalOutcome) {
         let ProposalOutcome::Applied(index) = outcome else { return };
-        entry.index.set(index);
+        let _ = entry.index.set(index);
         entry.replies.into_iter().for_each(PendingReply::send);
         for follower in entry.followers {
             let _ = follower.send(());
