@@ -78,16 +78,15 @@ impl Update {
             let none = || Rejection::NoSuchRecord { table: def.name.to_string() };
             before.cloned().or_else(|| otherwise.clone()).ok_or_else(none)
         };
-        let changed = match self {
+        match self {
             Update::Combine { field, how, number, otherwise } => {
-                combined(def, &start(otherwise)?, *field, *how, *number).map_err(not_applicable)?
+                combined(def, &start(otherwise)?, *field, *how, *number).map_err(not_applicable)
             }
             Update::Append { field, item, otherwise } => {
-                appended(def, &start(otherwise)?, *field, item).map_err(not_applicable)?
+                appended(def, &start(otherwise)?, *field, item).map_err(not_applicable)
             }
-            Update::Call { function, argument } => return call(def, before, function, argument),
-        };
-        Ok((Some(changed.0), changed.1))
+            Update::Call { function, argument } => call(def, before, function, argument),
+        }
     }
 }
 
@@ -117,7 +116,7 @@ fn combined(
     field: u32,
     how: Combine,
     number: Delta,
-) -> Result<(Bytes, OpResult), String> {
+) -> Result<Changed, String> {
     let (mut values, name) = values_to_change(def, record, field)?;
     let value = values.get_mut(field as usize).ok_or("it has too few fields")?;
     let overflow = || format!("adding to field {name} would overflow");
@@ -154,10 +153,10 @@ fn combined(
         _ => return Err(format!("field {name} cannot be combined with {number:?}")),
     };
     let record = def.shape.encode(&values).map_err(|error| error.to_string())?;
-    Ok((record.into(), result))
+    Ok((Some(record.into()), result))
 }
 
-fn appended(def: &TableDef, record: &[u8], field: u32, item: &[u8]) -> Result<(Bytes, OpResult), String> {
+fn appended(def: &TableDef, record: &[u8], field: u32, item: &[u8]) -> Result<Changed, String> {
     let (mut values, name) = values_to_change(def, record, field)?;
     let field_type = def.shape.fields.get(field as usize).map(|field| &field.field_type);
     let (Some(FieldType::List(item_type)), Some(Value::List(list))) =
@@ -169,7 +168,7 @@ fn appended(def: &TableDef, record: &[u8], field: u32, item: &[u8]) -> Result<(B
     list.extend(item.map_err(|error| error.to_string())?);
     let length = list.len() as u64;
     let record = def.shape.encode(&values).map_err(|error| error.to_string())?;
-    Ok((record.into(), OpResult::Count(length)))
+    Ok((Some(record.into()), OpResult::Count(length)))
 }
 
 /// The record's values, and the name of the field, which must not be part of the key.
