@@ -41,11 +41,12 @@ pub(crate) async fn end_session(node: &NodeShared) {
     let Some(session) = node.coordination.session.lock().take() else { return };
     session.end();
     node.coordination.wake_all();
-    runtime::within(END_TIMEOUT, node.write_system(expiry(session.id))).await;
+    runtime::within(END_TIMEOUT, change(node, session.id, SessionChange::Expire)).await;
 }
 
-fn expiry(id: u64) -> SystemOp {
-    SystemOp::Session { id, version: None, change: SessionChange::Expire }
+/// Changes a session of this node, whatever its version. Returns whether that had an effect.
+async fn change(node: &NodeShared, id: u64, change: SessionChange) -> Result<bool, WriteError> {
+    node.write_system(SystemOp::Session { id, version: None, change }).await
 }
 
 async fn run(node: Arc<NodeShared>) {
@@ -67,7 +68,7 @@ async fn run(node: Arc<NodeShared>) {
             Err(error) => tracing::debug!(%error, "no lock session is open yet"),
         }
         // The leader would not end it while it hears from this incarnation.
-        while node.write_system(expiry(record.id)).await.is_err() {
+        while change(&node, record.id, SessionChange::Expire).await.is_err() {
             runtime::sleep(RETRY).await;
         }
         runtime::sleep(RETRY).await;
@@ -118,15 +119,7 @@ async fn confirm(node: &NodeShared, record: &SessionRecord) -> Option<Instant> {
         let is_newest =
             node.replica()?.catch_up().await.is_some() || simulation::has(Mutation::LeaseUnconfirmed);
         let is_confirmed = match logged(node, record)?.suspended {
-            true => {
-                node.write_system(SystemOp::Session {
-                    id: record.id,
-                    version: None,
-                    change: SessionChange::Resume,
-                })
-                .await
-                    == Ok(true)
-            }
+            true => change(node, record.id, SessionChange::Resume).await == Ok(true),
             false => is_newest,
         };
         if is_confirmed {
