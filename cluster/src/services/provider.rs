@@ -79,22 +79,17 @@ impl NodeShared {
             .into_iter()
             .filter(|row| row.record.node != self.name || self.coordination.services.has(&row.record));
         current
-            .map(|SystemRow { record, version, owner }| {
-                let ServiceRecord {
-                    name, node, registration, unique, callable, since_unix_ms, metadata, ..
-                } = record;
-                Provider {
-                    name,
-                    node,
-                    incarnation: owner,
-                    registration,
-                    state: self.availability(view, owner),
-                    unique,
-                    callable,
-                    since_unix_ms,
-                    metadata,
-                    version,
-                }
+            .map(|SystemRow { record, version, owner }| Provider {
+                name: record.name,
+                node: record.node,
+                incarnation: owner,
+                registration: record.registration,
+                state: self.availability(view, owner),
+                unique: record.unique,
+                callable: record.callable,
+                since_unix_ms: record.since_unix_ms,
+                metadata: record.metadata,
+                version,
             })
             .collect()
     }

@@ -105,18 +105,13 @@ pub(crate) fn check(service: &str, subject: &RequestSubject, trace: Option<&str>
 
 /// A message, in the buffer of its body.
 pub(crate) fn join(mut body: Vec<u8>, header: &impl Serialize) -> Bytes {
-    let trailer = trailer(header);
-    body.reserve_exact(trailer.len());
-    body.extend(trailer);
-    body.into()
-}
-
-/// What follows the body.
-pub(crate) fn trailer(header: &impl Serialize) -> Vec<u8> {
-    let mut bytes =
+    let header =
         confirmed::encode(VERSION, NAME, header).expect("a header has no sequence of unknown length");
-    bytes.extend((bytes.len() as u32).to_le_bytes());
-    bytes
+    let length = (header.len() as u32).to_le_bytes();
+    body.reserve_exact(header.len() + length.len());
+    body.extend(header);
+    body.extend(length);
+    body.into()
 }
 
 /// The header and the body of a message.
@@ -150,7 +145,7 @@ mod tests {
             trace: None,
             link: 7,
         };
-        let message = Bytes::from([b"body", &trailer(&header)[..]].concat());
+        let message = join(b"body".to_vec(), &header);
         assert_eq!(
             message[..message.len() - 8],
             b"body\x01\x07service\x02db\0\x03get\x01\x02\x01\x01\x01\x03\x04\x05\x06\0\0\x07"[..]

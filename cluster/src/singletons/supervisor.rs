@@ -37,13 +37,10 @@ impl Supervisor {
     pub(super) async fn run(self, candidacy: OwnedRecord) {
         runtime::unless(self.report_pauses(), self.compete()).await;
         drop(candidacy);
+        let coordination = &self.node.inner.coordination;
         // A lock that never changes again would keep its subscription.
-        self.node
-            .inner
-            .coordination
-            .lock_watchers
-            .wake(name_key(&singleton_lock(&self.record.name)).as_bytes());
-        self.node.inner.coordination.singletons.names.lock().remove(&self.record.name);
+        coordination.lock_watchers.wake(name_key(&singleton_lock(&self.record.name)).as_bytes());
+        coordination.singletons.names.lock().remove(&self.record.name);
     }
 
     async fn report_pauses(&self) {
