@@ -45,7 +45,7 @@ impl DiscoveryConfig {
     pub fn open_lease(&self) -> Result<Arc<dyn Lease>, DiscoveryError> {
         self.etcd.validate()?;
         #[cfg(feature = "etcd")]
-        return Ok(Arc::new(crate::etcd::EtcdLease::new(&self.etcd)?));
+        return Ok(Arc::new(crate::etcd::Client::new(&self.etcd)?));
         #[cfg(not(feature = "etcd"))]
         Err(missing_feature("etcd"))
     }

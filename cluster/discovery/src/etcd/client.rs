@@ -7,7 +7,7 @@ use super::gateway::Gateway;
 use crate::config::EtcdConfig;
 use crate::discovery::{DiscoveryError, LocalNode};
 
-pub(super) struct Client {
+pub(crate) struct Client {
     gateway: Gateway,
     prefix: String,
 }
@@ -20,7 +20,7 @@ pub(super) struct Entry {
 }
 
 impl Client {
-    pub(super) fn new(config: &EtcdConfig) -> Result<Self, DiscoveryError> {
+    pub(crate) fn new(config: &EtcdConfig) -> Result<Self, DiscoveryError> {
         Ok(Self { gateway: Gateway::new(config)?, prefix: config.prefix.trim_end_matches('/').to_owned() })
     }
 

@@ -1,7 +1,6 @@
 //! The lease that decides a partition.
 
 use super::client::{Client, Entry};
-use crate::config::EtcdConfig;
 use crate::discovery::{DiscoveryError, DiscoveryFuture, Lease, LocalNode};
 
 /// The duration that [`Lease::acquire`] promises.
@@ -10,27 +9,19 @@ const TTL_SECONDS: u64 = 40;
 const MAX_READS: usize = 3;
 
 /// All state is in etcd, so every node of the holding side can renew the lease.
-pub(crate) struct EtcdLease(Client);
-
-impl EtcdLease {
-    pub(crate) fn new(config: &EtcdConfig) -> Result<Self, DiscoveryError> {
-        Client::new(config).map(Self)
-    }
-}
-
-impl Lease for EtcdLease {
+impl Lease for Client {
     fn acquire<'a>(&'a self, node: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, bool> {
         Box::pin(async move {
-            let key = self.0.key(node, "lease");
+            let key = self.key(node, "lease");
             for _ in 0..MAX_READS {
-                match self.0.get(&key).await? {
+                match self.get(&key).await? {
                     Some(entry) if entry.value != holder => return Ok(false),
-                    Some(entry) if self.0.keep_alive(entry.lease).await? => return Ok(true),
+                    Some(entry) if self.keep_alive(entry.lease).await? => return Ok(true),
                     Some(_expired) => {}
                     None => {
                         let entry = Entry::with_new_lease(key.clone(), holder);
-                        self.0.grant(entry.lease, TTL_SECONDS).await?;
-                        self.0.put_if_absent(&entry).await?;
+                        self.grant(entry.lease, TTL_SECONDS).await?;
+                        self.put_if_absent(&entry).await?;
                     }
                 }
             }
@@ -40,8 +31,8 @@ impl Lease for EtcdLease {
 
     fn release<'a>(&'a self, node: &'a LocalNode, holder: &'a str) -> DiscoveryFuture<'a, ()> {
         Box::pin(async move {
-            match self.0.get(&self.0.key(node, "lease")).await? {
-                Some(entry) if entry.value == holder => self.0.revoke(entry.lease).await,
+            match self.get(&self.key(node, "lease")).await? {
+                Some(entry) if entry.value == holder => self.revoke(entry.lease).await,
                 _ => Ok(()),
             }
         })

@@ -9,5 +9,5 @@ mod lease;
 mod leased_key;
 mod strategy;
 
-pub(crate) use lease::EtcdLease;
+pub(crate) use client::Client;
 pub(crate) use strategy::Etcd;
