@@ -18,15 +18,15 @@ pub(super) fn addresses_in(list: &Value, port: Port<'_>) -> Result<Vec<String>, 
             .filter(|endpoint| endpoint.pointer("/conditions/terminating") != Some(&Value::Bool(true)))
             .filter_map(|endpoint| array(endpoint, "addresses").next()?.as_str());
         for host in hosts {
-            let port = port_in(slice, port)?;
-            addresses.push(if host.contains(':') {
-                format!("[{host}]:{port}")
-            } else {
-                format!("{host}:{port}")
-            });
+            addresses.push(address_of(host, port_in(slice, port)?));
         }
     }
     Ok(addresses)
+}
+
+/// `host:port`, with an IPv6 address in brackets.
+pub(super) fn address_of(host: &str, port: impl std::fmt::Display) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 fn port_in(slice: &Value, port: Port<'_>) -> Result<u64, DiscoveryError> {

@@ -3,7 +3,7 @@
 use hyper::Request;
 use serde_json::Value;
 
-use super::slices::{Port, addresses_in};
+use super::slices::{Port, address_of, addresses_in};
 use crate::address::{checked_list, checked_port};
 use crate::bounded_read::read_file;
 use crate::config::{KubernetesConfig, ServerUrl};
@@ -103,11 +103,7 @@ fn slice_list(response: Response) -> Result<Value, String> {
 fn url_from_environment() -> Option<String> {
     let host = std::env::var("KUBERNETES_SERVICE_HOST").ok()?;
     let port = std::env::var("KUBERNETES_SERVICE_PORT").unwrap_or_else(|_| "443".to_owned());
-    Some(if host.contains(':') {
-        format!("https://[{host}]:{port}")
-    } else {
-        format!("https://{host}:{port}")
-    })
+    Some(format!("https://{}", address_of(&host, port)))
 }
 
 fn percent_encoded(text: &str) -> String {
