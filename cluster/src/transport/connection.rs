@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::sync::Mutex as FairMutex;
-use tracing::debug_span;
+use tracing::{Instrument, debug_span};
 
 use super::error::NotSentWhy;
 use super::handshake::{self, Halves};
@@ -34,14 +34,13 @@ pub(crate) struct Connection {
 
 /// A connection with the tasks that work for it.
 struct Link {
+    _reader: OwnedTask,
     calls: Arc<Calls>,
     peer: Accepted,
     message_bytes_max: usize,
     /// Callers that wait for room: with requests that keep their order, and with those that need not.
     in_order: Waiters,
     in_any_order: Waiters,
-    reader: Option<OwnedTask>,
-    writer: Option<OwnedTask>,
 }
 
 /// Callers that wait for room.
@@ -96,14 +95,14 @@ impl Connection {
         let reading = pending::read_replies(reader, incoming, Arc::clone(&calls));
         let writing = writer.run(outbox, Side::Client, config.close_timeout);
         let link = Link {
+            _reader: OwnedTask::spawn(span.clone(), reading),
             calls,
             peer,
             message_bytes_max: config.message_bytes_max,
             in_order: Waiters::default(),
             in_any_order: Waiters::default(),
-            reader: Some(OwnedTask::spawn(span.clone(), reading)),
-            writer: Some(OwnedTask::spawn(span, writing)),
         };
+        tokio::spawn(writing.instrument(span));
         Self { link: Arc::new(link) }
     }
 
@@ -288,10 +287,6 @@ impl Drop for Link {
     fn drop(&mut self) {
         // The reader ends now; the writer writes what is queued and then ends by itself, within the close timeout.
         self.calls.outbox.finish();
-        self.reader = None;
-        if let Some(writer) = self.writer.take() {
-            writer.detach();
-        }
     }
 }
 

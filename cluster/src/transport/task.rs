@@ -7,12 +7,12 @@ use tracing::{Instrument, Span};
 
 /// A running task that is aborted when its owner goes away, so that none outlives what it works for.
 #[derive(Debug)]
-pub(crate) struct OwnedTask(Option<JoinHandle<()>>);
+pub(crate) struct OwnedTask(JoinHandle<()>);
 
 impl OwnedTask {
     /// Starts `work` inside of `span`, which names it in logs.
     pub(crate) fn spawn(span: Span, work: impl Future<Output = ()> + Send + 'static) -> Self {
-        Self(Some(tokio::spawn(work.instrument(span))))
+        Self(tokio::spawn(work.instrument(span)))
     }
 
     /// Waits for the end of the task.
@@ -21,22 +21,13 @@ impl OwnedTask {
     ///
     /// Dropping the returned future aborts the task.
     pub(crate) async fn join(mut self) {
-        if let Some(handle) = self.0.as_mut() {
-            // A task that panicked has already written its panic message; its owner is ending anyway.
-            let _ = handle.await;
-        }
-    }
-
-    /// Lets the task run to its end by itself.
-    pub(crate) fn detach(mut self) {
-        self.0 = None;
+        // A task that panicked has already written its panic message; its owner is ending anyway.
+        let _ = (&mut self.0).await;
     }
 }
 
 impl Drop for OwnedTask {
     fn drop(&mut self) {
-        if let Some(handle) = &self.0 {
-            handle.abort();
-        }
+        self.0.abort();
     }
 }
