@@ -23,10 +23,10 @@ use super::error::HandshakeError;
 use super::frame::{Frame, FrameKind};
 use super::hello::Accepted;
 use super::newcomers::{Slot, Stage};
-use super::preamble::{Preamble, PreambleError};
+use super::preamble::Preamble;
 use super::reader::FrameReader;
 use super::record::{Opener, Protection, Sealer};
-use super::socket::{ReadHalf, Stream, WriteHalf};
+use super::socket::Stream;
 use super::writer::FrameWriter;
 use super::{Admission, Closed, ConnectError, Hello, Refusal, Secret, TransportConfig, noise};
 use crate::runtime;
@@ -42,8 +42,8 @@ const LINGER_BYTES: u64 = 64 * 1024;
 
 /// Both halves of a connection that is past its handshake.
 pub(crate) struct Halves {
-    pub(crate) reader: FrameReader<ReadHalf>,
-    pub(crate) writer: FrameWriter<WriteHalf>,
+    pub(crate) reader: FrameReader,
+    pub(crate) writer: FrameWriter,
 }
 
 impl Halves {
@@ -114,10 +114,8 @@ impl Dialed<'_> {
     async fn secure(&self, stream: &mut Stream, secret: Option<&Secret>) -> Result<Protection, ConnectError> {
         let ours = Preamble::ours(secret.is_some());
         let _ = stream.write_all(&ours.encode()).await;
-        let theirs = Preamble::read(stream).await.map_err(|error| match error {
-            PreambleError::NotOurProtocol => ConnectError::NotOurProtocol { addr: self.0.to_owned() },
-            PreambleError::Io(error) => self.socket(error),
-        })?;
+        let theirs = Preamble::read(stream).await.map_err(|error| self.socket(error))?;
+        let theirs = theirs.ok_or_else(|| ConnectError::NotOurProtocol { addr: self.0.to_owned() })?;
         if let Some(refusal) = mismatch(ours, theirs) {
             return Err(self.refused(refusal));
         }
@@ -190,11 +188,7 @@ async fn secure(
     let after = config.proof_timeout;
     let ours = Preamble::ours(secret.is_some());
     let first = runtime::within(after, Preamble::read(stream)).await;
-    let theirs = match first.ok_or(HandshakeError::TimedOut { after })? {
-        Ok(theirs) => Some(theirs),
-        Err(PreambleError::NotOurProtocol) => None,
-        Err(PreambleError::Io(error)) => return Err(broken(error)),
-    };
+    let theirs = first.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
     // Sent even to a peer of another protocol. A node of another version needs it to report both versions.
     stream.write_all(&ours.encode()).await.map_err(broken)?;
     let theirs = theirs.ok_or(HandshakeError::Refused(Refusal::NotOurProtocol))?;

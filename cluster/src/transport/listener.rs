@@ -170,7 +170,7 @@ async fn serve_socket(
         biased;
         result = shake_hands(stream, &shared, &slot) => result,
         () = ordered_to_end(&mut until, generation) => return,
-        () = displaced.wait() => Err(HandshakeError::Displaced { slots: shared.config.max_handshakes }),
+        _ = displaced => Err(HandshakeError::Displaced { slots: shared.config.max_handshakes }),
     };
     drop(slot);
     match arrival {

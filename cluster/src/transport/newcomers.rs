@@ -64,9 +64,8 @@ pub(crate) struct Slot {
     number: u64,
 }
 
-/// Is ready when a newcomer has lost its slot.
-#[derive(Debug)]
-pub(crate) struct Displaced(oneshot::Receiver<()>);
+/// Is ready when a newcomer has lost its slot. Nothing is ever sent: the other end is dropped.
+pub(crate) type Displaced = oneshot::Receiver<()>;
 
 impl Newcomers {
     /// `limit` slots for each kind of address.
@@ -79,7 +78,7 @@ impl Newcomers {
     pub(crate) fn admit(&self, from: IpAddr) -> (Slot, Displaced) {
         let slots = if self.known.contains(from) { &self.members } else { &self.others };
         let (number, displaced) = slots.taken.lock().add(runtime::now(), slots.limit);
-        (Slot { slots: Arc::clone(slots), number }, Displaced(displaced))
+        (Slot { slots: Arc::clone(slots), number }, displaced)
     }
 
     /// Displaces one newcomer, from a member's address only if there is no other. Called when accepting fails, as
@@ -92,7 +91,7 @@ impl Newcomers {
 }
 
 impl Taken {
-    fn add(&mut self, now: Instant, limit: usize) -> (u64, oneshot::Receiver<()>) {
+    fn add(&mut self, now: Instant, limit: usize) -> (u64, Displaced) {
         while self.by_number.len() >= limit {
             self.displace(now);
         }
@@ -126,13 +125,6 @@ impl Slot {
 impl Drop for Slot {
     fn drop(&mut self) {
         self.slots.taken.lock().by_number.remove(&self.number);
-    }
-}
-
-impl Displaced {
-    pub(crate) async fn wait(self) {
-        // Nothing is ever sent: the other end is dropped.
-        let _ = self.0.await;
     }
 }
 
@@ -181,10 +173,10 @@ mod tests {
         let newcomers = Newcomers::new(LIMIT, known);
         let (of_member, mut displaced) = newcomers.admit(member);
         let others: Vec<_> = (0..100).map(|_| newcomers.admit(stranger)).collect();
-        assert!(displaced.0.try_recv().is_err_and(|why| why == oneshot::error::TryRecvError::Empty));
+        assert!(displaced.try_recv().is_err_and(|why| why == oneshot::error::TryRecvError::Empty));
         assert_eq!(newcomers.others.taken.lock().by_number.len(), LIMIT);
         for (_slot, displaced) in others.into_iter().take(100 - LIMIT) {
-            displaced.wait().await;
+            assert!(displaced.await.is_err());
         }
         drop(of_member);
         assert!(newcomers.members.taken.lock().by_number.is_empty());

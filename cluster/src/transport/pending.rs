@@ -15,7 +15,6 @@ use super::outbox::{Order, Outbox};
 use super::parts::Incoming;
 use super::reader::FrameReader;
 use super::refusal::CallRefusal;
-use super::socket::ReadHalf;
 use super::{Closed, RequestError};
 use crate::mutex::Mutex;
 
@@ -132,11 +131,7 @@ impl Future for PendingCall {
 }
 
 /// Hands replies to their callers until the connection ends, and then fails the remaining calls.
-pub(crate) async fn read_replies(
-    mut reader: FrameReader<ReadHalf>,
-    mut incoming: Incoming,
-    calls: Arc<Calls>,
-) {
+pub(crate) async fn read_replies(mut reader: FrameReader, mut incoming: Incoming, calls: Arc<Calls>) {
     let pump = async {
         loop {
             let taken = match reader.next().await {

@@ -28,15 +28,6 @@ pub(crate) struct Preamble {
     pub(crate) has_secret: bool,
 }
 
-/// Why no preamble could be read.
-#[derive(Debug)]
-pub(crate) enum PreambleError {
-    /// The bytes are not a Tabularaft preamble.
-    NotOurProtocol,
-    /// The socket ended or broke.
-    Io(io::Error),
-}
-
 impl Preamble {
     /// The preamble of this program.
     pub(crate) fn ours(has_secret: bool) -> Self {
@@ -58,24 +49,21 @@ impl Preamble {
         })
     }
 
-    /// Reads a preamble, and fails at the first byte that cannot belong to one, so that a client of another
-    /// protocol gets its answer at once, even if it sends only three bytes and waits.
-    pub(crate) async fn read(source: &mut (impl AsyncRead + Unpin)) -> Result<Self, PreambleError> {
+    /// Reads a preamble. `None` at the first byte that cannot belong to one, so that a client of another protocol
+    /// gets its answer at once, even if it sends only three bytes and waits.
+    pub(crate) async fn read(source: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Self>> {
         let mut bytes = [0; PREAMBLE_BYTES];
         let mut filled = 0;
         while let Some(rest) = bytes.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            match source.read(rest).await {
-                Ok(0) if filled == 0 => {
-                    return Err(PreambleError::Io(io::ErrorKind::UnexpectedEof.into()));
-                }
-                Ok(0) => return Err(PreambleError::NotOurProtocol),
-                Ok(n) => filled += n,
-                Err(error) => return Err(PreambleError::Io(error)),
+            match source.read(rest).await? {
+                0 if filled == 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                0 => return Ok(None),
+                count => filled += count,
             }
             if bytes.iter().take(filled).zip(MAGIC).any(|(got, wanted)| *got != wanted) {
-                return Err(PreambleError::NotOurProtocol);
+                return Ok(None);
             }
         }
-        Self::decode(bytes).ok_or(PreambleError::NotOurProtocol)
+        Ok(Self::decode(bytes))
     }
 }

@@ -4,12 +4,13 @@ use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::io::AsyncReadExt;
 
 use super::Closed;
 use super::frame::{FRAME_BYTES_MAX, Frame, FrameDecoder, FrameKind};
 use super::links::Gate;
 use super::record::Opener;
+use super::socket::ReadHalf;
 use crate::runtime;
 
 /// How much is read with one system call at first, and at most.
@@ -17,8 +18,8 @@ const READ_BYTES_MIN: usize = 8 * 1024;
 const READ_BYTES_MAX: usize = 128 * 1024;
 
 /// Reads records and returns frames. All state is in `self`, so dropping a read in the middle loses nothing.
-pub(crate) struct FrameReader<R> {
-    source: R,
+pub(crate) struct FrameReader {
+    source: ReadHalf,
     /// Holds bytes back when a test disturbs the link.
     gate: Option<Gate>,
     opener: Opener,
@@ -30,8 +31,8 @@ pub(crate) struct FrameReader<R> {
     read_bytes: usize,
 }
 
-impl<R: AsyncRead + Unpin> FrameReader<R> {
-    pub(crate) fn new(source: R, opener: Opener, stall_timeout: Duration) -> Self {
+impl FrameReader {
+    pub(crate) fn new(source: ReadHalf, opener: Opener, stall_timeout: Duration) -> Self {
         Self {
             source,
             gate: None,
@@ -49,7 +50,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     }
 
     /// Gives the socket back, to drain it before it is closed.
-    pub(crate) fn into_source(self) -> R {
+    pub(crate) fn into_source(self) -> ReadHalf {
         self.source
     }
 

@@ -13,7 +13,6 @@ use super::links::Gate;
 use super::outbox::{Order, Outbox};
 use super::parts::Incoming;
 use super::reader::FrameReader;
-use super::socket::ReadHalf;
 use super::task::OwnedTask;
 use super::writer::Side;
 use super::{Closed, Peer, Reply, Session, SessionFactory, TransportConfig};
@@ -58,7 +57,7 @@ pub(crate) async fn serve(
 
 /// Hands requests to the session in the order in which they come, as long as not too many are unanswered.
 async fn take_requests(
-    reader: &mut FrameReader<ReadHalf>,
+    reader: &mut FrameReader,
     session: &mut dyn Session,
     outbox: &Arc<Outbox>,
     config: &TransportConfig,

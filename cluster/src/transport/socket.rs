@@ -1,17 +1,11 @@
 //! The operating system's sockets, behind a trait, so that a simulation can put its own network there.
 
-use std::{
-    io,
-    net::SocketAddr,
-    pin::Pin,
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{io, net::SocketAddr, time::Duration};
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::{TcpListener, TcpStream, tcp},
+    io::{AsyncRead, AsyncWrite},
+    net::{TcpListener, TcpStream},
 };
 
 use super::{
@@ -37,16 +31,10 @@ const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
 pub(crate) type Stream = tokio::io::Join<ReadHalf, WriteHalf>;
 
 /// What reads from a socket.
-pub(crate) enum ReadHalf {
-    Tcp(tcp::OwnedReadHalf),
-    Simulated(tokio::io::ReadHalf<Box<dyn ByteStream>>),
-}
+pub(crate) type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
 
 /// What writes to a socket.
-pub(crate) enum WriteHalf {
-    Tcp(tcp::OwnedWriteHalf),
-    Simulated(tokio::io::WriteHalf<Box<dyn ByteStream>>),
-}
+pub(crate) type WriteHalf = Box<dyn AsyncWrite + Send + Unpin>;
 
 /// A bound socket.
 pub(crate) enum Acceptor {
@@ -128,46 +116,10 @@ impl Acceptor {
 
 fn tcp_stream(stream: TcpStream) -> Stream {
     let (read, write) = stream.into_split();
-    tokio::io::join(ReadHalf::Tcp(read), WriteHalf::Tcp(write))
+    tokio::io::join(Box::new(read), Box::new(write))
 }
 
 fn simulated_stream(stream: Box<dyn ByteStream>) -> Stream {
     let (read, write) = tokio::io::split(stream);
-    tokio::io::join(ReadHalf::Simulated(read), WriteHalf::Simulated(write))
-}
-
-impl AsyncRead for ReadHalf {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Tcp(half) => Pin::new(half).poll_read(context, buffer),
-            Self::Simulated(half) => Pin::new(half).poll_read(context, buffer),
-        }
-    }
-}
-
-impl AsyncWrite for WriteHalf {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Tcp(half) => Pin::new(half).poll_write(context, bytes),
-            Self::Simulated(half) => Pin::new(half).poll_write(context, bytes),
-        }
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Tcp(half) => Pin::new(half).poll_flush(context),
-            Self::Simulated(half) => Pin::new(half).poll_flush(context),
-        }
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Tcp(half) => Pin::new(half).poll_shutdown(context),
-            Self::Simulated(half) => Pin::new(half).poll_shutdown(context),
-        }
-    }
+    tokio::io::join(Box::new(read), Box::new(write))
 }

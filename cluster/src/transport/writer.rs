@@ -4,12 +4,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
 
 use super::Closed;
 use super::frame::{Frame, FrameKind};
 use super::outbox::Outbox;
 use super::record::Sealer;
+use super::socket::WriteHalf;
 use crate::runtime;
 
 /// Sealed bytes are written from this size on, even if more frames wait: it bounds the buffer of a connection.
@@ -20,8 +21,8 @@ const WRITE_BYTES: usize = 128 * 1024;
 const GAP_BYTES: usize = 512;
 
 /// Seals frames into records and writes them, all that wait with one system call.
-pub(crate) struct FrameWriter<W> {
-    sink: W,
+pub(crate) struct FrameWriter {
+    sink: WriteHalf,
     sealer: Sealer,
     /// The gap, and the frame bytes of the record that is being filled.
     plain: Vec<u8>,
@@ -29,8 +30,8 @@ pub(crate) struct FrameWriter<W> {
     sealed: Vec<u8>,
 }
 
-impl<W: AsyncWrite + Unpin> FrameWriter<W> {
-    pub(crate) fn new(sink: W, sealer: Sealer) -> Self {
+impl FrameWriter {
+    pub(crate) fn new(sink: WriteHalf, sealer: Sealer) -> Self {
         Self { sink, sealer, plain: vec![0; GAP_BYTES], sealed: Vec::new() }
     }
 
