@@ -35,15 +35,6 @@ struct Run<'n> {
     discoveries: u32,
 }
 
-/// The result of one run of the closure.
-struct Attempt<T> {
-    outcome: Result<T, TxError>,
-    state: TxState,
-    /// Of the view that was read.
-    last_version: u64,
-    index: LogIndex,
-}
-
 /// The outcome of an attempt.
 enum Verdict {
     /// A view at this index contains what was written and read.
@@ -71,22 +62,21 @@ pub(super) async fn run<T>(
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         let lease = run.lease(&replica).await?;
-        let mut attempt = run.attempt(&replica, lease.as_ref(), &mut body);
-        let bypass = run.needs_no_lease(&replica, &attempt.state);
-        if bypass.is_none() && run.wants_more(&mut attempt.state) {
+        let (outcome, mut state) = run.attempt(&replica, lease.as_ref(), &mut body);
+        let bypass = run.needs_no_lease(&replica, &state);
+        if bypass.is_none() && run.wants_more(&mut state) {
             continue;
         }
-        let value = match attempt.outcome {
+        let value = match outcome {
             Ok(value) => Ok(value),
             Err(TxError::Aborted(reason)) => {
                 // The decision to abort is based on what was read, so the leader has to check that as well.
-                attempt.state.writes.roll_back(0);
+                state.writes.roll_back(0);
                 Err(reason)
             }
             Err(error) => return Err(error.into()),
         };
-        let Attempt { state, last_version, index, .. } = attempt;
-        match run.submit(&replica, lease, state, last_version, index).await? {
+        match run.submit(&replica, lease, state).await? {
             Verdict::Accepted(index) => {
                 if let Some(bypass) = bypass {
                     bypass.was_alone();
@@ -123,13 +113,10 @@ impl Run<'_> {
         replica: &Replica,
         lease: Option<&Lease>,
         body: &mut impl FnMut(&Tx) -> Result<T, TxError>,
-    ) -> Attempt<T> {
+    ) -> (Result<T, TxError>, TxState) {
         let contents = lease.map(|lease| lease.contents.clone()).unwrap_or_default();
         let tx = Tx::new(Arc::clone(self.node), replica.store.view(), contents);
-        let index = tx.index();
-        let outcome = body(&tx);
-        let (state, last_version) = tx.into_parts();
-        Attempt { outcome, state, last_version, index }
+        (body(&tx), tx.into_state())
     }
 
     /// Permission to continue without leases on the records that were read for update, at the first attempt of
@@ -159,11 +146,9 @@ impl Run<'_> {
         replica: &Replica,
         lease: Option<Lease>,
         state: TxState,
-        last_version: u64,
-        index: LogIndex,
     ) -> Result<Verdict, TransactionError> {
         let left = state.left(&replica.store.view()).map_err(TxError::from)?;
-        let TxState { reads, writes, record_versions, .. } = state;
+        let TxState { reads, writes, record_versions, last_version, index, .. } = state;
         let (guards, ops) = (reads.into_guards(last_version), writes.into_ops());
         if guards.is_empty() && ops.is_empty() {
             return Ok(Verdict::Accepted(index));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::View;
+use tabularaft_store::{LogIndex, View};
 
 use crate::error::ReadError;
 use crate::error::TooLarge;
@@ -24,30 +24,29 @@ pub(super) struct TxState {
     pub(super) wanted: BTreeSet<RecordKey>,
     /// The record versions of the tables in the view, where they are not 1.
     pub(super) record_versions: BTreeMap<TableId, u32>,
-    limits: Limits,
-}
-
-/// How much one transaction may read and write: it is sent as one request, and becomes part of one entry of the
-/// log.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Limits {
-    pub(super) records_max: usize,
-    pub(super) bytes_max: usize,
-}
-
-impl Limits {
-    pub(super) fn of(config: &NodeConfig) -> Self {
-        Self {
-            records_max: config.transaction_records_max as usize,
-            bytes_max: config.transaction_bytes_max as usize,
-        }
-    }
+    /// The last version and the log index of the view.
+    pub(super) last_version: u64,
+    pub(super) index: LogIndex,
+    /// How much one transaction may read and write: it is sent as one request, and becomes part of one entry of the
+    /// log.
+    records_max: usize,
+    bytes_max: usize,
 }
 
 impl TxState {
-    pub(super) fn new(limits: Limits, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
-        let (reads, writes) = (Reads::default(), Writes::default());
-        Self { reads, writes, leased, wanted: BTreeSet::new(), record_versions: BTreeMap::new(), limits }
+    pub(super) fn new(config: &NodeConfig, view: &View, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
+        let versions = view.tables().map(|copy| (copy.id(), copy.def().shape.version));
+        Self {
+            reads: Reads::default(),
+            writes: Writes::default(),
+            leased,
+            wanted: BTreeSet::new(),
+            record_versions: versions.filter(|(_, version)| *version != 1).collect(),
+            last_version: view.last_version(),
+            index: view.applied_index(),
+            records_max: config.transaction_records_max as usize,
+            bytes_max: config.transaction_bytes_max as usize,
+        }
     }
 
     /// The record is about to be changed, so this transaction should have a lease on it.
@@ -63,9 +62,9 @@ impl TxState {
             false => Ok(()),
         };
         let records = self.reads.count() + self.writes.count();
-        check("reads and writes", records, "transaction_records_max", self.limits.records_max)?;
+        check("reads and writes", records, "transaction_records_max", self.records_max)?;
         let bytes = self.reads.bytes() + self.writes.bytes();
-        check("bytes of reads and writes", bytes, "transaction_bytes_max", self.limits.bytes_max)
+        check("bytes of reads and writes", bytes, "transaction_bytes_max", self.bytes_max)
     }
 
     /// The new contents of the leased records that the transaction changes.

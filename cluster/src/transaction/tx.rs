@@ -9,7 +9,7 @@ use tabularaft_schema::Record;
 use tabularaft_store::{LogIndex, TableView, View};
 
 use super::error::TxError;
-use super::state::{Limits, TxState};
+use super::state::TxState;
 use super::write_table::TxTable;
 use crate::locks::token::FencingToken;
 use crate::node::shared::NodeShared;
@@ -30,8 +30,8 @@ impl Tx {
         view: Arc<View>,
         leased: BTreeMap<RecordKey, Option<Bytes>>,
     ) -> Self {
-        let limits = Limits::of(&node.config);
-        Self { node, view, state: RefCell::new(TxState::new(limits, leased)) }
+        let state = RefCell::new(TxState::new(&node.config, &view, leased));
+        Self { node, view, state }
     }
 
     /// The table of a record type.
@@ -136,11 +136,8 @@ impl Tx {
         outcome
     }
 
-    /// What the closure has collected, and the last version of the view that it read.
-    pub(super) fn into_parts(self) -> (TxState, u64) {
-        let mut state = self.state.into_inner();
-        let versions = self.view.tables().map(|copy| (copy.id(), copy.def().shape.version));
-        state.record_versions = versions.filter(|(_, version)| *version != 1).collect();
-        (state, self.view.last_version())
+    /// What the closure has collected.
+    pub(super) fn into_state(self) -> TxState {
+        self.state.into_inner()
     }
 }
