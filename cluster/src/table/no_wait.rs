@@ -1,19 +1,17 @@
 //! Writes that their caller does not wait for.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
-use tabularaft_schema::{KeyFor, Record, TableDef};
+use tabularaft_schema::{KeyFor, Record};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::Table;
-use super::write::{bytes, not_writable, parts};
+use super::write::{bytes, parts};
 use crate::error::{FailedWrite, FlushError, WriteError};
 use crate::mutex::Mutex;
-use crate::node::shared::NodeShared;
 use crate::runtime;
-use crate::write::{Guard, Op, Request};
+use crate::write::{Op, Request};
 
 /// Writes of one handle that may be queued or in flight.
 const WAITING_MAX: usize = 8_192;
@@ -70,13 +68,7 @@ impl<R: Record> Table<R> {
     pub fn no_wait(&self) -> NoWait<R> {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
         let failures = Arc::new(Mutex::new(FlushError::default()));
-        let writer = Writer {
-            node: Arc::clone(&self.node),
-            def: Arc::clone(&self.def),
-            timeout: self.timeout,
-            guards: self.guards.clone(),
-            failures: Arc::clone(&failures),
-        };
+        let writer = Writer { table: self.clone(), failures: Arc::clone(&failures) };
         tokio::spawn(writer.run(waiting));
         NoWait { table: self.clone(), room: Arc::new(Semaphore::new(WAITING_MAX)), queue, failures }
     }
@@ -114,7 +106,7 @@ impl<R: Record> NoWait<R> {
     ///
     /// As [`NoWait::insert`].
     pub fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), WriteError> {
-        let (table, key) = (self.id()?, bytes(key.to_key()));
+        let (table, key) = (self.table.id_for_write()?, bytes(key.to_key()));
         self.push((Op::Delete { table, key: key.clone() }, key), self.room()?)
     }
 
@@ -124,7 +116,7 @@ impl<R: Record> NoWait<R> {
     ///
     /// As [`NoWait::insert`].
     pub fn delete_object(&self, record: &R) -> Result<(), WriteError> {
-        let (table, (key, value)) = (self.id()?, parts(record)?);
+        let (table, (key, value)) = (self.table.id_for_write()?, parts(record)?);
         self.push((Op::DeleteObject { table, key: key.clone(), value }, key), self.room()?)
     }
 
@@ -151,14 +143,8 @@ impl<R: Record> NoWait<R> {
     }
 
     fn put(&self, record: &R) -> Result<(Op, Bytes), WriteError> {
-        let (table, (key, value)) = (self.id()?, parts(record)?);
+        let (table, (key, value)) = (self.table.id_for_write()?, parts(record)?);
         Ok((Op::Put { table, key: key.clone(), value }, key))
-    }
-
-    fn id(&self) -> Result<tabularaft_schema::TableId, WriteError> {
-        let replica = self.table.node.replica_guard();
-        let view = replica.as_ref().ok_or(WriteError::Stopped)?.store.read();
-        self.table.id_in(&view).map_err(not_writable)
     }
 
     fn push(&self, (op, key): (Op, Bytes), room: OwnedSemaphorePermit) -> Result<(), WriteError> {
@@ -168,15 +154,12 @@ impl<R: Record> NoWait<R> {
 }
 
 /// Sends the queued writes, one group after the other, so that they keep their order.
-struct Writer {
-    node: Arc<NodeShared>,
-    def: Arc<TableDef>,
-    timeout: Duration,
-    guards: Vec<Guard>,
+struct Writer<R> {
+    table: Table<R>,
     failures: Arc<Mutex<FlushError>>,
 }
 
-impl Writer {
+impl<R: Record> Writer<R> {
     async fn run(self, mut waiting: mpsc::Receiver<Item>) {
         let mut gathered = Vec::new();
         while waiting.recv_many(&mut gathered, GROUP_WRITES_MAX).await > 0 {
@@ -208,18 +191,18 @@ impl Writer {
 
     async fn send(&self, ops: Vec<Op>) -> Result<(), WriteError> {
         let table = ops.first().and_then(Op::table);
-        let mut request = Request::transaction(self.guards.clone(), ops, None);
+        let mut request = Request::transaction(self.table.guards.clone(), ops, None);
         if let Some(table) = table {
-            request = request.with_record_version(table, self.def.shape.version);
+            request = request.with_record_version(table, self.table.def.shape.version);
         }
-        self.node.write(request, runtime::now() + self.timeout).await.map(drop)
+        self.table.node.write(request, runtime::now() + self.table.timeout).await.map(drop)
     }
 
     fn failed(&self, key: &[u8], error: WriteError) {
         let mut failures = self.failures.lock();
         failures.failed += 1;
         if failures.first.len() < FAILURES_MAX {
-            let key = self.def.key_to_json(key).map_or_else(|_| "?".to_owned(), |key| key.to_string());
+            let key = self.table.def.key_to_json(key).map_or_else(|_| "?".to_owned(), |key| key.to_string());
             failures.first.push(FailedWrite { key, error });
         }
     }

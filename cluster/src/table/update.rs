@@ -7,7 +7,7 @@ use tabularaft_schema::{KeyFor, Record, TableDef};
 use tabularaft_store::OpResult;
 
 use super::Table;
-use super::write::{Sum, bytes, parts, sum, version};
+use super::write::{Sum, bytes, parts, sum};
 use crate::error::WriteError;
 use crate::tables::functions::Function;
 use crate::write::{Combine, Delta, Guard, Op, Rejection, Request, Update};
@@ -113,13 +113,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, once at most.
     pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| {
-            let guard = Guard::Present { table, key: key.clone() };
-            Request::guarded(guard, Op::Put { table, key, value })
-        })
-        .await
-        .map(version)
+        self.put_if(parts(record)?, |table, key| Guard::Present { table, key }).await
     }
 
     /// Replaces exactly this record of a set by another one with the same key. Returns the new version.
@@ -137,12 +131,7 @@ impl<R: Record> Table<R> {
             let why = "a record is only replaced by one with the same key".to_owned();
             return Err(not_applicable(&self.def, why).into());
         }
-        self.write(|table| {
-            let guard = Guard::Value { table, key: key.clone(), record: before };
-            Request::guarded(guard, Op::Put { table, key, value })
-        })
-        .await
-        .map(version)
+        self.put_if((key, value), |table, key| Guard::Value { table, key, record: before }).await
     }
 
     pub(super) async fn combine(

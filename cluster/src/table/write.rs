@@ -50,13 +50,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, once at most.
     pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| {
-            let guard = Guard::Version { table, key: key.clone(), version: expected };
-            Request::guarded(guard, Op::Put { table, key, value })
-        })
-        .await
-        .map(version)
+        self.put_if(parts(record)?, |table, key| Guard::Version { table, key, version: expected }).await
     }
 
     /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
@@ -150,12 +144,31 @@ impl<R: Record> Table<R> {
         &self,
         request: impl FnOnce(TableId) -> Request,
     ) -> Result<Committed, WriteError> {
-        let replica = self.node.replica().ok_or(WriteError::Stopped)?;
-        let id = self.id_in(&replica.store.read()).map_err(not_writable)?;
-        drop(replica);
+        let id = self.id_for_write()?;
         let mut request = request(id).with_record_version(id, self.def.shape.version);
         request.guards.splice(..0, self.guards.iter().cloned());
         self.node.write(request, runtime::now() + self.timeout).await
+    }
+
+    /// Puts a record if the guard on its key holds, and returns its version.
+    pub(super) async fn put_if(
+        &self,
+        (key, value): (Bytes, Bytes),
+        guard: impl FnOnce(TableId, Bytes) -> Guard,
+    ) -> Result<u64, WriteError> {
+        let put = |table| Request::guarded(guard(table, key.clone()), Op::Put { table, key, value });
+        self.write(put).await.map(version)
+    }
+
+    /// The id that the table has in the newest view.
+    pub(super) fn id_for_write(&self) -> Result<TableId, WriteError> {
+        let replica = self.node.replica_guard();
+        let view = replica.as_ref().ok_or(WriteError::Stopped)?.store.read();
+        self.id_in(&view).map_err(|error| match error {
+            ReadError::NoSuchTable(name) => WriteError::NoSuchTable(name),
+            ReadError::Definition { table, differences } => WriteError::Definition { table, differences },
+            _ => WriteError::Stopped,
+        })
     }
 }
 
@@ -167,7 +180,7 @@ pub(super) fn bytes(key: Key) -> Bytes {
     key.into_bytes().into()
 }
 
-pub(super) fn version(committed: Committed) -> u64 {
+fn version(committed: Committed) -> u64 {
     match committed.results.first() {
         Some(OpResult::Version(version)) => *version,
         _ => 0,
@@ -188,15 +201,6 @@ pub(super) fn sum(result: Option<OpResult>) -> Sum {
         Some(OpResult::Integer(value)) => Sum::Integer(value),
         Some(OpResult::Float(value)) => Sum::Float(value),
         _ => Sum::Unsigned(0),
-    }
-}
-
-/// Converts the error of finding a table into a write error.
-pub(super) fn not_writable(error: ReadError) -> WriteError {
-    match error {
-        ReadError::NoSuchTable(name) => WriteError::NoSuchTable(name),
-        ReadError::Definition { table, differences } => WriteError::Definition { table, differences },
-        _ => WriteError::Stopped,
     }
 }
 
