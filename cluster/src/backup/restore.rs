@@ -107,18 +107,13 @@ async fn existing(endpoint: Endpoint<'_>) -> Result<BTreeMap<TableName, Existing
 impl Restore<'_> {
     /// Creates the hidden tables, and replaces those that an interrupted restore left behind.
     async fn create(&mut self) -> Result<(), BackupFailure> {
-        for planned in self.planned.clone() {
-            match planned.how {
-                How::DefinitionOnly { .. } => {}
-                How::Merge { to } => {
-                    let target = TableRef { name: planned.def.name.clone(), id: to };
-                    self.targets.insert(planned.position, target);
-                }
-                How::Load { .. } | How::LoadIfEmpty { .. } => {
-                    let target = self.create_hidden(&planned.def).await?;
-                    self.targets.insert(planned.position, target);
-                }
-            }
+        for planned in &self.planned {
+            let target = match planned.how {
+                How::DefinitionOnly { .. } => continue,
+                How::Merge { to } => TableRef { name: planned.def.name.clone(), id: to },
+                How::Load { .. } | How::LoadIfEmpty { .. } => self.create_hidden(&planned.def).await?,
+            };
+            self.targets.insert(planned.position, target);
         }
         Ok(())
     }

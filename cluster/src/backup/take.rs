@@ -2,7 +2,9 @@
 
 use std::io::Write;
 
-use tabularaft_store::{BackupDecoder, BackupError, BackupItem, BackupTable, TableSummary};
+use tabularaft_store::{
+    BackupDecoder, BackupError, BackupHeader, BackupItem, BackupSummary, BackupTable, TableSummary,
+};
 
 use super::endpoint::Endpoint;
 use super::error::BackupFailure;
@@ -49,18 +51,22 @@ async fn take_parts<W: Write + Send + 'static>(
     }
 }
 
-/// A backup that is being written.
+/// A backup that is being written, and what its items have said for the report.
 struct Writing<W> {
     name: String,
     out: W,
     decoder: BackupDecoder,
-    read: Read,
+    header: BackupHeader,
+    tables: Vec<BackupTable>,
+    summaries: Vec<(usize, TableSummary)>,
+    end: Option<BackupSummary>,
 }
 
 impl<W: Write> Writing<W> {
     fn new(name: String, out: W) -> Self {
         let decoder = BackupDecoder::new(name.as_str());
-        Self { name, out, decoder, read: Read::default() }
+        let header = BackupHeader::default();
+        Self { name, out, decoder, header, tables: Vec::new(), summaries: Vec::new(), end: None }
     }
 
     fn part(mut self, bytes: &[u8]) -> Result<Self, BackupError> {
@@ -68,7 +74,13 @@ impl<W: Write> Writing<W> {
         self.out.write_all(bytes).map_err(failed)?;
         self.decoder.push(bytes);
         while let Some(item) = self.decoder.next_item()? {
-            self.read.take(item);
+            match item {
+                BackupItem::Header(header) => self.header = header,
+                BackupItem::Table(table) => self.tables.push(table),
+                BackupItem::TableEnd { table, summary } => self.summaries.push((table, summary)),
+                BackupItem::End(end) => self.end = Some(end),
+                _ => {}
+            }
         }
         Ok(self)
     }
@@ -76,31 +88,7 @@ impl<W: Write> Writing<W> {
     fn finish(self) -> Result<(W, BackupReport), BackupError> {
         self.decoder.finish()?;
         let (file, offset) = (self.name, self.decoder.offset());
-        let report = self.read.report.ok_or(BackupError::Truncated { file, offset })?;
-        Ok((self.out, report))
-    }
-}
-
-/// Collects the report from the items of a backup.
-#[derive(Default)]
-struct Read {
-    header: Option<tabularaft_store::BackupHeader>,
-    tables: Vec<BackupTable>,
-    summaries: Vec<(usize, TableSummary)>,
-    report: Option<BackupReport>,
-}
-
-impl Read {
-    fn take(&mut self, item: BackupItem) {
-        match item {
-            BackupItem::Header(header) => self.header = Some(header),
-            BackupItem::Table(table) => self.tables.push(table),
-            BackupItem::TableEnd { table, summary } => self.summaries.push((table, summary)),
-            BackupItem::End(end) => {
-                let report = |header| BackupReport::new(header, &self.tables, &self.summaries, end);
-                self.report = self.header.as_ref().map(report);
-            }
-            _ => {}
-        }
+        let end = self.end.ok_or(BackupError::Truncated { file, offset })?;
+        Ok((self.out, BackupReport::new(&self.header, &self.tables, &self.summaries, end)))
     }
 }

@@ -18,14 +18,6 @@ use crate::write::Rejection;
 
 const POLL_MS: u64 = 20;
 
-/// The state of an index that was added.
-enum BuildState {
-    Active,
-    Building,
-    /// The index or its table was dropped.
-    Gone,
-}
-
 impl Node {
     /// Adds a secondary index to a table that is in use, and returns when every live node has built it. Reads and
     /// writes continue meanwhile; the table is neither copied nor locked.
@@ -130,10 +122,8 @@ pub(crate) async fn add(
     node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
-        match build_state(&replica, id, &name) {
-            BuildState::Active => return Ok(()),
-            BuildState::Gone => return Err(gone(table, &name)),
-            BuildState::Building => {}
+        if is_active(&replica, table, id, &name)? {
+            return Ok(());
         }
         if all_have_built(node, &replica, table, id, &name, on_progress).await? {
             activate(node, table, &name).await?;
@@ -143,12 +133,15 @@ pub(crate) async fn add(
     }
 }
 
-fn build_state(replica: &Replica, table: TableId, index: &str) -> BuildState {
-    let view = replica.store.view();
-    match view.schema().table_by_id(table) {
-        Some(known) if known.building.contains(index) => BuildState::Building,
-        Some(known) if known.def.index(index).is_some() => BuildState::Active,
-        _ => BuildState::Gone,
+/// `false` while the index is being built. Fails if the index or its table was dropped.
+fn is_active(replica: &Replica, table: &TableName, id: TableId, index: &str) -> Result<bool, TableError> {
+    match replica.store.view().schema().table_by_id(id) {
+        Some(known) if known.building.contains(index) => Ok(false),
+        Some(known) if known.def.index(index).is_some() => Ok(true),
+        _ => {
+            let why = "it was dropped while it was built".to_owned();
+            Err(TableError::Index { table: table.clone(), index: index.to_owned(), why })
+        }
     }
 }
 
@@ -184,11 +177,7 @@ async fn all_have_built(
 }
 
 /// Activates the index. A unique index for which there are duplicates is dropped instead.
-pub(super) async fn activate(
-    node: &NodeShared,
-    table: &TableName,
-    index: &str,
-) -> Result<LogIndex, TableError> {
+async fn activate(node: &NodeShared, table: &TableName, index: &str) -> Result<LogIndex, TableError> {
     let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
     let activated = node.change_schema(activation).await;
     if let Err(TableError::Write(WriteError::Rejected(Rejection::Duplicates { .. }))) = &activated {
@@ -205,9 +194,4 @@ async fn drop_again(node: &NodeShared, table: &TableName, index: &str) {
 
 fn drop_change(table: &TableName, index: &str) -> SchemaChange {
     SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() }
-}
-
-fn gone(table: &TableName, index: &str) -> TableError {
-    let why = "it was dropped while it was built".to_owned();
-    TableError::Index { table: table.clone(), index: index.to_owned(), why }
 }
