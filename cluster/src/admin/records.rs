@@ -57,8 +57,7 @@ fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError
 pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, key: Bytes) -> AdminResult {
     let replica = replica(node)?;
     same_table(&replica, table)?;
-    let request = Request::one(Op::Delete { table: table.id, key });
-    Ok(written(&node.write(request, runtime::now() + node.config.write_timeout()).await?))
+    Ok(written(&node.write_op(Op::Delete { table: table.id, key }).await?))
 }
 
 pub(super) async fn get(
@@ -95,15 +94,23 @@ pub(super) async fn wait(node: &NodeShared, replica: &Replica, read: ReadMode) -
 }
 
 pub(super) fn copy<'a>(view: &'a View, table: &TableRef) -> Result<&'a Arc<TableView>, AdminError> {
+    loaded_copy(view, table, "ask another node, or make one with `store-admin copy-table`")
+}
+
+/// This node's copy of the table, if it is loaded. `way_out` is the advice if the node holds none.
+pub(super) fn loaded_copy<'a>(
+    view: &'a View,
+    table: &TableRef,
+    way_out: &str,
+) -> Result<&'a Arc<TableView>, AdminError> {
     match view.table(table.id) {
         Some(copy) if copy.is_ready() => Ok(copy),
         Some(_) => {
             Err(AdminError::not_ready(format!("the copy of table {} is still being loaded", table.name)))
         }
-        None if view.schema().table_by_id(table.id).is_some() => Err(AdminError::refused(format!(
-            "this node holds no copy of table {}; ask another node, or make one with `store-admin copy-table`",
-            table.name
-        ))),
+        None if view.schema().table_by_id(table.id).is_some() => {
+            Err(AdminError::refused(format!("this node holds no copy of table {}; {way_out}", table.name)))
+        }
         None => Err(no_table(&table.name)),
     }
 }
@@ -245,13 +252,7 @@ fn indexed<'a>(
     bounds: KeyBounds<'_>,
     reverse: bool,
 ) -> Box<dyn Iterator<Item = ReadResult<'a>> + 'a> {
-    let within = |bound: Bound<&[u8]>, otherwise| match bound {
-        Bound::Included(key) => Bound::Included([value, key].concat()),
-        Bound::Excluded(key) => Bound::Excluded([value, key].concat()),
-        Bound::Unbounded => otherwise,
-    };
-    let whole = IndexBounds::value(value);
-    let bounds = IndexBounds { low: within(bounds.0, whole.low), high: within(bounds.1, whole.high) };
+    let bounds = IndexBounds::behind_prefix(value, bounds);
     let find =
         |entry: IndexEntry<'a>| copy.get_all(entry.storage_key()).map(|mut found| found.pop()).transpose();
     Box::new(index.entries(&bounds, reverse).filter_map(find))

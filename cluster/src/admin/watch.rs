@@ -3,18 +3,20 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use tabularaft_schema::{Key, RecordError, TableKind};
-use tabularaft_store::{Change, View};
+use tabularaft_schema::TableKind;
+use tabularaft_store::{IndexBounds, View};
 
 use super::AdminError;
-use super::protocol::{AdminReply, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, TableRef};
-use super::response::{no_table, replica};
+use super::protocol::{AdminReply, PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
+use super::records::loaded_copy;
+use super::response::replica;
 use super::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
 use crate::events::{
-    ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
+    AnyRecord, Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, as_any,
+    check_followed,
 };
 use crate::members::event::MemberEventKind;
 use crate::node::shared::NodeShared;
@@ -86,17 +88,14 @@ fn selector(view: &View, scope: &WatchScope) -> Selector {
         WatchScope::Table { table, records } => {
             let is_bag =
                 view.schema().table_by_id(table.id).is_some_and(|table| table.def.kind == TableKind::Bag);
-            let (low, high) = match records {
-                WatchRecords::All => (Bound::Unbounded, Bound::Unbounded),
+            let bounds = match records {
+                WatchRecords::All => IndexBounds::ALL,
                 WatchRecords::Key(key) if !is_bag => {
-                    (Bound::Included(key.to_vec()), Bound::Included(key.to_vec()))
+                    IndexBounds { low: Bound::Included(key.to_vec()), high: Bound::Included(key.to_vec()) }
                 }
-                WatchRecords::Key(start) | WatchRecords::Prefix(start) => {
-                    let end = Key::successor_of_prefix(start).map(Key::into_bytes);
-                    (Bound::Included(start.to_vec()), end.map_or(Bound::Unbounded, Bound::Excluded))
-                }
+                WatchRecords::Key(start) | WatchRecords::Prefix(start) => IndexBounds::prefix(start),
             };
-            Selector::Table { id: table.id, low, high }
+            Selector::Table { id: table.id, bounds }
         }
     }
 }
@@ -105,23 +104,7 @@ fn selector(view: &View, scope: &WatchScope) -> Selector {
 fn check_there(view: &View, scope: &WatchScope) -> Result<(), AdminError> {
     let WatchScope::Table { table, .. } = scope else { return Ok(()) };
     check_followed(view, table.id).map_err(AdminError::refused)?;
-    match view.table(table.id) {
-        Some(copy) if copy.is_ready() => Ok(()),
-        Some(_) => {
-            Err(AdminError::not_ready(format!("the copy of table {} is still being loaded", table.name)))
-        }
-        None => Err(no_copy(view, table)),
-    }
-}
-
-fn no_copy(view: &View, table: &TableRef) -> AdminError {
-    match view.schema().table_by_id(table.id) {
-        Some(_) => AdminError::refused(format!(
-            "this node holds no copy of table {}; watch another node",
-            table.name
-        )),
-        None => no_table(&table.name),
-    }
+    loaded_copy(view, table, "watch another node").map(drop)
 }
 
 fn refusal(error: SubscribeError) -> AdminError {
@@ -138,37 +121,20 @@ fn refusal(error: SubscribeError) -> AdminError {
 }
 
 fn watched(given: &SelectedChange, position: ClusterPosition) -> Result<WatchedChange, AdminError> {
-    let change = &given.change;
+    let Change { index, more, table, kind, key, old, new, version } = Change::of(given, as_any)?;
     let unreadable =
         |error: &dyn std::fmt::Display| AdminError::internal(format!("a changed record: {error}"));
-    let def = change.def();
-    let record = |record: Option<(&[u8], u64)>| -> Result<Option<String>, RecordError> {
-        let (Some(def), Some((bytes, _))) = (def, record) else { return Ok(None) };
-        def.shape.to_json(bytes).map(|json| Some(json.to_string()))
-    };
-    let key = match (def, change.key()) {
-        (Some(def), Some(key)) => {
-            Some(def.key_to_json(&key).map_err(|error| unreadable(&error))?.to_string())
-        }
-        _ => None,
-    };
-    let (kind, member) = kind(change);
-    Ok(WatchedChange {
-        position,
-        index: given.index.0,
-        more: given.more,
-        kind,
-        table: def.map(|def| def.name.clone()),
-        key,
-        old: record(change.old_record()).map_err(|error| unreadable(&error))?,
-        new: record(change.new_record()).map_err(|error| unreadable(&error))?,
-        version: change.new_record().map_or(0, |(_, version)| version),
-        member,
-    })
+    let text =
+        |record: AnyRecord| record.to_json().map(|json| json.to_string()).map_err(|error| unreadable(&error));
+    let key = given.change.def().zip(key).map(|(def, key)| def.key_to_json(&key));
+    let key = key.transpose().map_err(|error| unreadable(&error))?.map(|json| json.to_string());
+    let (old, new) = (old.map(text).transpose()?, new.map(text).transpose()?);
+    let (kind, member) = watched_kind(kind);
+    Ok(WatchedChange { position, index: index.0, more, kind, table, key, old, new, version, member })
 }
 
-fn kind(change: &Change) -> (WatchedKind, Option<WatchedMember>) {
-    match ChangeKind::of(change) {
+fn watched_kind(kind: ChangeKind) -> (WatchedKind, Option<WatchedMember>) {
+    match kind {
         ChangeKind::Put => (WatchedKind::Put, None),
         ChangeKind::Delete => (WatchedKind::Delete, None),
         ChangeKind::Clear => (WatchedKind::Clear, None),

@@ -103,7 +103,7 @@ impl fmt::Debug for AnyRecord {
 }
 
 /// Decodes a record into the type that a subscriber receives.
-pub(super) type Reading<R> = fn(&Arc<TableDef>, &[u8]) -> Result<R, ReadError>;
+pub(crate) type Reading<R> = fn(&Arc<TableDef>, &[u8]) -> Result<R, ReadError>;
 
 pub(super) fn as_type<R: Record>(_def: &Arc<TableDef>, bytes: &[u8]) -> Result<R, ReadError> {
     Ok(R::decode(bytes)?)
@@ -114,7 +114,7 @@ pub(crate) fn as_any(def: &Arc<TableDef>, bytes: &[u8]) -> Result<AnyRecord, Rea
 }
 
 impl<R> Change<R> {
-    pub(super) fn of(given: &SelectedChange, reading: Reading<R>) -> Result<Self, ReadError> {
+    pub(crate) fn of(given: &SelectedChange, reading: Reading<R>) -> Result<Self, ReadError> {
         let change = &given.change;
         let def = change.def();
         let read = |record: Option<(&[u8], u64)>| {

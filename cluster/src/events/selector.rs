@@ -1,9 +1,7 @@
 //! Which changes a subscriber wants.
 
-use std::ops::{Bound, RangeBounds};
-
 use tabularaft_schema::TableId;
-use tabularaft_store::{Change, Incarnation, MemberChange, TableEvent};
+use tabularaft_store::{Change, Incarnation, IndexBounds, MemberChange, TableEvent};
 
 /// A pure filter on changes.
 #[derive(Debug, Clone)]
@@ -16,7 +14,7 @@ pub(crate) enum Selector {
     /// with them.
     LossesOf(Incarnation),
     /// The changes of one table, of its records only those whose storage keys lie between the bounds.
-    Table { id: TableId, low: Bound<Vec<u8>>, high: Bound<Vec<u8>> },
+    Table { id: TableId, bounds: IndexBounds },
 }
 
 impl Selector {
@@ -40,13 +38,13 @@ impl Selector {
                 }
                 _ => false,
             },
-            Selector::Table { id, low, high } => {
+            Selector::Table { id, bounds } => {
                 // A subscription to a table begins with a complete copy, so it does not report that the copy was
                 // loaded.
                 let news = !matches!(change, Change::Table { event: TableEvent::CopyLoaded, .. });
-                let bounds = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
-                let within = |key: &[u8]| RangeBounds::<[u8]>::contains(&bounds, key);
-                change.table() == Some(*id) && news && change.storage_key().is_none_or(|key| within(key))
+                change.table() == Some(*id)
+                    && news
+                    && change.storage_key().is_none_or(|key| bounds.contain(&key))
             }
         }
     }

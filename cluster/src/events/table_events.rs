@@ -12,7 +12,6 @@ use super::feed::Feed;
 use super::selector::Selector;
 use super::subscription::Subscription;
 use crate::error::ReadError;
-use crate::replica::Replica;
 use crate::table::Table;
 use crate::table::record_iter::Records;
 
@@ -110,15 +109,16 @@ impl<R: Record> Table<R> {
         &self,
         records: impl FnOnce(&Self) -> Result<Records<R>, ReadError>,
     ) -> Result<(Records<R>, Subscription<R>), SubscribeError> {
-        let replica = self.replica()?;
+        let running = || self.node().replica().ok_or(ReadError::Stopped);
+        let replica = running()?;
         let records = records(self)?;
         // If the node has restarted meanwhile, the records could be those of the new replica.
-        if !Arc::ptr_eq(&replica, &self.replica()?) {
+        if !Arc::ptr_eq(&replica, &running()?) {
             return Err(ReadError::Stopped.into());
         }
-        let (view, id, low, high) = records.selection();
+        let (view, id, bounds) = records.selection();
         check_followed(view, id)?;
-        let selector = Selector::Table { id, low: low.clone(), high: high.clone() };
+        let selector = Selector::Table { id, bounds: bounds.clone() };
         let feed = Feed::begin(&replica, selector, view.applied())?;
         Ok((records, Subscription::new(feed, as_type::<R>)))
     }
@@ -143,7 +143,7 @@ impl<R: Record> Subscription<R> {
     /// When the table or this node's copy of it no longer exists, or the node is restarting.
     pub fn resync(&mut self) -> Result<Records<R>, SubscribeError> {
         let name = R::table_def().name;
-        let Selector::Table { id, low, high } = self.feed.selector().clone() else {
+        let Selector::Table { id, bounds } = self.feed.selector().clone() else {
             return Err(ReadError::NoSuchTable(name).into());
         };
         let view = self.go_to_newest_view()?;
@@ -153,12 +153,6 @@ impl<R: Record> Subscription<R> {
             None if view.schema().table_by_id(id).is_some() => return Err(ReadError::NoCopy(name).into()),
             None => return Err(ReadError::NoSuchTable(name).into()),
         };
-        Ok(Records::new(view, &copy, low, high))
-    }
-}
-
-impl<R: Record> Table<R> {
-    fn replica(&self) -> Result<Arc<Replica>, ReadError> {
-        self.node().replica().ok_or(ReadError::Stopped)
+        Ok(Records::new(view, &copy, bounds))
     }
 }

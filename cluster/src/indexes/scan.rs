@@ -7,7 +7,7 @@ use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, Table
 
 use crate::error::ReadError;
 use crate::table::{Cursor, Page, Table};
-use crate::transaction::{IndexSpan, Reading};
+use crate::transaction::{Reading, Span};
 
 /// A scan through a secondary index: all records in the order of their values, unless narrowed. A record is
 /// returned once for each of its values within the bounds.
@@ -227,7 +227,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
         if left == 0 {
             return Ok(());
         }
-        let span = IndexSpan { bounds, reverse: self.reverse };
+        let span = Span { bounds, reverse: self.reverse };
         reading.scan_index(index, &span, &mut |entry, record| {
             visit(reading.copy, entry, record)?;
             left -= 1;

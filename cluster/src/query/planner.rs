@@ -99,7 +99,8 @@ fn by_key(copy: &TableView, conjuncts: &[&Filter]) -> Option<Chosen> {
         if let Some(keys) = keys.filter(|_| is_last) {
             return Some(keys_chosen(keys, conditions, covered));
         }
-        let ranges = ranges.into_iter().map(|range| ranges::with_prefix(&prefix, range)).collect();
+        let ranges =
+            ranges.iter().map(|range| IndexBounds::behind_prefix(&prefix, range.as_bytes())).collect();
         return key_ranges(copy, ranges, conditions, covered);
     }
     match (whole, prefix.is_empty()) {

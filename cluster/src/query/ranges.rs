@@ -46,17 +46,6 @@ pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<In
     }
 }
 
-/// The range after a common prefix: for compound keys whose first fields are known.
-pub(super) fn with_prefix(prefix: &[u8], bounds: IndexBounds) -> IndexBounds {
-    let whole = IndexBounds::prefix(prefix);
-    let join = |bound: Bound<Vec<u8>>, otherwise: Bound<Vec<u8>>| match bound {
-        Bound::Included(bytes) => Bound::Included([prefix, &bytes].concat()),
-        Bound::Excluded(bytes) => Bound::Excluded([prefix, &bytes].concat()),
-        Bound::Unbounded => otherwise,
-    };
-    IndexBounds { low: join(bounds.low, whole.low), high: join(bounds.high, whole.high) }
-}
-
 /// The intersection of two ranges.
 pub(super) fn both(a: IndexBounds, b: IndexBounds) -> IndexBounds {
     let endpoint = |bound: &Bound<Vec<u8>>, excluded: bool| match bound {

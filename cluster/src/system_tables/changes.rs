@@ -1,11 +1,10 @@
 //! The task that wakes those who wait for a system table, so that writes to other tables wake only this one task.
 
-use std::ops::Bound;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tabularaft_schema::Record;
-use tabularaft_store::{SystemState, TableView, View};
+use tabularaft_store::{IndexBounds, SystemState, TableView, View};
 
 use super::read;
 use super::records::{ComponentRecord, LockRecord, PinRecord, ServiceRecord, SessionRecord, SingletonRecord};
@@ -85,12 +84,7 @@ async fn follow(node: &NodeShared) -> Option<()> {
 
 fn lock_changes(node: &NodeShared, view: &View) -> Option<Feed> {
     let id = view.schema().table(LockRecord::TABLE)?.id;
-    Feed::begin(
-        &*node.replica()?,
-        Selector::Table { id, low: Bound::Unbounded, high: Bound::Unbounded },
-        view.applied(),
-    )
-    .ok()
+    Feed::begin(&*node.replica()?, Selector::Table { id, bounds: IndexBounds::ALL }, view.applied()).ok()
 }
 
 fn wake_changed(node: &NodeShared, feed: &mut Feed) -> Result<(), SubscribeError> {

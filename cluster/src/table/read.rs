@@ -4,9 +4,9 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
 use tabularaft_schema::{Key, KeyFor, Record, TableKind};
-use tabularaft_store::{LogIndex, RowRef, TableView, View};
+use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 
-use super::bounds::{end_of, key_bounds};
+use super::bounds::key_bounds;
 use super::{Table, Versioned, decoded, ready};
 use crate::error::ReadError;
 use crate::runtime;
@@ -94,7 +94,7 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`].
     pub fn iter(&self) -> Result<Records<R>, ReadError> {
-        self.records(Bound::Unbounded, Bound::Unbounded)
+        self.records(IndexBounds::ALL)
     }
 
     /// The records whose keys lie in the range, in key order. For a set in memory the whole table is scanned.
@@ -103,8 +103,7 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`].
     pub fn range<K: KeyFor<R::Key>>(&self, range: impl RangeBounds<K>) -> Result<Records<R>, ReadError> {
-        let (low, high) = key_bounds::<R::Key, K>(&range);
-        self.records(low, high)
+        self.records(key_bounds::<R::Key, K>(&range))
     }
 
     /// The records whose first key field, a string, starts with `prefix`, in key order. For a compound key a JSON
@@ -115,19 +114,15 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`]; also if the first key field is no string.
     pub fn prefix(&self, prefix: &str) -> Result<Records<R>, ReadError> {
-        let prefix = self.def.key_prefix(prefix)?;
-        let high = Key::successor_of_prefix(prefix.as_bytes()).map(Key::into_bytes);
-        self.records(Bound::Included(prefix.into_bytes()), high.map_or(Bound::Unbounded, Bound::Excluded))
+        self.records(IndexBounds::prefix(&self.def.key_prefix(prefix)?))
     }
 
     /// The records under one key.
     pub(crate) fn under(&self, key: Key) -> Result<Records<R>, ReadError> {
-        let low = Bound::Included(key.to_vec());
-        let high = match self.def.kind {
-            TableKind::Bag => end_of(key).map_or(Bound::Unbounded, Bound::Excluded),
-            _ => Bound::Included(key.into_bytes()),
-        };
-        self.records(low, high)
+        self.records(match self.def.kind {
+            TableKind::Bag => IndexBounds::prefix(&key),
+            _ => IndexBounds { low: Bound::Included(key.to_vec()), high: Bound::Included(key.into_bytes()) },
+        })
     }
 
     /// Waits until this node has applied everything that was acknowledged anywhere before the call, so that the reads
@@ -149,11 +144,11 @@ impl<R: Record> Table<R> {
         read_index.wait(runtime::now() + self.timeout).await
     }
 
-    fn records(&self, low: Bound<Vec<u8>>, high: Bound<Vec<u8>>) -> Result<Records<R>, ReadError> {
+    fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {
         let replica = self.node.replica().ok_or(ReadError::Stopped)?;
         let view = replica.store.view();
         let copy = Arc::clone(self.copy_in(&view)?);
-        Ok(Records::new(view, &copy, low, high))
+        Ok(Records::new(view, &copy, bounds))
     }
 
     pub(crate) fn read<T>(

@@ -1,10 +1,10 @@
 //! Iterates over the records of one view.
 
-use std::ops::{Bound, RangeBounds};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use tabularaft_schema::{Record, TableId};
-use tabularaft_store::{KeyBounds, TableView, View};
+use tabularaft_store::{IndexBounds, KeyBounds, TableView, View};
 
 use crate::error::ReadError;
 use crate::table::{Cursor, Page, decoded};
@@ -50,8 +50,7 @@ pub struct Records<R> {
     view: Arc<View>,
     table: TableId,
     /// The bounds of what has been decoded from neither end.
-    low: Bound<Vec<u8>>,
-    high: Bound<Vec<u8>>,
+    bounds: IndexBounds,
     /// The records come in the view's own order, which for sets in memory is none.
     any_order: bool,
     reversed: bool,
@@ -65,14 +64,12 @@ pub struct Records<R> {
 }
 
 impl<R: Record> Records<R> {
-    pub(crate) fn new(view: Arc<View>, copy: &TableView, low: Bound<Vec<u8>>, high: Bound<Vec<u8>>) -> Self {
-        let whole = matches!((&low, &high), (Bound::Unbounded, Bound::Unbounded));
+    pub(crate) fn new(view: Arc<View>, copy: &TableView, bounds: IndexBounds) -> Self {
         Self {
             view,
             table: copy.id(),
-            any_order: whole && !copy.is_ordered(),
-            low,
-            high,
+            any_order: bounds == IndexBounds::ALL && !copy.is_ordered(),
+            bounds,
             reversed: false,
             front: Vec::new(),
             back: Vec::new(),
@@ -102,12 +99,10 @@ impl<R: Record> Records<R> {
         }
         self.any_order = false;
         self.reversed = cursor.reversed;
-        let bound = Bound::Excluded(cursor.key.clone());
-        match (RangeBounds::<[u8]>::contains(&self.range(), cursor.key.as_slice()), cursor.reversed) {
-            (true, false) => self.low = bound,
-            (true, true) => self.high = bound,
+        match self.bounds.contain(&cursor.key) {
+            true => self.bounds = self.bounds.after(&cursor.key, cursor.reversed),
             // A page with other bounds ended before the start of these, or after their end.
-            (false, reversed) => self.done = is_past(self.range(), &cursor.key, reversed),
+            false => self.done = is_past(self.bounds.as_bytes(), &cursor.key, cursor.reversed),
         }
         Ok(self)
     }
@@ -123,7 +118,8 @@ impl<R: Record> Records<R> {
         let mut page = Page { records: Vec::new(), next: None };
         let Some(copy) = self.view.table(self.table).filter(|_| !self.done) else { return Ok(page) };
         let mut last = None;
-        for stored in copy.in_key_order(self.range(), self.reversed, Some(limit.saturating_add(1))) {
+        for stored in copy.in_key_order(self.bounds.as_bytes(), self.reversed, Some(limit.saturating_add(1)))
+        {
             let stored = stored?;
             if page.records.len() == limit {
                 page.next =
@@ -137,13 +133,8 @@ impl<R: Record> Records<R> {
     }
 
     /// The view, the table and the bounds of these records, if none has been taken yet.
-    #[expect(clippy::type_complexity, reason = "two bounds are two bounds")]
-    pub(crate) fn selection(&self) -> (&Arc<View>, TableId, &Bound<Vec<u8>>, &Bound<Vec<u8>>) {
-        (&self.view, self.table, &self.low, &self.high)
-    }
-
-    fn range(&self) -> KeyBounds<'_> {
-        (self.low.as_ref().map(Vec::as_slice), self.high.as_ref().map(Vec::as_slice))
+    pub(crate) fn selection(&self) -> (&Arc<View>, TableId, &IndexBounds) {
+        (&self.view, self.table, &self.bounds)
     }
 
     /// Decodes a batch from one end of what is left.
@@ -153,10 +144,10 @@ impl<R: Record> Records<R> {
             return;
         };
         let limit = self.batch;
-        let stored = match (self.any_order, &self.low) {
+        let stored = match (self.any_order, &self.bounds.low) {
             (true, Bound::Excluded(last)) => copy.rows_after(Some(last)),
             (true, _) => copy.rows_after(None),
-            (false, _) => copy.in_key_order(self.range(), from_back, Some(limit)),
+            (false, _) => copy.in_key_order(self.bounds.as_bytes(), from_back, Some(limit)),
         };
         let (mut batch, mut last) = (Vec::new(), None);
         for stored in stored.take(limit) {
@@ -172,7 +163,7 @@ impl<R: Record> Records<R> {
         self.done = batch.len() < limit || last.is_none();
         batch.reverse();
         if let Some(last) = last {
-            let end = if from_back { &mut self.high } else { &mut self.low };
+            let end = if from_back { &mut self.bounds.high } else { &mut self.bounds.low };
             *end = Bound::Excluded(last);
         }
         *(if from_back { &mut self.back } else { &mut self.front }) = batch;

@@ -8,7 +8,7 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 use tabularaft_store::maps::excludes_all;
-use tabularaft_store::{KeyBounds, RowRef, StoredRecord, TableRange, TableView};
+use tabularaft_store::{IndexBounds, RowRef, StoredRecord, TableRange, TableView};
 
 use super::reads::Range;
 use super::state::TxState;
@@ -24,19 +24,19 @@ pub(crate) struct Reading<'t> {
     pub(super) state: Option<&'t RefCell<TxState>>,
 }
 
-/// Storage keys between two bounds, and the order in which they are wanted.
+/// Storage keys or entries of an index between two bounds, and the order in which they are wanted.
 #[derive(Debug, Clone)]
-pub(super) struct Span {
-    pub(super) low: Bound<Bytes>,
-    pub(super) high: Bound<Bytes>,
-    pub(super) reverse: bool,
+pub(crate) struct Span {
+    pub(crate) bounds: IndexBounds,
+    pub(crate) reverse: bool,
 }
 
 impl Span {
-    fn bounds(&self) -> KeyBounds<'_> {
-        (self.low.as_ref().map(|key| &key[..]), self.high.as_ref().map(|key| &key[..]))
-    }
+    pub(super) const ALL: Self = Self { bounds: IndexBounds::ALL, reverse: false };
 }
+
+/// The storage key or the entry at which the visitor stopped a scan; `None` if the scan came to its end.
+pub(super) type Reached = Result<Option<Vec<u8>>, ReadError>;
 
 /// What the visitor of a scan returns after each record.
 pub(crate) type Next = Result<ControlFlow<()>, ReadError>;
@@ -53,10 +53,7 @@ impl<'t> Reading<'t> {
         key: &Bytes,
         read: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>, ReadError> {
-        let Some(state) = self.state else {
-            let read = |row: RowRef<'_>| self.copy.record_of(row).map(|record| read(&record));
-            return self.copy.get_with(key, read).and_then(Option::transpose).map_err(ReadError::from);
-        };
+        let Some(state) = self.state else { return self.stored(key, |record, _| read(record)) };
         let state = &mut *state.borrow_mut();
         match state.writes.shadow(self.copy.id()).and_then(|shadow| shadow.own(key)).cloned() {
             Some(Own::Record(record)) => Ok(Some(read(&record))),
@@ -91,14 +88,20 @@ impl<'t> Reading<'t> {
             state.reads.content(table, key, record.clone());
             return Ok(record.as_deref().map(read));
         }
-        let read = |row: RowRef<'_>| {
-            let record = self.copy.record_of(row)?;
-            Ok((read(&record), row.version()))
-        };
-        let found = self.copy.get_with(key, read).and_then(Option::transpose)?;
+        let found = self.stored(key, |record, version| (read(record), version))?;
         let (record, version) = found.map_or((None, 0), |(record, version)| (Some(record), version));
         state.reads.record(table, key, version);
         Ok(record)
+    }
+
+    /// Passes the record that the view has under the storage key, and its version, to `read`.
+    pub(super) fn stored<T>(
+        &self,
+        key: &[u8],
+        read: impl FnOnce(&[u8], u64) -> T,
+    ) -> Result<Option<T>, ReadError> {
+        let read = |row: RowRef<'_>| self.copy.record_of(row).map(|record| read(&record, row.version()));
+        self.copy.get_with(key, read).and_then(Option::transpose).map_err(ReadError::from)
     }
 
     pub(super) fn check_size(&self) -> Result<(), ReadError> {
@@ -112,16 +115,13 @@ impl<'t> Reading<'t> {
         span: &Span,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        if excludes_all(span.bounds()) {
+        if excludes_all(span.bounds.as_bytes()) {
             return Ok(());
         }
         if self.state.is_none() {
             return self.visit_committed(span, visit);
         }
-        let (reached, outcome) = self.visit_all(span, visit);
-        self.note_range(Space::Primary, span, reached);
-        outcome?;
-        self.check_size()
+        self.end_scan(Space::Primary, span, self.visit_all(span, visit))
     }
 
     /// A view has no writes to merge and no reads to record, which are most of the work of a short scan.
@@ -130,7 +130,7 @@ impl<'t> Reading<'t> {
         span: &Span,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        for stored in &mut self.copy.in_key_order(span.bounds(), span.reverse, None) {
+        for stored in &mut self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None) {
             let stored = stored?;
             if visit(stored.key(), &self.copy.record_of(stored.row())?)?.is_break() {
                 break;
@@ -139,46 +139,41 @@ impl<'t> Reading<'t> {
         Ok(())
     }
 
-    /// Also returns the key at which the visitor stopped.
-    fn visit_all(
-        &self,
-        span: &Span,
-        visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
-    ) -> (Option<Bytes>, Result<(), ReadError>) {
-        for found in self.merge(span) {
-            let next = found.and_then(|found| {
-                let record = match &found {
-                    ScannedRecord::Stored(stored) => self.copy.record_bytes(stored)?,
-                    ScannedRecord::Own(_, record) => Cow::Borrowed(&record[..]),
-                };
-                let next = visit(found.key(), &record)?;
-                Ok(next.is_break().then(|| Bytes::copy_from_slice(found.key())))
-            });
-            match next {
-                Ok(None) => {}
-                Ok(reached) => return (reached, Ok(())),
-                Err(error) => return (None, Err(error)),
+    fn visit_all(&self, span: &Span, visit: &mut dyn FnMut(&[u8], &[u8]) -> Next) -> Reached {
+        let mut merged = self.merge(span);
+        while let Some(found) = merged.take()? {
+            let (key, record) = match &found {
+                ScannedRecord::Stored(stored) => (stored.key(), self.copy.record_bytes(stored)?),
+                ScannedRecord::Own(key, record) => (&key[..], Cow::Borrowed(&record[..])),
+            };
+            if visit(key, &record)?.is_break() {
+                return Ok(Some(key.to_vec()));
             }
         }
-        (None, Ok(()))
+        Ok(None)
     }
 
-    /// Records that the span was read, up to the key at which the visitor stopped.
-    pub(super) fn note_range(&self, space: Space, span: &Span, reached: Option<Bytes>) {
-        let Some(state) = self.state else { return };
-        let (low, high) = match (reached.map(Bound::Included), span.reverse) {
-            (None, _) => (span.low.clone(), span.high.clone()),
-            (Some(reached), false) => (span.low.clone(), reached),
-            (Some(reached), true) => (reached, span.high.clone()),
-        };
-        state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
+    /// Records that the span was read, up to where the visitor stopped. A scan that failed counts as a read of all
+    /// of it.
+    pub(super) fn end_scan(&self, space: Space, span: &Span, reached: Reached) -> Result<(), ReadError> {
+        let IndexBounds { mut low, mut high } = span.bounds.clone();
+        if let Ok(Some(reached)) = &reached {
+            let end = if span.reverse { &mut low } else { &mut high };
+            *end = Bound::Included(reached.clone());
+        }
+        if let Some(state) = self.state {
+            let (low, high) = (low.map(Bytes::from), high.map(Bytes::from));
+            state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
+        }
+        reached?;
+        self.check_size()
     }
 
     fn merge(&self, span: &Span) -> Visits<'_> {
         let (own, wiped) = self.own(span);
         Visits {
             copy: self.copy,
-            stored: self.copy.in_key_order(span.bounds(), span.reverse, None).peekable(),
+            stored: self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None).peekable(),
             own: own.into_iter().peekable(),
             state: self.state,
             wiped,
@@ -186,12 +181,13 @@ impl<'t> Reading<'t> {
         }
     }
 
-    /// What the transaction has done within the span so far, in the span's order.
-    fn own(&self, span: &Span) -> (Vec<(Bytes, Own)>, BTreeSet<Bytes>) {
+    /// What the transaction has done within the span so far, in the span's order, and the keys of a bag that it
+    /// has emptied.
+    pub(super) fn own(&self, span: &Span) -> (Vec<(Bytes, Own)>, BTreeSet<Bytes>) {
         let Some(state) = self.state else { return Default::default() };
         let state = state.borrow();
         let Some(shadow) = state.writes.shadow(self.copy.id()) else { return Default::default() };
-        let own = shadow.between(&span.low, &span.high);
+        let own = shadow.between(span.bounds.as_bytes());
         let mut own: Vec<_> = own.map(|(key, own)| (key.clone(), own.clone())).collect();
         if span.reverse {
             own.reverse();
@@ -204,15 +200,6 @@ impl<'t> Reading<'t> {
 enum ScannedRecord<'v> {
     Stored(StoredRecord<'v>),
     Own(Bytes, Bytes),
-}
-
-impl ScannedRecord<'_> {
-    fn key(&self) -> &[u8] {
-        match self {
-            Self::Stored(stored) => stored.key(),
-            Self::Own(key, _) => key,
-        }
-    }
 }
 
 /// The records of the view, merged in order with the transaction's own changes.
@@ -252,13 +239,5 @@ impl<'v> Visits<'v> {
                 return Ok(Some(ScannedRecord::Own(key, record)));
             }
         }
-    }
-}
-
-impl<'v> Iterator for Visits<'v> {
-    type Item = Result<ScannedRecord<'v>, ReadError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.take().transpose()
     }
 }

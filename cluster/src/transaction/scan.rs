@@ -1,10 +1,10 @@
 //! Reads many records of a table in key order.
 
 use std::marker::PhantomData;
-use std::ops::{Bound, ControlFlow, RangeBounds};
+use std::ops::{ControlFlow, RangeBounds};
 
-use bytes::Bytes;
 use tabularaft_schema::{CompoundKey, FieldType, Key, KeyFor, Record, Value};
+use tabularaft_store::IndexBounds;
 
 use super::reading::{Reading, Span};
 use crate::error::ReadError;
@@ -45,8 +45,7 @@ pub struct Scan<'t, R> {
 
 impl<'t, R: Record> Scan<'t, R> {
     pub(super) fn new(reading: Reading<'t>) -> Self {
-        let span = Span { low: Bound::Unbounded, high: Bound::Unbounded, reverse: false };
-        Self { reading, span, limit: usize::MAX, problem: None, record: PhantomData }
+        Self { reading, span: Span::ALL, limit: usize::MAX, problem: None, record: PhantomData }
     }
 
     /// Only records whose keys lie in the range.
@@ -84,8 +83,8 @@ impl<'t, R: Record> Scan<'t, R> {
         self.between(key_bounds(&range))
     }
 
-    fn between(mut self, (low, high): (Bound<Vec<u8>>, Bound<Vec<u8>>)) -> Self {
-        (self.span.low, self.span.high) = (low.map(Bytes::from), high.map(Bytes::from));
+    fn between(mut self, bounds: IndexBounds) -> Self {
+        self.span.bounds = bounds;
         self
     }
 
@@ -101,11 +100,8 @@ impl<'t, R: Record> Scan<'t, R> {
     }
 
     /// Only records whose keys start with these bytes.
-    pub(super) fn under(mut self, prefix: Key) -> Self {
-        let high = Key::successor_of_prefix(&prefix).map(|key| Bytes::from(key.into_bytes()));
-        self.span.high = high.map_or(Bound::Unbounded, Bound::Excluded);
-        self.span.low = Bound::Included(prefix.into_bytes().into());
-        self
+    pub(super) fn under(self, prefix: Key) -> Self {
+        self.between(IndexBounds::prefix(&prefix))
     }
 
     /// From the last record to the first.

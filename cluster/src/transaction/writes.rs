@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use tabularaft_schema::{TableDef, TableId, TableKind};
-use tabularaft_store::bag_storage_key;
+use tabularaft_store::{KeyBounds, bag_storage_key};
 
 use crate::error::ReadError;
 use crate::write::Op;
@@ -138,12 +138,8 @@ impl Shadow {
     }
 
     /// The changed records between the bounds. The lower one must not be above the other.
-    pub(super) fn between(
-        &self,
-        low: &Bound<Bytes>,
-        high: &Bound<Bytes>,
-    ) -> impl DoubleEndedIterator<Item = (&Bytes, &Own)> {
-        self.records.range((low.clone(), high.clone()))
+    pub(super) fn between(&self, bounds: KeyBounds<'_>) -> impl DoubleEndedIterator<Item = (&Bytes, &Own)> {
+        self.records.range::<[u8], _>(bounds)
     }
 
     /// Adds an operation whose result depends on the record.

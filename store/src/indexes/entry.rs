@@ -66,6 +66,17 @@ impl IndexBounds {
         Self { low: Bound::Included(prefix.to_vec()), high: end_of(prefix) }
     }
 
+    /// What starts with `prefix` and goes on with bytes between the bounds.
+    #[must_use]
+    pub fn behind_prefix(prefix: &[u8], (low, high): (Bound<&[u8]>, Bound<&[u8]>)) -> Self {
+        let join = |bound: Bound<&[u8]>, otherwise| match bound {
+            Bound::Unbounded => otherwise,
+            bound => bound.map(|bytes| [prefix, bytes].concat()),
+        };
+        let whole = Self::prefix(prefix);
+        Self { low: join(low, whole.low), high: join(high, whole.high) }
+    }
+
     /// The entries whose encoded values lie between these bounds. No value is a prefix of another, so everything that
     /// begins with a value belongs to it.
     #[must_use]
