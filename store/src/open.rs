@@ -6,8 +6,9 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, Table};
 
 use crate::apply::writer_state::{State, Unsaved};
-use crate::checkpoint::layout::{self, SavedTable};
+use crate::checkpoint::layout::SavedTable;
 use crate::checkpoint::{self, DiskTable, LoadedCheckpoint, StoreFailure, TablesFile};
+use crate::data_dir::TABLES;
 use crate::entry::position::{LogIndex, Position};
 use crate::error::StoreError;
 use crate::history::Recorder;
@@ -54,7 +55,7 @@ fn open_file(
     failure: &Arc<StoreFailure>,
 ) -> Result<Arc<TablesFile>, StoreError> {
     options.files.create_dir_all(dir).map_err(|error| StoreError::io("creating", dir, error))?;
-    TablesFile::open(dir.join(layout::FILE_NAME), options.files.as_ref(), options.cache_bytes, failure)
+    TablesFile::open(dir.join(TABLES), options.files.as_ref(), options.cache_bytes, failure)
 }
 
 /// Checks that the checkpoint covers everything that was purged from the log; otherwise this node has lost it.
@@ -80,14 +81,14 @@ fn load_tables(
     let (schema, applied) = (Arc::clone(&state.cluster.schema), state.applied_index());
     for table in schema.tables() {
         let Some(mode) = table.mode_on(&state.node) else { continue };
-        match (loaded.saved.get(&table.id), loaded.tables.get(&table.id)) {
+        match loaded.tables.get(&table.id) {
             _ if table.def.options.local_content => state.create_table(table, mode, applied)?,
-            (Some(saved), Some(disk)) => {
+            Some((saved, disk)) => {
                 // Its memory is free before the records are read again.
                 drop(state.retained.as_mut().and_then(|retained| retained.take(table.id)));
                 state.insert_table(loaded_table(table, mode, saved, disk, threads)?);
             }
-            _ => state.await_records(table, mode, applied),
+            None => state.await_records(table, mode, applied),
         }
     }
     Ok(())

@@ -123,20 +123,18 @@ impl Shared {
             self.options.purge_limit.set(position);
         }
         self.control.set_checkpointed(position, applied);
-        self.notify();
-    }
 
-    fn notify(&self) {
         if let Some(notify) = &self.options.on_change {
             notify();
         }
     }
 
-    pub(crate) fn is_epoch(&self, epoch: u64) -> bool {
-        self.epoch.load(Ordering::SeqCst) == epoch
+    pub(crate) fn epoch(&self) -> u64 {
+        self.epoch.load(Ordering::SeqCst)
     }
 
-    pub(crate) fn begin_epoch(&self) -> u64 {
-        self.epoch.fetch_add(1, Ordering::SeqCst) + 1
+    /// The caller must hold the lock.
+    pub(crate) fn begin_epoch(&self) {
+        self.epoch.fetch_add(1, Ordering::SeqCst);
     }
 }

@@ -37,7 +37,6 @@ pub(crate) struct State {
     pub(crate) unsaved: Unsaved,
     /// The changes between the published view and the next one.
     pub(crate) recorder: Recorder,
-    pub(crate) epoch: u64,
     /// Dropped after the next view has been published, which may be the last to hold it.
     pub(crate) garbage: Vec<Garbage>,
     /// The view that is published now may be the last to hold the records of a table that was cleared.
@@ -88,7 +87,6 @@ impl State {
             wake_checkpoint_after_publish: false,
             unsaved: Unsaved::default(),
             recorder: Recorder::default(),
-            epoch: 0,
             garbage: Vec::new(),
             drop_view: false,
             indexing: false,
@@ -197,7 +195,7 @@ impl State {
             return None;
         }
         let tables = self.tables.values_mut().filter_map(|table| table.freeze(file)).collect();
-        Some(CheckpointJob { epoch: self.epoch, cluster: self.cluster.clone(), tables })
+        Some(CheckpointJob { cluster: self.cluster.clone(), tables })
     }
 
     /// Whether opening the store again restores the table's records.
@@ -206,12 +204,9 @@ impl State {
         saved.is_some_and(|saved| saved.in_checkpoint)
     }
 
-    /// Records what a checkpoint has written. False if the state has been replaced since the checkpoint began.
-    pub(crate) fn checkpointed(&mut self, checkpointed: Checkpointed) -> bool {
-        if checkpointed.epoch != self.epoch {
-            return false;
-        }
-        for (id, (generation, disk)) in checkpointed.tables {
+    /// Records what a checkpoint has written. The state must not have been replaced since the checkpoint began.
+    pub(crate) fn checkpointed(&mut self, checkpointed: Checkpointed) {
+        for (id, (generation, disk)) in checkpointed {
             let Some(table) = self.tables.get_mut(&id) else { continue };
             if let Some(before) = table.checkpointed(generation, disk) {
                 self.garbage.push(Box::new(before));
@@ -220,6 +215,5 @@ impl State {
                 self.changed.insert(id);
             }
         }
-        true
     }
 }

@@ -26,8 +26,6 @@ use crate::table::row::RowRef;
 /// How redb sees keys and values: as bytes.
 pub(crate) type Bytes = &'static [u8];
 
-pub(crate) const FILE_NAME: &str = "tables.redb";
-
 const META: TableDefinition<'_, &str, Bytes> = TableDefinition::new("meta");
 const CLUSTER: &str = "cluster";
 const TABLES: &str = "tables";

@@ -7,7 +7,7 @@ use tabularaft_schema::{TableDef, TableId, TableKind};
 
 use super::database::TablesFile;
 use super::disk_table::DiskTable;
-use super::layout::{self, SavedTables};
+use super::layout::{self, SavedTable};
 use super::parallel_load;
 use crate::error::StoreError;
 use crate::maps::{MemoryTable, OrderedBuilder};
@@ -18,8 +18,7 @@ use crate::table::bounds::ALL_KEYS;
 /// The last checkpoint, with the tables as they are on disk.
 pub(crate) struct LoadedCheckpoint {
     pub(crate) cluster: ClusterState,
-    pub(crate) saved: SavedTables,
-    pub(crate) tables: BTreeMap<TableId, Arc<DiskTable>>,
+    pub(crate) tables: BTreeMap<TableId, (SavedTable, Arc<DiskTable>)>,
 }
 
 /// Reads everything but the records; `None` if there has been no checkpoint yet.
@@ -27,16 +26,16 @@ pub(crate) fn load(file: &Arc<TablesFile>) -> Result<Option<LoadedCheckpoint>, S
     let transaction = file.read()?;
     let Some((cluster, saved)) = layout::read_meta(file, &transaction)? else { return Ok(None) };
     let mut tables = BTreeMap::new();
-    for (id, table) in &saved {
-        let name = layout::table_name(*id, table.generation);
+    for (id, table) in saved {
+        let name = layout::table_name(id, table.generation);
         let disk = file.disk_table(&transaction, &name)?.ok_or_else(|| StoreError::Damaged {
             file: file.path().to_owned(),
             what: format!("table {name}"),
             why: "the checkpoint refers to it, but it is not there".to_owned(),
         })?;
-        tables.insert(*id, Arc::new(disk));
+        tables.insert(id, (table, Arc::new(disk)));
     }
-    Ok(Some(LoadedCheckpoint { cluster, saved, tables }))
+    Ok(Some(LoadedCheckpoint { cluster, tables }))
 }
 
 /// Reads a table into memory.

@@ -58,25 +58,27 @@ impl Worker for CheckpointThread {
 /// Holds the writer's lock to freeze the changes and to record what is on disk, not during the write.
 fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreError> {
     shared.check()?;
-    let job = {
+    let (job, epoch) = {
         let mut state = shared.lock();
         if state.is_staged() {
             state.wake_checkpoint_after_publish = true;
             return Ok(Outcome::NotNow);
         }
-        state.freeze(file)
+        (state.freeze(file), shared.epoch())
     };
     let Some(job) = job else { return Ok(Outcome::Done) };
     shared.control.set_overloaded(false);
     let position = job.cluster.applied;
-    let Some(checkpointed) = job.write(file, |epoch| shared.is_epoch(epoch))? else {
+    let is_current = || shared.epoch() == epoch;
+    let Some(checkpointed) = job.write(file, is_current)? else {
         return Ok(Outcome::Done);
     };
     {
         let mut state = shared.lock();
-        if !state.checkpointed(checkpointed) {
+        if !is_current() {
             return Ok(Outcome::Done);
         }
+        state.checkpointed(checkpointed);
         shared.set_checkpointed(position, state.cluster.applied);
         if !state.is_staged() {
             state.publish(shared);

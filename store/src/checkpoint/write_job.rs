@@ -18,8 +18,6 @@ use crate::table::row::RowRef;
 
 /// Everything that one checkpoint writes. It shares its records with the tables and takes none of their locks.
 pub(crate) struct CheckpointJob {
-    /// Jobs of an epoch that is over must not be written: the store has been replaced as a whole.
-    pub(crate) epoch: u64,
     pub(crate) cluster: ClusterState,
     pub(crate) tables: Vec<TableJob>,
 }
@@ -49,22 +47,20 @@ pub(crate) enum TableWork {
     Overlay(Overlay),
 }
 
-/// A checkpoint that is on disk.
-pub(crate) struct Checkpointed {
-    pub(crate) epoch: u64,
-    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>,
-}
+/// A checkpoint that is on disk: the generation of each table, and the table itself if it was to be reopened.
+pub(crate) type Checkpointed = BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>;
 
 impl CheckpointJob {
-    /// Writes the job in one durable transaction. `None` if `is_current` says that its epoch is over; that is
-    /// checked while the transaction is open, so that no other one can intervene.
+    /// Writes the job in one durable transaction. `None` if `is_current` says that the store has been replaced as a
+    /// whole since the job was frozen; that is checked while the transaction is open, so that no other one can
+    /// intervene.
     pub(crate) fn write(
         self,
         file: &Arc<TablesFile>,
-        is_current: impl FnOnce(u64) -> bool,
+        is_current: impl FnOnce() -> bool,
     ) -> Result<Option<Checkpointed>, StoreError> {
         let transaction = file.write()?;
-        if !is_current(self.epoch) {
+        if !is_current() {
             transaction.abort().map_err(|error| file.failed("writing", error))?;
             return Ok(None);
         }
@@ -102,7 +98,7 @@ impl CheckpointJob {
             let disk = if table.reopen { file.disk_table(&transaction, &name)?.map(Arc::new) } else { None };
             tables.insert(table.id, (table.generation, disk));
         }
-        Ok(Checkpointed { epoch: self.epoch, tables })
+        Ok(tables)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::os::files::{DiskFile, FileSystem, Opening, OsFiles};
 const LOCK: &str = "LOCK";
 pub(crate) const IDENTITY: &str = "identity";
 pub(super) const LOG: &str = "log";
-pub(super) const TABLES: &str = "tables.redb";
+pub(crate) const TABLES: &str = "tables.redb";
 pub(crate) const LOCAL: &str = "local";
 const DATABASE_ENDING: &str = ".redb";
 const EXPORTS: &str = "exports";

@@ -18,6 +18,6 @@ pub(crate) mod incarnation;
 mod retirement;
 
 pub use directory::DataDir;
-pub(crate) use directory::{IDENTITY, LOCAL, holds_data};
+pub(crate) use directory::{IDENTITY, LOCAL, TABLES, holds_data};
 pub use error::DataDirError;
 pub use retirement::Retired;

@@ -25,7 +25,7 @@ pub(crate) fn install(shared: &Arc<Shared>, mut staging: Staging) -> Result<(), 
     if snapshot < applied {
         return Err(StoreError::SnapshotTooOld { snapshot, applied });
     }
-    state.epoch = shared.begin_epoch();
+    shared.begin_epoch();
     if let Some(file) = &shared.file {
         let written = write(file, &staging);
         shared.fatal(written)?;

@@ -202,9 +202,11 @@ impl LocalTables {
         let file = TablesFile::open(path, self.files.as_ref(), self.cache_bytes, &self.failure)?;
         if let Some(loaded) = checkpoint::load(&file)? {
             self.version = self.version.max(loaded.cluster.last_version);
-            for (id, saved) in loaded.saved {
-                let table = loaded.tables.get(&id).cloned();
-                self.saved.insert(id, OnDisk { generation: saved.generation, bytes: saved.bytes, table });
+            for (id, (saved, disk)) in loaded.tables {
+                self.saved.insert(
+                    id,
+                    OnDisk { generation: saved.generation, bytes: saved.bytes, table: Some(disk) },
+                );
             }
         }
         self.file = Some(file);
@@ -226,9 +228,9 @@ impl LocalTables {
         tables.extend(writes.into_iter().map(|(id, write)| job(id, write, None, &file)));
         let bytes: BTreeMap<TableId, u64> = tables.iter().map(|table| (table.id, table.bytes)).collect();
         let cluster = ClusterState { last_version: self.version, ..ClusterState::default() };
-        let job = CheckpointJob { epoch: 0, cluster, tables };
-        let Some(written) = job.write(&file, |_| true)? else { return Ok(()) };
-        for (id, (generation, table)) in written.tables {
+        let job = CheckpointJob { cluster, tables };
+        let Some(written) = job.write(&file, || true)? else { return Ok(()) };
+        for (id, (generation, table)) in written {
             let bytes = bytes.get(&id).copied().unwrap_or(0);
             self.saved.insert(id, OnDisk { generation, bytes, table });
         }
