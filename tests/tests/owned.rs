@@ -164,3 +164,32 @@ async fn a_node_that_was_cut_off_past_the_grace_period_is_given_what_it_lost_and
     let Lifecycle::OwnedRecordsDeleted { records, .. } = event else { panic!("{event:?}") };
     assert!(records.iter().all(|record| record.decode::<Connection>().ok().as_ref() != lost_clients.first()));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_history_that_is_too_short_reports_a_loss_only_if_there_was_one() {
+    let cluster = TestCluster::builder(3)
+        .config(|config| (config.owner_grace_ms, config.history_bytes) = (1_500, 1))
+        .start()
+        .await;
+    let all_vote = || cluster.handles().iter().all(|node| node.voters().len() == 3);
+    eventually("all three vote", PATIENCE, all_vote).await;
+    let cut_off = (cluster.wait_leader().await + 1) % 3;
+    let others: Vec<usize> = (0..3).filter(|at| *at != cut_off).collect();
+    let mut events: Vec<_> = cluster.handles().iter().map(Node::lifecycle).collect();
+    cluster.create::<Connection>().await;
+    cluster.create::<Served>().await;
+    for (at, node) in cluster.handles().iter().enumerate() {
+        connect(node, at, 2).await;
+    }
+    cluster.wait_equal_copies().await;
+    cluster.isolate(cut_off);
+    only_those_of(&cluster, &others, &others).await;
+    cluster.rejoin(cut_off);
+
+    let is_loss =
+        |event: &Lifecycle| matches!(event, Lifecycle::OwnedRecordsDeleted { all_named: false, .. });
+    while !is_loss(&tokio::time::timeout(PATIENCE, events[cut_off].recv()).await.unwrap().unwrap()) {}
+    for other in others {
+        assert!(!std::iter::from_fn(|| events[other].try_recv().ok()).any(|event| is_loss(&event)));
+    }
+}

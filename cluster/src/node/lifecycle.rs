@@ -63,8 +63,8 @@ pub enum Lifecycle {
     OwnedRecordsDeleted {
         /// The deleted records, at most some hundred in one event.
         records: Vec<AnyRecord>,
-        /// False, and no records: this node was away for so long that it cannot tell which records were deleted, if
-        /// any.
+        /// False, and no records: the history does not reach back to the deletion, so the node cannot tell which
+        /// records it concerned.
         all_named: bool,
     },
     /// The node was informed that it is no longer a member.

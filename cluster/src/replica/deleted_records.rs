@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Weak};
 
-use tabularaft_store::{Change, MemberChange, View};
+use tabularaft_store::{Change, MemberChange};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
@@ -32,8 +32,9 @@ impl Reconcile for DeletedRecords {
         let Some(node) = self.node.upgrade() else { return Next::OnChange };
         let Some(mut feed) = self.feed.take().or_else(|| begin(replica)) else { return Next::OnChange };
         let view = replica.store.view();
-        if !has_owned_tables(&view) {
-            // Nothing can have been deleted, so nothing is read.
+        let purged_at = view.system().members.get(&replica.incarnation.node).and_then(|own| own.purged_at);
+        if purged_at.is_none_or(|purged_at| purged_at <= feed.position().index()) {
+            // Nothing was deleted, so it does not matter how far the history reaches back.
             let _ = feed.reposition(view.applied());
         } else {
             match look(&mut feed) {
@@ -55,10 +56,6 @@ fn begin(replica: &Replica) -> Option<Feed> {
     let selector = Selector::LossesOf(replica.incarnation);
     // Without a history the deletions are unknown.
     Feed::begin(replica, selector, replica.store.view().applied()).ok()
-}
-
-fn has_owned_tables(view: &View) -> bool {
-    view.schema().tables().any(|table| table.def.options.owned && !table.def.is_system())
 }
 
 /// The deletions since the last call, one event for each entry that contains some.

@@ -68,8 +68,7 @@ impl Recorder {
 
     /// The members have changed from those of `before` to those of `after`.
     pub(crate) fn member(&mut self, change: &MemberChange, before: &SystemState, after: &SystemState) {
-        let is_repeated = before == after && !matches!(change, MemberChange::Purged { .. });
-        if !self.on || is_repeated {
+        if !self.on || before == after {
             return;
         }
         let member_in = |system: &SystemState| system.members.get(&change.member()?).cloned();

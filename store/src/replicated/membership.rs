@@ -251,7 +251,7 @@ impl SystemState {
                 next.recover(*node, *cluster_id, *at_unix_ms, at)?;
             }
             MemberChange::MayVote { node, may_vote } => next.member_mut(*node)?.may_vote = *may_vote,
-            MemberChange::Purged { node, .. } => drop(next.member_mut(*node)?),
+            MemberChange::Purged { node, .. } => next.member_mut(*node)?.purged_at = Some(at),
         }
         Ok(next)
     }
@@ -312,6 +312,7 @@ impl SystemState {
             labels: Labels::default(),
             roles_override: None,
             zone_override: None,
+            purged_at: None,
         };
         self.members.insert(node, member);
         self.next_node_id = node.saturating_add(1);

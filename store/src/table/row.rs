@@ -22,20 +22,20 @@ pub struct RowRef<'a> {
     value: &'a [u8],
 }
 
-// The encoding is tag, version, then for OWNED and OWNED_RESHAPED node and incarnation, then for RESHAPED and OWNED_RESHAPED
-// the record version, then the value to the end; integers are little-endian. Rows of record version 1 have one of the
-// first two tags, all others one of the last two.
+// The encoding is one byte of these flags, the version in eight bytes (little-endian), the owner if OWNED, the record
+// version if RESHAPED, then the value to the end. Owner and record version are postcard's varints.
 // Persistent: add, never change or reuse.
 const PLAIN: u8 = 0;
 const OWNED: u8 = 1;
 const RESHAPED: u8 = 2;
-const OWNED_RESHAPED: u8 = 3;
 
 /// The record version of rows that do not contain it.
 const FIRST_RECORD_VERSION: u32 = 1;
 
-/// Tag, version, owner and record version.
-const HEADER_BYTES_MAX: usize = 29;
+/// Flags and version.
+const PLAIN_HEADER_BYTES: usize = 9;
+/// With the longest owner and record version.
+const HEADER_BYTES_MAX: usize = PLAIN_HEADER_BYTES + 2 * 10 + 5;
 
 impl Row {
     /// Copies `value` into a new row.
@@ -113,29 +113,22 @@ impl<'a> RowRef<'a> {
     #[must_use]
     #[inline]
     pub fn from_bytes(bytes: &'a [u8]) -> Option<Self> {
-        let (&[tag], rest) = bytes.split_first_chunk::<1>()?;
-        let (version, rest) = split_u64(rest)?;
-        let plain = Self { version, record_version: FIRST_RECORD_VERSION, owner: None, value: rest };
-        match tag {
-            PLAIN => Some(plain),
-            OWNED => plain.split_owner(),
-            RESHAPED => plain.split_record_version(),
-            OWNED_RESHAPED => plain.split_owner()?.split_record_version(),
-            _ => None,
+        let (&[flags, version @ ..], value) = bytes.split_first_chunk::<PLAIN_HEADER_BYTES>()?;
+        let mut row = Self::new(u64::from_le_bytes(version), None, value);
+        if flags & OWNED != 0 {
+            let (owner, value) = postcard::take_from_bytes(row.value).ok()?;
+            row = Self { owner: Some(owner), value, ..row };
         }
+        if flags & RESHAPED != 0 {
+            (row.record_version, row.value) = postcard::take_from_bytes(row.value).ok()?;
+        }
+        (flags == row.flags()).then_some(row)
     }
 
-    fn split_owner(self) -> Option<Self> {
-        let (node, rest) = split_u64(self.value)?;
-        let (start, value) = split_u64(rest)?;
-        Some(Self { owner: Some(Incarnation { node, start }), value, ..self })
-    }
-
-    fn split_record_version(self) -> Option<Self> {
-        let (record_version, value) = self.value.split_first_chunk::<4>()?;
-        let record_version = u32::from_le_bytes(*record_version);
-        // One row has one encoding, so that equal rows are equal bytes.
-        (record_version != FIRST_RECORD_VERSION).then_some(Self { record_version, value, ..self })
+    #[inline]
+    fn flags(&self) -> u8 {
+        let owned = if self.owner.is_some() { OWNED } else { PLAIN };
+        if self.record_version == FIRST_RECORD_VERSION { owned } else { owned | RESHAPED }
     }
 
     /// The record's version, given by the write that last changed it.
@@ -176,65 +169,38 @@ impl<'a> RowRef<'a> {
 
     /// Appends the stored form to `out`.
     pub fn write_to(&self, out: &mut Vec<u8>) {
-        out.reserve(self.encoded_bytes());
-        match (self.owner, self.record_version) {
-            // Most rows, and the shortest way for them: this runs for every record that is written, copied or loaded.
-            (None, FIRST_RECORD_VERSION) => {
-                out.push(PLAIN);
-                out.extend_from_slice(&self.version.to_le_bytes());
-            }
-            _ => {
-                let (header, used) = self.header();
-                out.extend(header.iter().take(used));
-            }
-        }
+        let (header, header_bytes) = self.header();
+        out.reserve(header_bytes + self.value.len());
+        out.extend_from_slice(header.split_at(header_bytes).0);
         out.extend_from_slice(self.value);
     }
 
     /// Length of the stored form.
     #[must_use]
+    #[inline]
     pub fn encoded_bytes(&self) -> usize {
-        self.header_bytes() + self.value.len()
-    }
-
-    fn header_bytes(&self) -> usize {
-        match (self.owner, self.record_version) {
-            (None, FIRST_RECORD_VERSION) => 9,
-            (Some(_), FIRST_RECORD_VERSION) => 25,
-            (None, _) => 13,
-            (Some(_), _) => HEADER_BYTES_MAX,
-        }
+        self.header().1 + self.value.len()
     }
 
     /// The bytes before the value in the stored form, and how many of them are used.
+    #[inline]
     pub(crate) fn header(&self) -> ([u8; HEADER_BYTES_MAX], usize) {
-        let mut header = [0; HEADER_BYTES_MAX];
-        let tag = match (self.owner, self.record_version) {
-            (None, FIRST_RECORD_VERSION) => PLAIN,
-            (Some(_), FIRST_RECORD_VERSION) => OWNED,
-            (None, _) => RESHAPED,
-            (Some(_), _) => OWNED_RESHAPED,
-        };
-        let owner = self
-            .owner
-            .into_iter()
-            .flat_map(|owner| owner.node.to_le_bytes().into_iter().chain(owner.start.to_le_bytes()));
-        let bytes = [tag]
-            .into_iter()
-            .chain(self.version.to_le_bytes())
-            .chain(owner)
-            .chain(self.record_version.to_le_bytes());
-        for (slot, byte) in header.iter_mut().zip(bytes) {
-            *slot = byte;
+        let mut header = [self.flags(); HEADER_BYTES_MAX];
+        header[1..PLAIN_HEADER_BYTES].copy_from_slice(&self.version.to_le_bytes());
+        let mut used = PLAIN_HEADER_BYTES;
+        if let Some(owner) = self.owner {
+            used += write_varints(&owner, header.split_at_mut(used).1);
         }
-        (header, self.header_bytes())
+        if self.record_version != FIRST_RECORD_VERSION {
+            used += write_varints(&self.record_version, header.split_at_mut(used).1);
+        }
+        (header, used)
     }
 }
 
-#[inline]
-fn split_u64(bytes: &[u8]) -> Option<(u64, &[u8])> {
-    let (number, rest) = bytes.split_first_chunk::<8>()?;
-    Some((u64::from_le_bytes(*number), rest))
+/// Returns how many bytes it has written.
+fn write_varints(numbers: &impl serde::Serialize, out: &mut [u8]) -> usize {
+    postcard::to_slice(numbers, out).expect("a header has room for the longest numbers").len()
 }
 
 impl fmt::Debug for Row {
@@ -287,11 +253,11 @@ mod tests {
     fn bytes_that_are_no_row_are_refused() {
         assert_eq!(RowRef::from_bytes(&[]), None);
         assert_eq!(RowRef::from_bytes(&[PLAIN, 1, 2]), None);
-        assert_eq!(RowRef::from_bytes(&[OWNED; 20]), None);
+        assert_eq!(RowRef::from_bytes(&[OWNED; 10]), None);
         assert_eq!(RowRef::from_bytes(&[7; 40]), None);
-        let first_version_said = [RESHAPED, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0];
+        let first_version_said = [RESHAPED, 0, 0, 0, 0, 0, 0, 0, 0, 1];
         assert_eq!(RowRef::from_bytes(&first_version_said), None, "there is another encoding for this");
-        assert_eq!(RowRef::from_bytes(&[OWNED_RESHAPED; 28]), None);
+        assert_eq!(RowRef::from_bytes(&[OWNED | RESHAPED; 11]), None);
     }
 
     #[test]
@@ -299,13 +265,13 @@ mod tests {
         let plain = Row::new(0x0102, None, b"v");
         assert_eq!(plain.as_bytes(), [0, 2, 1, 0, 0, 0, 0, 0, 0, b'v']);
         let owned = Row::new(1, Some(Incarnation { node: 3, start: 7 }), b"");
-        let expected = [1, 1, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0];
-        assert_eq!(owned.as_bytes(), expected);
+        assert_eq!(owned.as_bytes(), [1, 1, 0, 0, 0, 0, 0, 0, 0, 3, 7]);
         let reshaped = RowRef::new(0x0102, None, b"v").with_record_version(0x0304).to_row();
-        assert_eq!(reshaped.as_bytes(), [2, 2, 1, 0, 0, 0, 0, 0, 0, 4, 3, 0, 0, b'v']);
+        assert_eq!(reshaped.as_bytes(), [2, 2, 1, 0, 0, 0, 0, 0, 0, 0x84, 6, b'v']);
         let both =
             RowRef::new(1, Some(Incarnation { node: 3, start: 7 }), b"v").with_record_version(2).to_row();
-        assert_eq!(both.as_bytes()[..9], [3, 1, 0, 0, 0, 0, 0, 0, 0]);
-        assert_eq!(both.as_bytes()[9..], [3, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, b'v']);
+        assert_eq!(both.as_bytes(), [3, 1, 0, 0, 0, 0, 0, 0, 0, 3, 7, 2, b'v']);
+        let longest = RowRef::new(1, Some(Incarnation { node: u64::MAX, start: u64::MAX }), b"");
+        assert_eq!(longest.with_record_version(u32::MAX).encoded_bytes(), HEADER_BYTES_MAX);
     }
 }
