@@ -20,6 +20,8 @@ use crate::simulation::{self, Mutation};
 
 /// How many entries are applied before the view is published and other tasks may run.
 const RUN_ENTRIES_MAX: usize = 256;
+/// The view is also published after this many bytes of entries. Until then each page that they change exists twice.
+const UNPUBLISHED_BYTES_MAX: usize = 32 * 1024;
 
 pub(crate) type SnapshotOf = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 type SnapshotMetaOf = openraft::type_config::alias::SnapshotMetaOf<TypeConfig>;
@@ -57,8 +59,15 @@ impl StateMachine {
     ) -> io::Result<Vec<(ApplyResponder<TypeConfig>, Applied)>> {
         let mut answers = Vec::with_capacity(run.len());
         let mut writer = self.store.writer();
-        let mut last = None;
+        let (mut last, mut unpublished_bytes) = (None, 0);
         for (entry, responder) in run {
+            if unpublished_bytes >= UNPUBLISHED_BYTES_MAX {
+                writer.publish();
+                unpublished_bytes = 0;
+            }
+            if let EntryPayload::Normal(payload) = &entry.payload {
+                unpublished_bytes += payload.0.len();
+            }
             debug_assert!(
                 self.log.committed().is_none_or(|committed| entry.log_id.index <= committed.index),
                 "applying {}, which is not committed",

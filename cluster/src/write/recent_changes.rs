@@ -94,10 +94,13 @@ impl RecentChanges {
     /// Remembers a change of one record, or of one entry of a secondary index.
     fn note_change(&mut self, table: TableId, space: Space, key: Bytes, version: u64) {
         self.key_bytes += key.len();
-        self.order.push_back((version, (table, space, key)));
-        while self.order.len() > self.changes_max || self.key_bytes > KEY_BYTES_MAX {
+        // Room is made first: one change beyond the limit would double the memory of the queue.
+        while !self.order.is_empty()
+            && (self.order.len() >= self.changes_max || self.key_bytes > KEY_BYTES_MAX)
+        {
             self.forget_oldest();
         }
+        self.order.push_back((version, (table, space, key)));
     }
 
     fn forget_oldest(&mut self) {
