@@ -114,13 +114,10 @@ impl ServiceConnections {
         if let Some(connection) = link.open() {
             return Ok(connection);
         }
-        link.info.lock().state = PeerState::Connecting;
+        let _connecting = Connecting::new(link);
         let connected = self.pool.get(address, Lane::Services, None).await;
         *link.connection.lock() = connected.as_ref().ok().cloned();
-        let mut info = link.info.lock();
-        // This is the state whenever no connection is open.
-        info.state = PeerState::Disconnected;
-        connected.inspect(|connection| info.node.clone_from(&connection.peer().name))
+        connected.inspect(|connection| link.info.lock().node.clone_from(&connection.peer().name))
     }
 
     pub(super) fn peers(&self) -> Vec<PeerInfo> {
@@ -138,6 +135,22 @@ impl ServiceConnections {
 impl PeerLink {
     fn open(&self) -> Option<Connection> {
         self.connection.lock().clone().filter(|connection| !connection.is_closed())
+    }
+}
+
+/// Shows a peer as connecting until it is dropped. Afterwards the peer is disconnected whenever no connection is open.
+struct Connecting<'a>(&'a PeerLink);
+
+impl<'a> Connecting<'a> {
+    fn new(link: &'a PeerLink) -> Self {
+        link.info.lock().state = PeerState::Connecting;
+        Self(link)
+    }
+}
+
+impl Drop for Connecting<'_> {
+    fn drop(&mut self) {
+        self.0.info.lock().state = PeerState::Disconnected;
     }
 }
 

@@ -59,6 +59,19 @@ node.peers()
     );
 }
 
+#[test]
+fn a_peer_is_not_shown_as_connecting_after_its_caller_has_given_up() {
+    let mut cluster = cluster(2);
+    cluster.partition(&[1]);
+    let peers = cluster.run(0, |node| async move {
+        let proxy = node.proxy(Target::at("n2@localhost", "log")).timeout(ms(10));
+        proxy.call(SLEEP, &0).await.unwrap_err();
+        tokio::time::sleep(MINUTE).await;
+        node.peers()
+    });
+    assert_eq!(peers[0].state, PeerState::Disconnected);
+}
+
 tabularaft::interface! {
     struct Faulty, version 2 {
         FAIL: fn fail(u8) -> Result<(), (u8, String)>;
