@@ -45,6 +45,10 @@ pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, S
         write_file(&records, |out| write_records(copy, out))?;
         files.extend([definition, records]);
     }
+    // A file survives a power loss only with its name, and so does a directory that was just created.
+    for dir in dir.ancestors().take(2) {
+        File::open(dir).and_then(|opened| opened.sync_all()).map_err(|error| failed(dir, &error))?;
+    }
     Ok(files)
 }
 
