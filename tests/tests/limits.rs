@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
+use tabularaft::admin::AdminClient;
 use tabularaft::{
     BackupOptions, Node, NodeConfig, OnExisting, Record, Rejection, RestoreOptions, Table, TransactionError,
-    WriteError,
+    TransactionOptions, WriteError,
 };
 use tabularaft_tests::tables::DiscWord;
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
@@ -229,4 +230,27 @@ async fn writes_go_on_beside_a_request_that_is_too_large() {
     assert!(refused.unwrap_err().to_string().contains("split it into several"));
     assert!(written.iter().all(Result::is_ok));
     assert!(tokio::time::timeout(Duration::from_secs(20), words.linearize()).await.unwrap().is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_longest_duration_is_a_valid_timeout() {
+    let cluster = TestCluster::builder(1).start().await;
+    cluster.create::<Book>().await;
+    let (node, timeout) = (cluster[0].node(), Duration::MAX);
+    node.wait_for_tables(&["book"], timeout).await.unwrap();
+    node.wait_applied(node.applied(), timeout).await.unwrap();
+    node.wait_for_index(&"book".parse().unwrap(), "none", timeout).await.unwrap_err();
+
+    let books = node.table::<Book>().unwrap().with_timeout(timeout);
+    books.insert(&book("waited for", 1)).await.unwrap();
+    books.linearize().await.unwrap();
+    let no_wait = books.no_wait();
+    no_wait.insert_when_free(&book("not waited for", 1)).await.unwrap();
+    no_wait.flush().await.unwrap();
+    let options = TransactionOptions { timeout: Some(timeout), attempts_max: None };
+    node.transaction_with(options, |tx| tx.open(&books)?.insert(&book("in a transaction", 1))).await.unwrap();
+    assert_eq!(books.count().unwrap(), 3);
+
+    let admin = AdminClient::connect(&node.listen_address().to_string(), None, timeout).await.unwrap();
+    admin.status().await.unwrap();
 }

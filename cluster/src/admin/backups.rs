@@ -128,7 +128,7 @@ pub(super) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec
     }
     let empty = empty.into_iter().map(|table| Guard::Empty { table }).collect();
     let request = Request::transaction(empty, ops, None);
-    let committed = node.write(request, runtime::now() + node.config.write_timeout()).await?;
+    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
     Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
 }
 

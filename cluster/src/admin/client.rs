@@ -287,7 +287,7 @@ impl AdminClient {
         request: &'a AdminRequest,
     ) -> BoxFuture<'a, Result<AdminReply, AdminError>> {
         Box::pin(async move {
-            let deadline = runtime::now() + self.timeout;
+            let deadline = runtime::after(self.timeout);
             let call = encode_call(request);
             let (may_repeat, attempt) =
                 (|lost: &Lost| lost.may_repeat(request), || self.attempt(&call, deadline));

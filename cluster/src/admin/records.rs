@@ -43,7 +43,7 @@ pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: 
     // window, and no caller needs them.
     let request = Request::transaction(Vec::new(), ops, None);
     let request = request.with_record_version(found.id, found.def.shape.version);
-    let committed = node.write(request, runtime::now() + node.config.write_timeout()).await?;
+    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
     Ok(AdminReply::Written { records: written, log_index: committed.index.0 })
 }
 
@@ -89,7 +89,7 @@ pub(super) async fn wait(node: &NodeShared, replica: &Replica, read: ReadMode) -
     let Some(read_index) = replica.read_index() else {
         return Err(AdminError::not_ready("this node is excluded from Raft; a local read is still possible"));
     };
-    read_index.wait(runtime::now() + node.config.write_timeout()).await?;
+    read_index.wait(runtime::after(node.config.write_timeout())).await?;
     Ok(())
 }
 

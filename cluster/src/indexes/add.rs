@@ -104,7 +104,7 @@ impl Node {
         index: &str,
         timeout: Duration,
     ) -> Result<(), ReadError> {
-        let deadline = runtime::now() + timeout;
+        let deadline = runtime::after(timeout);
         let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
         runtime::retry_until(deadline, runtime::ms(POLL_MS), ReadError::is_retryable, readable).await
     }

@@ -298,7 +298,7 @@ impl NodeShared {
 
     pub(crate) fn write_op(&self, op: Op) -> BoxFuture<'_, Result<Committed, WriteError>> {
         Box::pin(
-            async move { self.write(Request::one(op), runtime::now() + self.config.write_timeout()).await },
+            async move { self.write(Request::one(op), runtime::after(self.config.write_timeout())).await },
         )
     }
 

@@ -25,7 +25,7 @@ pub(crate) struct VoterCount {
 
 /// Waits until the tables are loaded here, and this node has recent contact with a leader that a majority answers.
 pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) -> Result<(), NotReady> {
-    let deadline = runtime::now() + timeout;
+    let deadline = runtime::after(timeout);
     loop {
         let replica = node.replica();
         if replica.as_ref().is_some_and(|replica| is_ready(node, replica, tables)) {

@@ -65,7 +65,7 @@ impl LeaderClient {
         members: &[String],
         timeout: Duration,
     ) -> Result<Answer, LeaderError> {
-        let deadline = runtime::now() + timeout;
+        let deadline = runtime::after(timeout);
         let mut next = None;
         // The address that was last asked in vain. A node that the cluster has removed does not learn of a new
         // leader, but a member knows it.

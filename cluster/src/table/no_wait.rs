@@ -195,7 +195,7 @@ impl<R: Record> Writer<R> {
         if let Some(table) = table {
             request = request.with_record_version(table, self.table.def.shape.version);
         }
-        self.table.node.write(request, runtime::now() + self.table.timeout).await.map(drop)
+        self.table.node.write(request, runtime::after(self.table.timeout)).await.map(drop)
     }
 
     fn failed(&self, key: &[u8], error: WriteError) {

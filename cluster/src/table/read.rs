@@ -141,7 +141,7 @@ impl<R: Record> Table<R> {
             return Err(ReadError::NotMember { reason: reason.to_owned() });
         }
         let read_index = replica.read_index().ok_or(ReadError::NoLeader)?;
-        read_index.wait(runtime::now() + self.timeout).await
+        read_index.wait(runtime::after(self.timeout)).await
     }
 
     fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {

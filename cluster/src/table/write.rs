@@ -147,7 +147,7 @@ impl<R: Record> Table<R> {
         let id = self.id_for_write()?;
         let mut request = request(id).with_record_version(id, self.def.shape.version);
         request.guards.splice(..0, self.guards.iter().cloned());
-        self.node.write(request, runtime::now() + self.timeout).await
+        self.node.write(request, runtime::after(self.timeout)).await
     }
 
     /// Puts a record if the guard on its key holds, and returns its version.

@@ -37,7 +37,7 @@ pub(crate) async fn collect(
 ) -> Result<(u64, Vec<MemberDigests>), WriteError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let token = runtime::random_u64();
-    let deadline = runtime::now() + node.config.write_timeout();
+    let deadline = runtime::after(node.config.write_timeout());
     let at = replica.write(Request::one(Op::Barrier { token }), deadline).await?.index;
     let replica = &replica;
     let asked = replica.peers.members().into_iter().map(|KnownMember { id, name, address }| async move {

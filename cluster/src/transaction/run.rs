@@ -53,7 +53,7 @@ pub(super) async fn run<T>(
 ) -> Result<Transacted<T>, TransactionError> {
     let mut run = Run {
         node,
-        deadline: runtime::now() + options.timeout.unwrap_or(node.config.write_timeout()),
+        deadline: runtime::after(options.timeout.unwrap_or(node.config.write_timeout())),
         attempts_max: options.attempts_max.unwrap_or(node.config.transaction_attempts_max),
         attempts: 1,
         keys: BTreeSet::new(),
