@@ -81,7 +81,8 @@ mod write;
 
 pub use tabularaft_schema as schema;
 pub use tabularaft_schema::{
-    Boot, CopyMode, CopyModes, Module, NodeName, Record, TableDef, TableKind, TableName, register_module,
+    Boot, CopyMode, CopyModes, Module, NodeId, NodeName, Record, TableDef, TableKind, TableName,
+    register_module,
 };
 #[doc(hidden)]
 pub use tabularaft_store as store;

@@ -18,6 +18,6 @@ pub use cursor::{Cursor, InvalidCursor, Page};
 pub use handle::{Table, Versioned};
 pub use index::Index;
 pub use no_wait::NoWait;
-pub(crate) use readable::{check_records, decoded, ready};
+pub(crate) use readable::{all_decoded, check_records, decoded, ready};
 pub(crate) use update::{append, call, field_number};
 pub use write::Sum;

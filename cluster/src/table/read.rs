@@ -7,7 +7,7 @@ use tabularaft_schema::{Key, KeyFor, Record, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 
 use super::bounds::key_bounds;
-use super::{Table, Versioned, decoded, ready};
+use super::{Table, Versioned, all_decoded, decoded, ready};
 use crate::error::ReadError;
 use crate::runtime;
 use crate::table::record_iter::Records;
@@ -49,10 +49,7 @@ impl<R: Record> Table<R> {
     /// As [`Table::get`].
     pub fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
         let key = key.to_key();
-        self.read(|copy| {
-            let stored = copy.get_all(key.as_bytes())?;
-            stored.into_iter().map(|stored| decoded(copy, Ok(stored))).collect()
-        })
+        self.read(|copy| all_decoded(copy, &key))
     }
 
     /// Whether there is a record under the key.

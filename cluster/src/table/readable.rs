@@ -34,3 +34,8 @@ pub(crate) fn decoded<R: Record>(
     let stored = stored?;
     Ok(R::decode(&copy.record_bytes(&stored)?)?)
 }
+
+/// All records under an encoded key.
+pub(crate) fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
+    copy.get_all(key)?.into_iter().map(|stored| decoded(copy, Ok(stored))).collect()
+}

@@ -10,6 +10,7 @@ use super::reading::Reading;
 use super::scan::Scan;
 use crate::error::ReadError;
 use crate::indexes::IndexScan;
+use crate::table::all_decoded;
 
 /// The records of one table, as a transaction or a view sees them: all at one moment, in a transaction with its own
 /// writes.
@@ -48,10 +49,11 @@ impl<'t, R: Record> ReadTable<'t, R> {
     ///
     /// As [`ReadTable::get`].
     pub fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
-        if self.is_bag() {
-            return self.scan().under(key.to_key()).records();
+        match self.reading {
+            Reading { copy, state: None } => all_decoded(copy, &key.to_key()),
+            _ if self.is_bag() => self.scan().under(key.to_key()).records(),
+            _ => Ok(self.get(key)?.into_iter().collect()),
         }
-        Ok(self.get(key)?.into_iter().collect())
     }
 
     /// Whether there is a record under the key.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::Record;
+use tabularaft_schema::{NodeId, NodeName, Record};
 use tabularaft_store::{LogIndex, View};
 
 use super::read_table::ReadTable;
@@ -44,6 +44,12 @@ impl ReadView {
     pub fn open<R: Record>(&self, table: &Table<R>) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = table.copy_in(&self.view)?;
         Ok(ReadTable::new(Reading { copy, state: None }))
+    }
+
+    /// The name of the member with this id; `None` once it is removed. An id takes a byte or two in a record, so
+    /// large tables refer to nodes by it. A node finds its own id in [`Node::incarnation`](crate::Node::incarnation).
+    pub fn member_name(&self, id: NodeId) -> Option<&NodeName> {
+        self.view.system().members.get(&id).map(|member| &member.name)
     }
 
     /// The log index of the view.
