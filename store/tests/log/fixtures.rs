@@ -39,6 +39,8 @@ fn a_log_of_format_1_opens() {
     if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
         drop(fs::remove_dir_all(fixture()));
         write_log(&fixture());
+        // The note of the end is a fixture of its own.
+        fs::remove_file(fixture().join("end")).unwrap();
     }
     let dir = temp_dir();
     copy_dir(&fixture(), dir.path());
