@@ -67,7 +67,7 @@ impl Broker {
         Ok(Self {
             routes: Routes::open(&node)?,
             sessions: Sessions::open(&node)?,
-            route_writer: RouteWriter::new(&node),
+            route_writer: RouteWriter::default(),
             forwarder: Forwarder::new(node.clone(), Arc::clone(&counters)),
             clients: Registry::default(),
             tracer: Tracer::default(),

@@ -11,6 +11,9 @@ use crate::access::acl::Acl;
 use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
 use crate::mqtt::packet::NEVER;
 
+/// A broker's default for the store's `history_bytes`. Its subscribers of changes only wake sessions, and resync cheaply.
+pub const HISTORY_BYTES: u64 = 4 << 20;
+
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Config {
@@ -199,7 +202,14 @@ impl Config {
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let config: Self = toml::from_str(text).map_err(|error| error.to_string().trim_end().to_owned())?;
+        let mut config: Self =
+            toml::from_str(text).map_err(|error| error.to_string().trim_end().to_owned())?;
+        if text
+            .parse::<toml::Table>()
+            .is_ok_and(|file| file.get("store").and_then(|store| store.get("history_bytes")).is_none())
+        {
+            config.store.history_bytes = HISTORY_BYTES;
+        }
         config.store.validate().map_err(|error| format!("[store]: {error}"))?;
         config.acl.validate()?;
         match config.lower_bounds().into_iter().find(|(_, value, least)| value < least) {

@@ -26,4 +26,5 @@ mod store;
 mod trace;
 
 pub use command::main;
+pub use config::HISTORY_BYTES;
 pub use routing::router::Router;

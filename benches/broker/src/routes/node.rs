@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use compare_lines::callers::{self, Caller};
 use compare_lines::served::{self, Served, done, unknown};
 use compare_lines::{Failure, Figures, Line};
-use tabularaft::Node;
-use tabularaft_broker::Router;
+use tabularaft::{Node, NodeConfig};
+use tabularaft_broker::{HISTORY_BYTES, Router};
 
 use super::topics;
 
@@ -17,7 +17,8 @@ const TABLES_TIMEOUT: Duration = Duration::from_secs(120);
 const LOAD_BATCH: usize = 1_000;
 
 pub(crate) async fn serve(name: &str, dir: &Path) -> Result<(), Failure> {
-    let node = Node::builder(name).data_dir(dir).listen("127.0.0.1:0").start().await?;
+    let config = NodeConfig { history_bytes: HISTORY_BYTES, ..NodeConfig::default() };
+    let node = Node::builder(name).data_dir(dir).listen("127.0.0.1:0").config(config).start().await?;
     let address = node.listen_address().to_string();
     served::serve(RoutesNode(node), &address).await
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft::{ReadError, ReadView, Record};
+use tabularaft::{NodeName, ReadError, ReadView, Record};
 
 use super::listing::{Cell, Kind, Listing, Query};
 use crate::broker::Broker;
@@ -103,11 +103,11 @@ impl Scan<'_> {
     fn routes(&mut self) -> Result<(), ReadError> {
         let Self { view, query, listing } = self;
         each(view, |Route { topic, node, .. }| {
-            row!(listing, query; &topic, node.as_str(), Cell::Empty, Cell::Empty);
+            row!(listing, query; &topic, view.member_name(node).map(NodeName::as_str), Cell::Empty, Cell::Empty);
             Ok(())
         })?;
         each(view, |FilterRoute { pattern, node, group, client }| {
-            row!(listing, query; &pattern, node.as_str(), group.as_deref(), client.as_deref());
+            row!(listing, query; &pattern, view.member_name(node).map(NodeName::as_str), group.as_deref(), client.as_deref());
             Ok(())
         })
     }

@@ -12,6 +12,29 @@ pub(crate) struct Filter {
     pub(crate) group: Option<String>,
 }
 
+/// What a node needs a route for: a pattern, or one `client` of a shared subscription's `group`.
+#[derive(Clone, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+pub(crate) struct Interest {
+    pub(crate) pattern: String,
+    pub(crate) group: Option<String>,
+    pub(crate) client: Option<String>,
+}
+
+impl Interest {
+    pub(crate) fn unshared(pattern: String) -> Self {
+        Self { pattern, group: None, client: None }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.pattern.len() + self.group.iter().chain(&self.client).map(String::len).sum::<usize>()
+    }
+}
+
+/// The same on all nodes and in all versions: it is the key of a topic's routes.
+pub(crate) fn hash(topic: &str) -> u32 {
+    xxhash_rust::xxh3::xxh3_64(topic.as_bytes()) as u32
+}
+
 impl Filter {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (group, pattern) = match text.strip_prefix(SHARE) {

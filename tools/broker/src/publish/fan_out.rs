@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rand::seq::SliceRandom;
-use tabularaft::NodeName;
+use tabularaft::{NodeName, ReadView};
 
 use super::dispatch::dispatch;
 use super::queues::{Queues, is_stalled};
@@ -13,6 +13,7 @@ use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::chunks::CHUNK_RECORDS;
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, merge_overlapping};
+use crate::mqtt::topic::Interest;
 use crate::reason::Reason;
 use crate::routing::forwarder::Receipt;
 use crate::routing::service::{Envelope, Recipients};
@@ -127,7 +128,7 @@ pub(crate) async fn fan_out(
 
 /// A member of a shared subscription.
 enum Member {
-    Transient(FilterRoute),
+    Transient(Interest, NodeName),
     /// With its node, if it is connected and takes messages.
     Durable(Subscription, Option<NodeName>),
 }
@@ -150,15 +151,17 @@ struct FanOut<'a> {
 
 impl FanOut<'_> {
     fn route(&mut self, position: usize, publication: &mut Publication) -> Result<(), Reason> {
+        let view = self.broker.node.view()?;
         let Matches { exact, mut filters, mut durable } =
-            self.broker.routes.lookup(&publication.message.topic)?;
-        for members in self.take_groups(&publication.message, &mut filters, &mut durable)? {
+            self.broker.routes.lookup(&view, &publication.message.topic)?;
+        for members in self.take_groups(&view, &publication.message, &mut filters, &mut durable)? {
             self.offer(position, publication, members);
         }
         publication.is_sent |= !exact.is_empty() || !filters.is_empty();
         // The subscribers here need no route, so they are served also without a quorum.
         dispatch(self.broker, &publication.message, Recipients::Subscribers);
-        let nodes = exact.iter().map(|route| &route.node).chain(filters.iter().map(|route| &route.node));
+        let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
+        let nodes = nodes.filter_map(|node| view.member_name(node));
         let mut others: Vec<_> = nodes.filter(|node| *node != self.broker.node.name()).collect();
         others.sort_unstable();
         others.dedup();
@@ -218,16 +221,18 @@ impl FanOut<'_> {
     /// The members of each shared subscription, to be tried from the end: those that are connected first, at random.
     fn take_groups(
         &self,
+        view: &ReadView,
         message: &Message,
         filters: &mut Vec<FilterRoute>,
         durable: &mut Vec<Subscription>,
     ) -> Result<Vec<Vec<Member>>, Reason> {
         let mut groups = BTreeMap::<_, Vec<Member>>::new();
-        for route in filters.extract_if(.., |route| route.group.is_some()) {
-            groups
-                .entry((route.group.clone(), route.pattern.clone()))
-                .or_default()
-                .push(Member::Transient(route));
+        for FilterRoute { pattern, node, group, client } in
+            filters.extract_if(.., |route| route.group.is_some())
+        {
+            let members = groups.entry((group.clone(), pattern.clone())).or_default();
+            let node = view.member_name(node).cloned();
+            members.extend(node.map(|node| Member::Transient(Interest { pattern, group, client }, node)));
         }
         for row in durable.extract_if(.., |row| row.group.is_some()) {
             if is_entitled(self.broker, &row, message)? {
@@ -242,7 +247,7 @@ impl FanOut<'_> {
         for members in groups.values_mut() {
             members.shuffle(&mut rand::rng());
             members.sort_by_cached_key(|member| match member {
-                Member::Transient(_) => (true, true),
+                Member::Transient(..) => (true, true),
                 Member::Durable(row, node) => {
                     (is_stalled(self.broker, row.session) == Ok(false), node.is_some())
                 }
@@ -255,14 +260,14 @@ impl FanOut<'_> {
     fn offer(&mut self, position: usize, publication: &mut Publication, mut members: Vec<Member>) {
         while let Some(member) = members.pop() {
             match member {
-                Member::Transient(route) if route.node == *self.broker.node.name() => {
+                Member::Transient(route, node) if node == *self.broker.node.name() => {
                     if dispatch(self.broker, &publication.message, Recipients::Member(route)) {
                         publication.is_sent = true;
                         return;
                     }
                 }
-                Member::Transient(route) => {
-                    let (node, message) = (route.node.clone(), Arc::clone(&publication.message));
+                Member::Transient(route, node) => {
+                    let message = Arc::clone(&publication.message);
                     let receipt = self
                         .broker
                         .forwarder

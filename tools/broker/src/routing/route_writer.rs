@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tabularaft::services::{Availability, Provider};
-use tabularaft::{Node, ReadError};
+use tabularaft::{Node, ReadError, TransactionError};
 use tokio::sync::{Notify, oneshot};
 
-use super::service::{Peer, SERVICE, route_bytes};
-use super::subscribers::{Subscribers, unshared_route};
+use super::service::{Peer, SERVICE};
+use super::subscribers::Subscribers;
 use crate::chunks::chunks;
+use crate::mqtt::topic::Interest;
 use crate::reason::Reason;
 use crate::status::{OBSERVATION_LIFETIME, Status};
 use crate::store::routes::Routes;
@@ -20,7 +21,11 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const CALL_TIMEOUT: Duration = Duration::from_millis(500);
 /// A broker acknowledges messages only for so long after it has last caught up with the log.
 const PEER_TIMEOUT: Duration = OBSERVATION_LIFETIME.saturating_mul(2);
+/// Routes lie far apart, so each copies a page of its table on every node. The allocator keeps as much memory for each
+/// thread as one transaction has copied: with 1,000 routes in each, a million routes take a quarter more.
+const ROUTES_PER_TRANSACTION: usize = 128;
 
+#[derive(Default)]
 pub(crate) struct RouteWriter {
     subscribers: RwLock<Subscribers>,
     /// One for each connection at most.
@@ -31,11 +36,6 @@ pub(crate) struct RouteWriter {
 }
 
 impl RouteWriter {
-    pub(crate) fn new(node: &Node) -> Self {
-        let (waiting, is_invalid, wanted) = Default::default();
-        Self { subscribers: RwLock::new(Subscribers::new(node.name().clone())), waiting, is_invalid, wanted }
-    }
-
     pub(crate) fn subscribers(&self) -> impl std::ops::Deref<Target = Subscribers> {
         self.subscribers.read()
     }
@@ -84,16 +84,28 @@ impl RouteWriter {
             self.subscribers.write().invalidate(stored);
         }
         let changes = self.subscribers.write().take_changes();
-        // A route is its own key, so it counts twice.
-        for chunk in chunks(&changes, |(route, _)| 2 * route_bytes(route)) {
-            routes.write(chunk).await?;
-        }
+        write_routes(routes, &changes).await?;
         // A subscriber gets each retained message that was acknowledged before. A write catches up by itself.
         if is_awaited && changes.is_empty() {
             routes.catch_up().await?;
         }
         Ok(())
     }
+}
+
+/// Adds (true) and deletes any number of routes, one transaction after the other.
+pub(super) async fn write_routes(
+    routes: &Routes,
+    changes: &[(Interest, bool)],
+) -> Result<(), TransactionError> {
+    // A route is its own key, so it counts twice.
+    let bytes_of = |(route, _): &(Interest, bool)| 2 * route.bytes();
+    for some in changes.chunks(ROUTES_PER_TRANSACTION) {
+        for chunk in chunks(some, bytes_of) {
+            routes.write(chunk).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn answer_after_peers(node: Node, waiting: Vec<oneshot::Sender<()>>) {
@@ -119,11 +131,13 @@ async fn await_peer(node: &Node, peer: Provider) {
     }
 }
 
-fn stored_routes(node: &Node) -> Result<Vec<FilterRoute>, ReadError> {
-    let exact = node
-        .table::<Route>()?
-        .iter()?
-        .map(|route| route.map(|route| unshared_route(route.topic, route.node)));
-    let all = node.table::<FilterRoute>()?.iter()?.chain(exact);
-    all.filter(|route| !route.as_ref().is_ok_and(|route| route.node != *node.name())).collect()
+fn stored_routes(node: &Node) -> Result<Vec<Interest>, ReadError> {
+    let own = node.incarnation().ok_or(ReadError::Stopped)?.node;
+    let exact = |Route { topic, node, .. }| (node == own).then(|| Interest::unshared(topic));
+    let filter = |FilterRoute { pattern, node, group, client }| {
+        (node == own).then_some(Interest { pattern, group, client })
+    };
+    let exact = node.table()?.iter()?.map(|route| route.map(exact));
+    let filters = node.table()?.iter()?.map(|route| route.map(filter));
+    filters.chain(exact).filter_map(Result::transpose).collect()
 }

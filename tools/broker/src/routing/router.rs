@@ -6,13 +6,12 @@ use std::sync::Arc;
 
 use tabularaft::{Node, ReadError, TransactionError};
 
-use super::route_writer::RouteWriter;
-use super::subscribers::unshared_route;
+use super::route_writer::{RouteWriter, write_routes};
 use crate::clients::client::Client;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::Options;
 use crate::mqtt::packet::Version;
-use crate::mqtt::topic::Filter;
+use crate::mqtt::topic::{Filter, Interest};
 use crate::status::Status;
 use crate::store::routes::{Matches, Routes};
 use crate::store::tables::{FilterRoute, Route};
@@ -34,7 +33,7 @@ impl Router {
         let (address, version) = ((Ipv4Addr::LOCALHOST, 0).into(), Version::V5);
         let client =
             Arc::new(Client { id, connection, user, address, version, connected_at_ms, mailbox, ended });
-        Ok(Self { node: node.clone(), routes: Routes::open(node)?, writer: RouteWriter::new(node), client })
+        Ok(Self { node: node.clone(), routes: Routes::open(node)?, writer: RouteWriter::default(), client })
     }
 
     /// Runs the writer for which [`Router::set_subscribed`] waits. It never returns.
@@ -56,16 +55,18 @@ impl Router {
         self.writer.sync().await.map_err(|reason| reason.name().into())
     }
 
-    /// Adds routes to this node in one transaction, without subscribers.
+    /// Adds routes to this node as its writer does, without subscribers.
     pub async fn load(&self, patterns: Vec<String>) -> Result<(), TransactionError> {
-        let added = |pattern| (unshared_route(pattern, self.node.name().clone()), true);
-        self.routes.write(&patterns.into_iter().map(added).collect::<Vec<_>>()).await
+        let added = |pattern| (Interest::unshared(pattern), true);
+        write_routes(&self.routes, &patterns.into_iter().map(added).collect::<Vec<_>>()).await
     }
 
     /// Looks a topic up as a PUBLISH does. Returns how many records it has read.
     pub fn lookup(&self, topic: &str) -> Result<usize, ReadError> {
-        let Matches { exact, filters, durable } = std::hint::black_box(self.routes.lookup(topic)?);
-        Ok(exact.len() + filters.len() + durable.len())
+        let view = self.node.view()?;
+        let Matches { exact, filters, durable } = std::hint::black_box(self.routes.lookup(&view, topic)?);
+        let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
+        Ok(nodes.filter_map(|node| view.member_name(node)).count() + durable.len())
     }
 
     /// How many routes this node holds, once it has caught up with the leader.

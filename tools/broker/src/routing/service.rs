@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use tabularaft::LogIndex;
 
 use crate::mqtt::message::{Message, Terms};
-use crate::store::tables::{Channel, FilterRoute};
+use crate::mqtt::topic::Interest;
+use crate::store::tables::Channel;
 
 /// The group in which each broker registers.
 pub(crate) const SERVICE: &str = "mqtt_broker";
@@ -43,7 +44,7 @@ pub(crate) enum Recipients {
     /// All whose subscriptions the node's routes stand for.
     Subscribers,
     /// One member of a shared subscription.
-    Member(FilterRoute),
+    Member(Interest),
     /// Durable sessions, at QoS 0.
     Sessions(Vec<(u64, Terms)>),
 }
@@ -53,14 +54,8 @@ impl Envelope {
         self.message.bytes()
             + match &self.to {
                 Recipients::Subscribers => 0,
-                Recipients::Member(route) => route_bytes(route),
+                Recipients::Member(route) => route.bytes(),
                 Recipients::Sessions(sessions) => size_of_val(sessions.as_slice()),
             }
     }
-}
-
-pub(super) fn route_bytes(route: &FilterRoute) -> usize {
-    route.pattern.len()
-        + route.node.as_str().len()
-        + route.group.iter().chain(&route.client).map(String::len).sum::<usize>()
 }

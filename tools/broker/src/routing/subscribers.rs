@@ -5,36 +5,28 @@ use std::convert::Infallible;
 use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
 
-use tabularaft::NodeName;
-
 use crate::clients::client::Client;
 use crate::mqtt::message::{Message, Options, Terms, merge_overlapping};
-use crate::mqtt::topic::{self, Filter};
-use crate::store::tables::FilterRoute;
+use crate::mqtt::topic::{self, Filter, Interest};
 
 pub(crate) type Subscriber = (Arc<Client>, Options);
 
+#[derive(Default)]
 pub(crate) struct Subscribers {
-    node: NodeName,
     /// By pattern, then by connection. A pattern has one route, however many subscribe to it.
     by_pattern: HashMap<String, HashMap<u64, Subscriber>>,
     /// Those keys of `by_pattern` that have a wildcard.
     wildcards: BTreeSet<String>,
     /// The members of shared subscriptions, each with a route of its own.
-    members: HashMap<FilterRoute, Subscriber>,
+    members: HashMap<Interest, Subscriber>,
     /// The routes that were added or removed since the last write.
-    changed: HashSet<FilterRoute>,
+    changed: HashSet<Interest>,
     count: usize,
 }
 
 impl Subscribers {
-    pub(crate) fn new(node: NodeName) -> Self {
-        let (by_pattern, wildcards, members, changed, count) = Default::default();
-        Self { node, by_pattern, wildcards, members, changed, count }
-    }
-
     pub(crate) fn insert(&mut self, filter: &Filter, client: &Arc<Client>, options: Options) {
-        let (route, subscriber) = (self.route(filter, client), (Arc::clone(client), options));
+        let (route, subscriber) = (route_of(filter, client), (Arc::clone(client), options));
         if !self.needs(&route) {
             self.changed.insert(route.clone());
         }
@@ -48,7 +40,7 @@ impl Subscribers {
     }
 
     pub(crate) fn remove(&mut self, filter: &Filter, client: &Client) {
-        let route = self.route(filter, client);
+        let route = route_of(filter, client);
         let removed = match filter.group {
             Some(_) => self.members.remove(&route),
             None => self.by_pattern.get_mut(&filter.pattern).and_then(|all| all.remove(&client.connection)),
@@ -85,7 +77,7 @@ impl Subscribers {
         matches
     }
 
-    pub(crate) fn member(&self, route: &FilterRoute) -> Option<&Subscriber> {
+    pub(crate) fn member(&self, route: &Interest) -> Option<&Subscriber> {
         self.members.get(route)
     }
 
@@ -103,7 +95,7 @@ impl Subscribers {
     }
 
     /// The routes to add (true) and to delete.
-    pub(super) fn take_changes(&mut self) -> Vec<(FilterRoute, bool)> {
+    pub(super) fn take_changes(&mut self) -> Vec<(Interest, bool)> {
         let with_need = |route| {
             let is_needed = self.needs(&route);
             (route, is_needed)
@@ -114,30 +106,21 @@ impl Subscribers {
     }
 
     /// The next write covers these routes, and all that are needed.
-    pub(super) fn invalidate(&mut self, stored: Vec<FilterRoute>) {
-        let plain = self.by_pattern.keys().map(|pattern| unshared_route(pattern.clone(), self.node.clone()));
+    pub(super) fn invalidate(&mut self, stored: Vec<Interest>) {
+        let plain = self.by_pattern.keys().cloned().map(Interest::unshared);
         self.changed.extend(plain.chain(self.members.keys().cloned()).chain(stored));
     }
 
-    fn needs(&self, route: &FilterRoute) -> bool {
+    fn needs(&self, route: &Interest) -> bool {
         if route.group.is_some() {
             self.members.contains_key(route)
         } else {
             self.by_pattern.contains_key(&route.pattern)
         }
     }
-
-    fn route(&self, filter: &Filter, client: &Client) -> FilterRoute {
-        let Filter { pattern, group } = filter.clone();
-        FilterRoute {
-            pattern,
-            node: self.node.clone(),
-            client: group.is_some().then(|| client.id.to_string()),
-            group,
-        }
-    }
 }
 
-pub(crate) fn unshared_route(pattern: String, node: NodeName) -> FilterRoute {
-    FilterRoute { pattern, node, group: None, client: None }
+fn route_of(filter: &Filter, client: &Client) -> Interest {
+    let Filter { pattern, group } = filter.clone();
+    Interest { pattern, client: group.is_some().then(|| client.id.to_string()), group }
 }

@@ -1,11 +1,10 @@
 //! Who wants a topic. A look-up reads one view of the local copies.
 
 use tabularaft::schema::CompoundKey;
-use tabularaft::{Node, ReadError, ReadTable, Record, Table, TransactionError};
-use xxhash_rust::xxh3::xxh3_64;
+use tabularaft::{Node, ReadError, ReadTable, ReadView, Record, Table, TransactionError};
 
 use super::tables::{FilterRoute, Route, Subscription};
-use crate::mqtt::topic;
+use crate::mqtt::topic::{self, Interest, hash};
 
 pub(crate) struct Routes {
     node: Node,
@@ -25,8 +24,7 @@ impl Routes {
         Ok(Self { node: node.clone(), exact: node.table()?, filters: node.table()?, durable: node.table()? })
     }
 
-    pub(crate) fn lookup(&self, topic: &str) -> Result<Matches, ReadError> {
-        let view = self.node.view()?;
+    pub(crate) fn lookup(&self, view: &ReadView, topic: &str) -> Result<Matches, ReadError> {
         Ok(Matches {
             exact: exact_routes(&view.open(&self.exact)?, topic)?,
             filters: matching(&view.open(&self.filters)?, topic)?,
@@ -35,20 +33,23 @@ impl Routes {
     }
 
     /// Adds (true) and deletes routes in one log entry. Those of plain topics go to the table that needs no search.
-    pub(crate) async fn write(&self, changes: &[(FilterRoute, bool)]) -> Result<(), TransactionError> {
+    pub(crate) async fn write(&self, changes: &[(Interest, bool)]) -> Result<(), TransactionError> {
         self.node
             .transaction(|tx| {
                 let (exact, filters) = (tx.open(&self.exact)?, tx.open(&self.filters)?);
-                changes.iter().try_for_each(|(route, is_wanted)| {
-                    let hash = xxh3_64(route.pattern.as_bytes());
-                    let plain = || Route { topic: route.pattern.clone(), node: route.node.clone(), hash };
-                    match (route.group.is_none() && !topic::has_wildcard(&route.pattern), is_wanted) {
-                        (true, true) => exact.insert(&plain()),
-                        (true, false) => exact.delete_object(&plain()),
-                        (false, true) => filters.insert(route),
-                        (false, false) => filters.delete_object(route),
-                    }
-                })
+                let node = self.node.incarnation().ok_or(ReadError::Stopped)?.node;
+                let plain = |topic: String| Route { hash: hash(&topic), topic, node };
+                changes.iter().cloned().try_for_each(
+                    |(Interest { pattern, group, client }, is_wanted)| match (
+                        group.is_none() && !topic::has_wildcard(&pattern),
+                        is_wanted,
+                    ) {
+                        (true, true) => exact.insert(&plain(pattern)),
+                        (true, false) => exact.delete_object(&plain(pattern)),
+                        (false, true) => filters.insert(&FilterRoute { pattern, node, group, client }),
+                        (false, false) => filters.delete((pattern, node, group, client)),
+                    },
+                )
             })
             .await
     }
@@ -60,9 +61,7 @@ impl Routes {
 }
 
 pub(crate) fn exact_routes(table: &ReadTable<'_, Route>, topic: &str) -> Result<Vec<Route>, ReadError> {
-    let mut routes = table.get_all(xxh3_64(topic.as_bytes()))?;
-    routes.retain(|route| route.topic == topic);
-    Ok(routes)
+    Ok(table.get_all(hash(topic))?.into_iter().filter(|route| route.topic == topic).collect())
 }
 
 fn matching<R>(table: &ReadTable<'_, R>, topic: &str) -> Result<Vec<R>, ReadError>

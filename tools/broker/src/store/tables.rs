@@ -2,27 +2,26 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft::{Boot, CopyMode, CopyModes, Module, NodeName, Record, schema};
+use tabularaft::{Boot, CopyMode, CopyModes, Module, NodeId, NodeName, Record, schema};
 
-/// A node with subscribers of a topic.
+/// A node with subscribers of a topic. There may be millions of these, so the key is the topic's hash.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "route", kind = "bag", copy = "ram", owned)]
 pub(crate) struct Route {
     pub(crate) topic: String,
-    pub(crate) node: NodeName,
-    /// Of the topic. A bag is a sorted tree, and short keys that begin differently make it smaller and its search shorter.
+    pub(crate) node: NodeId,
     #[key]
-    pub(crate) hash: u64,
+    pub(crate) hash: u32,
 }
 
 /// A node with subscribers of a pattern, or with one `client` of a shared subscription's `group`.
-#[derive(Record, Serialize, Deserialize, Clone, PartialEq, Eq, Hash)]
+#[derive(Record, Serialize, Deserialize)]
 #[record(table = "route_filter", kind = "ordered-set", copy = "ram", owned)]
 pub(crate) struct FilterRoute {
     #[key]
     pub(crate) pattern: String,
     #[key]
-    pub(crate) node: NodeName,
+    pub(crate) node: NodeId,
     #[key]
     pub(crate) group: Option<String>,
     #[key]

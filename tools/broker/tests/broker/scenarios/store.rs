@@ -1,6 +1,7 @@
 //! What an operator sees of the brokers' store.
 
 use serde::de::DeserializeOwned;
+use tabularaft::NodeId;
 use tabularaft::admin::protocol::{ReadMode, ScanRequest, TableRef};
 use tabularaft_tests::retry;
 
@@ -16,7 +17,11 @@ pub(super) async fn leader(brokers: &[Broker]) -> usize {
 
 /// Filter and node of each route in this broker's copies, sorted.
 pub(super) async fn routes(broker: &Broker) -> Vec<(String, String)> {
-    let mut routes = [rows(broker, "route").await, rows(broker, "route_filter").await].concat();
+    let rows = [rows::<(String, NodeId)>(broker, "route").await, rows(broker, "route_filter").await].concat();
+    let members = broker.admin().await.status().await.unwrap().nodes;
+    let name = |id| members.iter().find(|member| member.id == id).map(|member| member.name.to_string());
+    let mut routes: Vec<_> =
+        rows.into_iter().map(|(filter, id)| (filter, name(id).unwrap_or_default())).collect();
     routes.sort();
     routes
 }
