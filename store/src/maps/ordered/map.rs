@@ -60,7 +60,7 @@ impl OrderedMap {
     #[must_use]
     pub fn get(&self, key: &[u8]) -> Option<RowRef<'_>> {
         let mut node = &self.root;
-        while let Some(children) = node.children() {
+        while let Some(children) = node.prefetched_children() {
             node = children.get(node.child_for(key))?;
         }
         node.find(key).ok().map(|position| node.page().row(position))

@@ -128,7 +128,7 @@ impl<'a> TreeCursor<'a> {
 
     fn descend(root: &'a Node, child: impl Fn(&Node) -> usize, position: impl Fn(&Node) -> usize) -> Self {
         let mut node = root;
-        while let Some(children) = node.children() {
+        while let Some(children) = node.prefetched_children() {
             node = children.get(child(node)).expect("there is one more child than separators");
         }
         Self { path: Vec::new(), leaf: node, position: position(node), page_len: node.page().len() }
