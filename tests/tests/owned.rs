@@ -190,6 +190,7 @@ async fn a_history_that_is_too_short_reports_a_loss_only_if_there_was_one() {
         |event: &Lifecycle| matches!(event, Lifecycle::OwnedRecordsDeleted { all_named: false, .. });
     while !is_loss(&tokio::time::timeout(PATIENCE, events[cut_off].recv()).await.unwrap().unwrap()) {}
     for other in others {
-        assert!(!std::iter::from_fn(|| events[other].try_recv().ok()).any(|event| is_loss(&event)));
+        let received: Vec<_> = std::iter::from_fn(|| events[other].try_recv().ok()).collect();
+        assert!(!received.iter().any(is_loss), "{received:?}");
     }
 }

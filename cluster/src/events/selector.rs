@@ -44,7 +44,7 @@ impl Selector {
                 let news = !matches!(change, Change::Table { event: TableEvent::CopyLoaded, .. });
                 change.table() == Some(*id)
                     && news
-                    && change.storage_key().is_none_or(|key| bounds.contain(&key))
+                    && change.storage_key().is_none_or(|key| bounds.contain(key))
             }
         }
     }

@@ -63,8 +63,8 @@ pub enum Lifecycle {
     OwnedRecordsDeleted {
         /// The deleted records, at most some hundred in one event.
         records: Vec<AnyRecord>,
-        /// False, and no records: the history does not reach back to the deletion, so the node cannot tell which
-        /// records it concerned.
+        /// False, and no records: the history no longer has all changes since the node lost contact, so the node
+        /// cannot tell which records were deleted.
         all_named: bool,
     },
     /// The node was informed that it is no longer a member.

@@ -1,7 +1,8 @@
 //! openraft's state machine, on the store's single writer.
 //!
-//! A run of entries is applied under the writer's lock and published as one view; the lock is never held across an
-//! await. Nothing is written to disk here: the log is durable, and the checkpoint follows on its own.
+//! A run of entries is applied under the writer's lock and published as one view, or as several if it is large; the
+//! lock is never held across an await. Nothing is written to disk here: the log is durable, and the checkpoint follows
+//! on its own.
 
 use std::io;
 use std::sync::Arc;

@@ -32,7 +32,9 @@ impl Reconcile for DeletedRecords {
         let Some(node) = self.node.upgrade() else { return Next::OnChange };
         let Some(mut feed) = self.feed.take().or_else(|| begin(replica)) else { return Next::OnChange };
         let view = replica.store.view();
-        let purged_at = view.system().members.get(&replica.incarnation.node).and_then(|own| own.purged_at);
+        let own = view.system().members.get(&replica.incarnation.node);
+        let purged_at =
+            own.filter(|own| own.start == replica.incarnation.start).and_then(|own| own.purged_at);
         if purged_at.is_none_or(|purged_at| purged_at <= feed.position().index()) {
             // Nothing was deleted, so it does not matter how far the history reaches back.
             let _ = feed.reposition(view.applied());

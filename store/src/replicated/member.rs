@@ -30,7 +30,7 @@ pub struct Member {
     pub roles_override: Option<BTreeSet<String>>,
     /// A zone that an operator has set in place of the configured one.
     pub zone_override: Option<String>,
-    /// The log index at which the leader last deleted its owned records because it had lost contact.
+    /// The log index at which the leader last deleted what its newest incarnation owns, because it had lost contact.
     pub purged_at: Option<LogIndex>,
 }
 

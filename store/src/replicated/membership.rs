@@ -331,7 +331,7 @@ impl SystemState {
             return Err(MemberError::IncarnationIsOver { node, start, newest: member.start });
         }
         if member.start != start {
-            (member.status, member.draining) = (MemberStatus::WeaklyUp, false);
+            (member.status, member.draining, member.purged_at) = (MemberStatus::WeaklyUp, false, None);
         }
         member.labels = labels.clone();
         member.start = start;

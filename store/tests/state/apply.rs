@@ -208,3 +208,22 @@ fn a_membership_and_a_blank_entry_take_their_places_in_the_log() {
     assert_eq!(store.view().membership().map(|bytes| &bytes[..]), Some(&b"members"[..]));
     assert_eq!(store.view().applied(), Some(Position::new(1, 1)));
 }
+
+#[test]
+fn a_purge_is_recorded_for_the_incarnation_that_it_concerns() {
+    let started =
+        |start| MemberChange::Started { node: 1, start, address: "host:1".into(), labels: Box::default() };
+    let changes = [
+        MemberChange::Found { cluster_id: 7, cluster_name: "c".into(), formed_at_unix_ms: 5 },
+        MemberChange::Admit { node: 1, name: node("a@x"), address: "host:1".into(), may_vote: true },
+        started(1 << 32),
+        MemberChange::Purged { node: 1, start: 1 << 32 },
+        started(2 << 32),
+    ];
+    let mut system = tabularaft_store::SystemState::default();
+    let purges = changes.iter().zip(1..).map(|(change, index)| {
+        system = system.apply(change, LogIndex(index)).unwrap();
+        system.members.get(&1).and_then(|member| member.purged_at)
+    });
+    assert_eq!(purges.collect::<Vec<_>>(), [None, None, None, Some(LogIndex(4)), None]);
+}

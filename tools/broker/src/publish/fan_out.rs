@@ -157,12 +157,12 @@ impl FanOut<'_> {
         for members in self.take_groups(&view, &publication.message, &mut filters, &mut durable)? {
             self.offer(position, publication, members);
         }
-        publication.is_sent |= !exact.is_empty() || !filters.is_empty();
         // The subscribers here need no route, so they are served also without a quorum.
         dispatch(self.broker, &publication.message, Recipients::Subscribers);
         let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
-        let nodes = nodes.filter_map(|node| view.member_name(node));
-        let mut others: Vec<_> = nodes.filter(|node| *node != self.broker.node.name()).collect();
+        let mut others: Vec<_> = nodes.filter_map(|node| view.member_name(node)).collect();
+        publication.is_sent |= !others.is_empty();
+        others.retain(|node| *node != self.broker.node.name());
         others.sort_unstable();
         others.dedup();
         others.into_iter().for_each(|node| self.send(node, publication, Recipients::Subscribers));
