@@ -26,15 +26,6 @@ impl MemoryTable {
         Self::Ordered(OrderedMap::new())
     }
 
-    /// The structure behind an ordered set or a bag.
-    #[must_use]
-    pub fn as_ordered(&self) -> Option<&OrderedMap> {
-        match self {
-            Self::Hashed(_) => None,
-            Self::Ordered(map) => Some(map),
-        }
-    }
-
     /// How many records the table holds.
     #[must_use]
     pub fn len(&self) -> usize {
@@ -130,7 +121,8 @@ impl MemoryTable {
     /// The records between two bounds in key order; `None` if the table has no key order.
     #[must_use]
     pub fn range(&self, bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> Option<OrderedRange<'_>> {
-        self.as_ordered().map(|map| map.range(bounds))
+        let Self::Ordered(map) = self else { return None };
+        Some(map.range(bounds))
     }
 }
 

@@ -42,7 +42,7 @@ fn row() -> impl Strategy<Value = Row> {
         prop_oneof![8 => 90..110_usize, 2 => Just(0), 2 => 400..1500_usize, 1 => 4000..9000_usize];
     (any::<u64>(), owner, value_bytes, any::<u8>()).prop_map(|(version, owner, value_bytes, byte)| {
         let owner = owner.map(|(node, start)| Incarnation { node, start });
-        Row::new(version, owner, &vec![byte; value_bytes])
+        RowRef::new(version, owner, &vec![byte; value_bytes]).to_row()
     })
 }
 
@@ -80,7 +80,7 @@ fn follows_the_model(mut table: MemoryTable, steps: Vec<Step>) {
                 for _ in 0..count {
                     appended += 1;
                     let key = [&[255_u8; 9][..], &appended.to_be_bytes()].concat();
-                    let row = Row::new(appended, None, &[7; 100]);
+                    let row = RowRef::new(appended, None, &[7; 100]).to_row();
                     assert_eq!(table.insert(&key, row.as_row_ref()), model.insert(key, row));
                 }
             }
@@ -156,7 +156,7 @@ proptest! {
         let mut model = Model::new();
         for key in keys {
             map.insert(&key, RowRef::new(1, None, &[1; 60]));
-            model.insert(key, Row::new(1, None, &[1; 60]));
+            model.insert(key, RowRef::new(1, None, &[1; 60]).to_row());
         }
         for (low, high) in bounds {
             let bounds = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
@@ -369,7 +369,7 @@ fn a_builder_refuses_a_key_that_is_not_above_the_last() {
 
 #[test]
 fn a_short_range_is_right_wherever_it_lies_among_the_leaves() {
-    let (mut map, row) = (OrderedMap::new(), Row::new(1, None, &[0; 500]));
+    let (mut map, row) = (OrderedMap::new(), RowRef::new(1, None, &[0; 500]).to_row());
     let keys: Vec<_> = (0..1_000_u32).step_by(2).map(u32::to_be_bytes).collect();
     keys.iter().for_each(|key| drop(map.insert(key, row.as_row_ref())));
     for (low, length) in (0..1_001_u32).flat_map(|low| (0..6).map(move |length| (low, length))) {

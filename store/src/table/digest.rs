@@ -16,13 +16,8 @@ pub struct TableDigest {
 }
 
 impl TableDigest {
-    /// Adds one record of record version 1.
-    pub fn add(&mut self, key: &[u8], version: u64, value: &[u8]) {
-        self.add_row(key, RowRef::new(version, None, value));
-    }
-
     /// Adds one record as it is stored, with the version of its shape.
-    pub(crate) fn add_row(&mut self, key: &[u8], row: RowRef<'_>) {
+    pub fn add_row(&mut self, key: &[u8], row: RowRef<'_>) {
         self.records += 1;
         self.sum = self.sum.wrapping_add(hash(key, row));
     }
@@ -68,7 +63,7 @@ mod tests {
     fn digest_of(records: &[(&[u8], u64, &[u8])]) -> TableDigest {
         let mut digest = TableDigest::default();
         for (key, version, value) in records {
-            digest.add(key, *version, value);
+            digest.add_row(key, RowRef::new(*version, None, value));
         }
         digest
     }

@@ -1,7 +1,5 @@
 //! Changes of a disc-only table that its checkpoint does not hold yet.
 
-use std::ops::Bound;
-
 use crate::maps::OrderedMap;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
@@ -48,14 +46,9 @@ impl Overlay {
     pub(crate) fn get(&self, key: &[u8]) -> Overlaid<'_> {
         match self.puts.get(key) {
             Some(row) => Overlaid::Record(row),
-            None if self.whole || self.deletes(key) => Overlaid::Nothing,
+            None if self.whole || self.deletes.get(key).is_some() => Overlaid::Nothing,
             None => Overlaid::Unchanged,
         }
-    }
-
-    /// Whether the older state's record under `key`, if any, was deleted or replaced.
-    pub(crate) fn hides(&self, key: &[u8]) -> bool {
-        self.whole || self.deletes(key) || self.puts.get(key).is_some()
     }
 
     pub(crate) fn apply(&mut self, change: RecordChange<'_>) {
@@ -76,7 +69,7 @@ impl Overlay {
     pub(crate) fn delete(&mut self, key: &[u8]) {
         self.puts.remove(key);
         if !self.whole {
-            self.deletes.insert(key, RowRef::new(0, None, &[]));
+            self.deletes.insert(key, RowRef::EMPTY);
         }
     }
 
@@ -86,10 +79,6 @@ impl Overlay {
 
     /// The deleted keys in order.
     pub(crate) fn deleted_keys(&self) -> impl Iterator<Item = &[u8]> {
-        self.deletes.range((Bound::Unbounded, Bound::Unbounded)).map(|(key, _)| key)
-    }
-
-    fn deletes(&self, key: &[u8]) -> bool {
-        !self.deletes.is_empty() && self.deletes.get(key).is_some()
+        self.deletes.iter().map(|(key, _)| key)
     }
 }

@@ -6,7 +6,7 @@ use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
 use crate::maps::{OrderedRange, TableIter, excludes_all};
 use crate::table::bounds::{KeyBounds, contains};
-use crate::table::disk_overlay::Overlay;
+use crate::table::disk_overlay::{Overlaid, Overlay};
 use crate::table::row::RowRef;
 use crate::table::stored_record::StoredRecord;
 
@@ -142,7 +142,8 @@ impl<'a> Merged<'a> {
     }
 
     fn is_hidden(&self, level: usize, key: &[u8]) -> bool {
-        self.levels.iter().take(level).filter_map(|level| level.changes).any(|changes| changes.hides(key))
+        let mut younger = self.levels.iter().take(level).filter_map(|level| level.changes);
+        younger.any(|changes| !matches!(changes.get(key), Overlaid::Unchanged))
     }
 
     fn take_first(&mut self) -> Result<Option<StoredRecord<'a>>, StoreError> {

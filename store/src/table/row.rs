@@ -38,12 +38,6 @@ const PLAIN_HEADER_BYTES: usize = 9;
 const HEADER_BYTES_MAX: usize = PLAIN_HEADER_BYTES + 2 * 10 + 5;
 
 impl Row {
-    /// Copies `value` into a new row.
-    #[must_use]
-    pub fn new(version: u64, owner: Option<Incarnation>, value: &[u8]) -> Self {
-        RowRef::new(version, owner, value).to_row()
-    }
-
     /// Copies bytes that are known to be an encoded row.
     pub(crate) fn from_encoded(bytes: &[u8]) -> Self {
         Self { bytes: bytes.into() }
@@ -77,12 +71,6 @@ impl Row {
     #[must_use]
     pub fn as_row_ref(&self) -> RowRef<'_> {
         RowRef::from_bytes(&self.bytes).expect("a row is only built from checked bytes")
-    }
-
-    /// The row in its stored form.
-    #[must_use]
-    pub fn as_bytes(&self) -> &[u8] {
-        &self.bytes
     }
 
     /// Bytes of heap the row's allocation takes, as an estimate.
@@ -236,16 +224,16 @@ mod tests {
             record_version: u32,
         ) {
             let owner = owner.map(|(node, start)| Incarnation { node, start });
-            let row = Row::new(version, owner, &value);
+            let row = RowRef::new(version, owner, &value).to_row();
             prop_assert_eq!(row.version(), version);
             prop_assert_eq!(row.owner(), owner);
             prop_assert_eq!(row.value(), &value[..]);
-            prop_assert_eq!(row.as_bytes().len(), row.as_row_ref().encoded_bytes());
-            prop_assert_eq!(RowRef::from_bytes(row.as_bytes()).map(|read| read.to_row()), Some(row));
+            prop_assert_eq!(row.bytes.len(), row.as_row_ref().encoded_bytes());
+            prop_assert_eq!(RowRef::from_bytes(&row.bytes).map(|read| read.to_row()), Some(row));
             let reshaped = RowRef::new(version, owner, &value).with_record_version(record_version);
             let row = reshaped.to_row();
             prop_assert_eq!(row.as_row_ref(), reshaped);
-            prop_assert_eq!(row.as_bytes().len(), reshaped.encoded_bytes());
+            prop_assert_eq!(row.bytes.len(), reshaped.encoded_bytes());
         }
     }
 
@@ -262,15 +250,15 @@ mod tests {
 
     #[test]
     fn the_stored_form_of_a_row_stays_as_it_was_released() {
-        let plain = Row::new(0x0102, None, b"v");
-        assert_eq!(plain.as_bytes(), [0, 2, 1, 0, 0, 0, 0, 0, 0, b'v']);
-        let owned = Row::new(1, Some(Incarnation { node: 3, start: 7 }), b"");
-        assert_eq!(owned.as_bytes(), [1, 1, 0, 0, 0, 0, 0, 0, 0, 3, 7]);
+        let plain = RowRef::new(0x0102, None, b"v").to_row();
+        assert_eq!(*plain.bytes, [0, 2, 1, 0, 0, 0, 0, 0, 0, b'v']);
+        let owned = RowRef::new(1, Some(Incarnation { node: 3, start: 7 }), b"").to_row();
+        assert_eq!(*owned.bytes, [1, 1, 0, 0, 0, 0, 0, 0, 0, 3, 7]);
         let reshaped = RowRef::new(0x0102, None, b"v").with_record_version(0x0304).to_row();
-        assert_eq!(reshaped.as_bytes(), [2, 2, 1, 0, 0, 0, 0, 0, 0, 0x84, 6, b'v']);
+        assert_eq!(*reshaped.bytes, [2, 2, 1, 0, 0, 0, 0, 0, 0, 0x84, 6, b'v']);
         let both =
             RowRef::new(1, Some(Incarnation { node: 3, start: 7 }), b"v").with_record_version(2).to_row();
-        assert_eq!(both.as_bytes(), [3, 1, 0, 0, 0, 0, 0, 0, 0, 3, 7, 2, b'v']);
+        assert_eq!(*both.bytes, [3, 1, 0, 0, 0, 0, 0, 0, 0, 3, 7, 2, b'v']);
         let longest = RowRef::new(1, Some(Incarnation { node: u64::MAX, start: u64::MAX }), b"");
         assert_eq!(longest.with_record_version(u32::MAX).encoded_bytes(), HEADER_BYTES_MAX);
     }

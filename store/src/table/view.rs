@@ -94,10 +94,7 @@ impl TableView {
 
     /// Whether iterating goes in key order; sets in memory have no order.
     pub fn is_ordered(&self) -> bool {
-        match &self.records {
-            Records::Memory(records) => records.as_ordered().is_some(),
-            Records::Disk(_) => true,
-        }
+        !matches!(self.records, Records::Memory(MemoryTable::Hashed(_)))
     }
 
     /// Whether the copy holds no record.

@@ -53,7 +53,7 @@ impl TableContent {
             let mut by_key = TableDigest::default();
             for key in keys {
                 if let Some(row) = table.get(key.as_bytes()).map_err(|error| said(&error))? {
-                    by_key.add(key.as_bytes(), row.version(), row.value());
+                    by_key.add_row(key.as_bytes(), row.as_row_ref());
                 }
             }
             tables.push(Self { id: table.id(), digest, by_key });
