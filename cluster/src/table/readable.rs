@@ -37,5 +37,5 @@ pub(crate) fn decoded<R: Record>(
 
 /// All records under an encoded key.
 pub(crate) fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
-    copy.get_all(key)?.into_iter().map(|stored| decoded(copy, Ok(stored))).collect()
+    copy.get_all_with(key, |row| Ok(R::decode(&copy.record_of(row)?)?))
 }

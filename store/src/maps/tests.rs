@@ -159,6 +159,10 @@ proptest! {
             model.insert(key, RowRef::new(1, None, &[1; 60]).to_row());
         }
         for (low, high) in bounds {
+            if let Bound::Included(prefix) | Bound::Excluded(prefix) = &low {
+                let expected = model.keys().filter(|key| key.starts_with(prefix));
+                prop_assert!(map.with_prefix(prefix).map(|(key, _)| key).eq(expected));
+            }
             let bounds = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
             let expected: Vec<_> = model.keys().filter(|key| lies_between(key, bounds)).cloned().collect();
             let forwards: Vec<_> = map.range(bounds).map(|(key, _)| key.to_vec()).collect();
@@ -381,6 +385,16 @@ fn a_short_range_is_right_wherever_it_lies_among_the_leaves() {
             let found = map.range(bounds).map(|(key, _)| key);
             assert!(found.clone().eq(expected.clone()) && found.rev().eq(expected.rev()), "{bounds:?}");
         }
+    }
+}
+
+#[test]
+fn the_records_of_a_prefix_are_found_across_leaves() {
+    let (mut map, row) = (OrderedMap::new(), RowRef::new(1, None, &[0; 500]));
+    let keys_of = |first: u8| (0..first % 20).map(move |second| [first, second]);
+    (0..=u8::MAX).flat_map(keys_of).for_each(|key| drop(map.insert(&key, row)));
+    for first in 0..=u8::MAX {
+        assert!(map.with_prefix(&[first]).map(|(key, _)| key).eq(keys_of(first)), "{first}");
     }
 }
 

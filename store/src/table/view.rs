@@ -198,6 +198,25 @@ impl TableView {
         Ok(row.map(|row| StoredRecord::owned(key.to_vec(), row)).into_iter().collect())
     }
 
+    /// As [`get_all`](Self::get_all), but returns what `read` makes of each row; rows in memory are not copied.
+    ///
+    /// # Errors
+    /// As [`get`](Self::get), or the first error of `read`.
+    pub fn get_all_with<R, E: From<StoreError>>(
+        &self,
+        key: &[u8],
+        mut read: impl FnMut(RowRef<'_>) -> Result<R, E>,
+    ) -> Result<Vec<R>, E> {
+        self.readable()?;
+        match &self.records {
+            Records::Memory(MemoryTable::Ordered(records)) if self.def.kind == TableKind::Bag => {
+                records.with_prefix(key).map(|(_, row)| read(row)).collect()
+            }
+            Records::Memory(records) => records.get(key).into_iter().map(read).collect(),
+            Records::Disk(_) => self.get_all(key)?.iter().map(|record| read(record.row())).collect(),
+        }
+    }
+
     /// The records whose storage keys begin with `prefix`.
     pub fn prefix(&self, prefix: &[u8]) -> TableRange<'_> {
         let end = Key::successor_of_prefix(prefix);

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, Value};
-use tabularaft_store::{Change, Effect, Store, bag_storage_key};
+use tabularaft_store::{Change, Effect, Store, StoreError, bag_storage_key};
 
 use crate::harness::*;
 
@@ -50,6 +50,8 @@ fn a_bag_keeps_every_different_record_of_a_key_once() {
         let found = table.get_all(&key).unwrap();
         assert!(found.iter().all(|record| table.record_key(record) == key.as_bytes()));
         let mut of_key: Vec<_> = found.iter().map(|stored| stored.value().to_vec()).collect();
+        let lent = table.get_all_with(&key, |row| Ok::<_, StoreError>(row.value().to_vec())).unwrap();
+        assert_eq!(lent, of_key, "{mode}");
         of_key.sort();
         assert_eq!(of_key, [record(&def, "a", "1"), record(&def, "a", "2")], "{mode}");
         let last = table.rows().last().unwrap().unwrap();

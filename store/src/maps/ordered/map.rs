@@ -5,7 +5,7 @@ use crate::table::row::{Row, RowRef};
 
 use super::fences::Fences;
 use super::node::Node;
-use super::range::OrderedRange;
+use super::range::{OrderedRange, records_from};
 
 /// Records in key order: the table structure of ordered sets and bags.
 ///
@@ -109,6 +109,11 @@ impl OrderedMap {
     #[must_use]
     pub fn range(&self, bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> OrderedRange<'_> {
         OrderedRange::new(&self.root, bounds)
+    }
+
+    /// The records whose keys begin with `prefix`, in key order. Finding them costs one `get`.
+    pub(crate) fn with_prefix(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], RowRef<'_>)> {
+        records_from(&self.root, prefix).take_while(move |(key, _)| key.starts_with(prefix))
     }
 
     /// Checks the invariants of the tree and counts its heap again.

@@ -52,6 +52,17 @@ impl<'a> OrderedRange<'a> {
     }
 }
 
+/// The records from the first whose key is not below `key`. Unlike a range, it does not search for an end.
+pub(super) fn records_from<'a>(root: &'a Node, key: &[u8]) -> impl Iterator<Item = (&'a [u8], RowRef<'a>)> {
+    let mut cursor = TreeCursor::before(root, key);
+    std::iter::from_fn(move || {
+        (cursor.position < cursor.page_len || cursor.move_to_next_leaf(root)).then(|| {
+            cursor.position += 1;
+            cursor.leaf.page().record(cursor.position - 1)
+        })
+    })
+}
+
 /// Whether no key can lie between the bounds.
 pub fn excludes_all(bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
     match bounds {
