@@ -25,6 +25,11 @@ impl Interest {
         Self { pattern, group: None, client: None }
     }
 
+    /// Whether it is one topic, without a wildcard and without a group.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.group.is_none() && !has_wildcard(&self.pattern)
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         self.pattern.len() + self.group.iter().chain(&self.client).map(String::len).sum::<usize>()
     }
@@ -165,6 +170,12 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    /// The scenarios use these two topics, because they collide.
+    #[test]
+    fn the_hash_of_a_topic_never_changes() {
+        assert_eq!(["t/154315", "t/162389"].map(hash), [0xf3d9_b5d9; 2]);
+    }
 
     #[test]
     fn wildcards_match_whole_levels_and_no_topic_that_starts_with_a_dollar() {

@@ -39,17 +39,15 @@ impl Routes {
                 let (exact, filters) = (tx.open(&self.exact)?, tx.open(&self.filters)?);
                 let node = self.node.incarnation().ok_or(ReadError::Stopped)?.node;
                 let plain = |topic: String| Route { hash: hash(&topic), topic, node };
-                changes.iter().cloned().try_for_each(
-                    |(Interest { pattern, group, client }, is_wanted)| match (
-                        group.is_none() && !topic::has_wildcard(&pattern),
-                        is_wanted,
-                    ) {
+                changes.iter().try_for_each(|(interest, is_wanted)| {
+                    let Interest { pattern, group, client } = interest.clone();
+                    match (interest.is_plain(), is_wanted) {
                         (true, true) => exact.insert(&plain(pattern)),
                         (true, false) => exact.delete_object(&plain(pattern)),
                         (false, true) => filters.insert(&FilterRoute { pattern, node, group, client }),
                         (false, false) => filters.delete((pattern, node, group, client)),
-                    },
-                )
+                    }
+                })
             })
             .await
     }

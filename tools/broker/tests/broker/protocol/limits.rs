@@ -2,8 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use tabularaft::schema::TableOption;
+
 use super::peer::{CONNECT_3, CONNECT_5, Peer, bytes, contains};
-use crate::harness::Broker;
+use crate::harness::packets::{Packet, Publish};
+use crate::harness::{Broker, Options, QoS, retained};
 
 fn durable(id: &str) -> String {
     format!("10('MQTT' 05 00 0000 (11 FFFFFFFF) '{id}')")
@@ -113,6 +116,23 @@ async fn the_tables_of_messages_and_subscriptions_have_a_bytes_max() {
         let info = broker.admin().await.table(&table.parse().unwrap()).await.unwrap();
         assert_eq!(info.def.options.bytes_max, Some(1 << 30), "{table}");
     }
+}
+
+#[tokio::test]
+async fn a_full_table_disconnects_the_publisher_and_its_will_is_sent_without_being_retained() {
+    let broker = Broker::start("").await;
+    let (admin, table) = (broker.admin().await, "retained".parse().unwrap());
+    admin.set_table_options(&table, vec![TableOption::BytesMax(Some(1))]).await.unwrap();
+    let mut watcher = broker.client("watcher").await;
+    watcher.subscribe("#", QoS::AtLeastOnce).await;
+    let mut options = Options::transient("device").will("wills", 0);
+    options.will.as_mut().unwrap().retain = true;
+    let mut device = options.connect(&broker).await;
+    device.send(Packet::Publish(Publish { pkid: 1, ..retained("state", "too much") })).await;
+    assert_eq!(device.disconnect_code().await, 0x97);
+    assert_eq!(watcher.receive().await.topic, "wills");
+    broker.until_metric("disconnects/store_full", 1).await;
+    assert_eq!(broker.metric("cluster_retained").await, 0);
 }
 
 /// Each write has the client id, so 1 MB of these would put 250 MB into the log.

@@ -1,15 +1,15 @@
 //! Nodes come and go while the cluster serves.
 
-use tabularaft::LocalData;
+use tabularaft::{LocalData, RemoveOptions};
 use tabularaft::admin::NodeRole;
 use tabularaft::admin::protocol::ControlRequest;
 use tabularaft_tests::retry;
 
 use super::durability::replayed;
 use super::scale::size;
-use super::store::{leader, route, routes, until_no_clients};
+use super::store::{leader, route, routes, until_no_clients, until_routes};
 use super::traffic::{self, Traffic};
-use crate::harness::QoS::AtLeastOnce;
+use crate::harness::QoS::{AtLeastOnce, AtMostOnce};
 use crate::harness::packets::ConnectReturnCode;
 use crate::harness::{Broker, Client, Cluster, Options, PATIENCE, message, retained};
 
@@ -93,6 +93,35 @@ async fn a_broker_that_has_left_takes_no_clients_after_an_undrain() {
     cluster[0].until("its reboot hook has run", has_warned).await;
     let refusal = Client::open(cluster[0].mqtt).await.try_handshake(&Options::transient("c")).await.unwrap();
     assert_eq!(refusal.code, ConnectReturnCode::ServerMoved);
+}
+
+/// The grace period is longer than a test waits, so the routes stay until the removal.
+#[tokio::test]
+async fn messages_for_a_dead_node_are_counted_as_dropped_until_its_removal_takes_its_routes() {
+    let mut cluster = Cluster::start("").await;
+    let (mut living, mut dying) = (cluster[1].client("living").await, cluster[2].client("dying").await);
+    living.subscribe("$share/workers/jobs", AtLeastOnce).await;
+    for filter in ["jobs", "+", "$share/workers/jobs", "$share/alone/news"] {
+        dying.subscribe(filter, AtLeastOnce).await;
+    }
+    cluster[2].kill();
+    let (broker, mut publisher) = (&cluster[0], cluster[0].client("publisher").await);
+    for reason in ["messages_dropped/node_unreachable", "messages_dropped/no_member"] {
+        let is_counted = async || {
+            publisher.publish(message("news", AtMostOnce, "")).await;
+            broker.metric(reason).await > 0
+        };
+        broker.until(reason, is_counted).await;
+    }
+
+    let (admin, name) = (broker.admin().await, cluster[2].name.parse().unwrap());
+    retry("the removal", PATIENCE, || admin.remove(&name, RemoveOptions::default(), |_| {})).await;
+    // The routes of the removed node may still be there.
+    for job in (0..20).map(|job| job.to_string()) {
+        publisher.publish(message("jobs", AtLeastOnce, &job)).await;
+        assert_eq!(living.receive().await.payload, job);
+    }
+    until_routes(&cluster[..2], vec![route("jobs", &cluster[1])]).await;
 }
 
 /// What has arrived at the machine of a broker.

@@ -210,6 +210,23 @@ async fn the_subscribers_of_a_filter_on_one_node_share_one_route() {
 }
 
 #[tokio::test]
+async fn two_topics_with_one_hash_have_routes_of_their_own() {
+    let (cluster, [gone, kept]) = (Cluster::start("").await, ["t/154315", "t/162389"]);
+    let (mut subscriber, mut publisher) = (cluster[0].client("one").await, cluster[1].client("other").await);
+    for topic in [gone, kept] {
+        subscriber.subscribe(topic, AtLeastOnce).await;
+    }
+    until_routes(&cluster, vec![route(gone, &cluster[0]), route(kept, &cluster[0])]).await;
+    subscriber.unsubscribe(gone).await;
+    until_routes(&cluster, vec![route(kept, &cluster[0])]).await;
+    for topic in [gone, kept] {
+        publisher.publish(message(topic, AtLeastOnce, "")).await;
+    }
+    assert_eq!(subscriber.receive().await.topic, kept);
+    assert_eq!(cluster[1].metric("messages_forwarded").await, 1);
+}
+
+#[tokio::test]
 async fn after_concurrent_changes_the_routes_are_the_union_of_the_live_subscriptions() {
     let cluster = Cluster::start("").await;
     let mut clients = at_once(50, async |number| {

@@ -91,6 +91,14 @@ async fn of_100_simultaneous_connections_with_one_id_one_is_left_and_never_two_h
         assert!(history.len() >= wave, "each wave takes the id from the one before");
     }
     cluster.until_metric("cluster_connections", 1).await;
+    let are_losers_counted = async || {
+        let mut counted = 0;
+        for broker in cluster.iter() {
+            counted += broker.metric("disconnects").await + broker.metric("connects_refused").await;
+        }
+        counted == 100 * waves as u64 - 1
+    };
+    cluster[0].until("each loser is counted with a reason", are_losers_counted).await;
     report(&format!("{waves} waves of 100 CONNECTs with one id: {} epochs", history.len() + 1));
 }
 
