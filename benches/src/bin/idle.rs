@@ -5,8 +5,8 @@
 //! $ cargo run -p tabularaft-benches --bin idle -- --seconds 60
 //! ```
 //!
-//! One line per node: context switches per second, voluntary and not, of all threads of its process. The build
-//! profile does not matter: only the number of wake-ups counts.
+//! One line per node: context switches per second, voluntary and not, of all threads of its process. An optimised
+//! build has somewhat fewer.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -21,7 +21,7 @@ use tracing_subscriber::EnvFilter;
 
 /// Context switches per second that a node may need: alone, following, and leading three nodes. The probes of the
 /// failure detector are included: one a second to and from each peer.
-const BUDGETS: [(&str, f64); 3] = [("single node", 10.0), ("follower", 32.0), ("leader", 60.0)];
+const BUDGETS: [(&str, f64); 3] = [("single node", 10.0), ("follower", 25.0), ("leader", 60.0)];
 
 /// Counts context switches of nodes without callers.
 #[derive(Parser)]

@@ -28,7 +28,7 @@ pub struct NodeConfig {
     /// How many voters a cluster gets at most; later nodes are learners. Default 5, range 1 to 9. Must be the same on
     /// all nodes.
     pub voters_max: u32,
-    /// Interval between the leader's heartbeats. Default 200, at most a third of `election_ms`.
+    /// Interval between the leader's heartbeats. Default 300, at most a third of `election_ms`.
     pub heartbeat_ms: u64,
     /// How long followers wait for a *hung* leader before an election, plus a random time of up to a third of it. A
     /// leader whose process is gone is detected by its broken connection, without waiting. Default 1,200, at least
@@ -89,7 +89,7 @@ impl Default for NodeConfig {
             cluster_name: "tabularaft".to_owned(),
             voter: true,
             voters_max: 5,
-            heartbeat_ms: 200,
+            heartbeat_ms: 300,
             election_ms: 1_200,
             record_bytes_max: 1024 * 1024,
             write_timeout_ms: 10_000,
