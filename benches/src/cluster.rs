@@ -28,14 +28,14 @@ pub struct Cluster {
 
 /// Which member of the cluster the callers are on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum Role {
     /// The leader.
     Leader,
     /// A follower.
     Follower,
 }
 
-impl Place {
+impl Role {
     /// Its name in figures.
     pub fn label(self) -> &'static str {
         match self {
@@ -73,7 +73,7 @@ impl Cluster {
             }
             cluster.nodes.push(node);
         }
-        cluster.on(Place::Leader).await?.order(&Command::CreateTables).await?;
+        cluster.on(Role::Leader).await?.order(&Command::CreateTables).await?;
         for table in TableChoice::BOTH {
             cluster.wait_for(table, 0).await?;
         }
@@ -110,7 +110,7 @@ impl Cluster {
     ///
     /// When a write fails.
     pub async fn load(&mut self, table: TableChoice, records: u64, callers: usize) -> Result<f64, Failure> {
-        let seconds = self.on(Place::Leader).await?.order(&Command::Load { table, records, callers }).await?;
+        let seconds = self.on(Role::Leader).await?.order(&Command::Load { table, records, callers }).await?;
         self.wait_for(table, records).await?;
         Ok(seconds)
     }
@@ -132,11 +132,11 @@ impl Cluster {
     /// # Errors
     ///
     /// When no node says that it leads.
-    pub async fn on(&mut self, place: Place) -> Result<&mut NodeProcess, Failure> {
+    pub async fn on(&mut self, role: Role) -> Result<&mut NodeProcess, Failure> {
         let leader = self.leader().await?;
-        let at = match place {
-            Place::Leader => leader,
-            Place::Follower => usize::from(leader == 0),
+        let at = match role {
+            Role::Leader => leader,
+            Role::Follower => usize::from(leader == 0),
         };
         self.nodes.get_mut(at).ok_or_else(|| "the cluster has one node only".into())
     }

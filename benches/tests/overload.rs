@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use tabularaft_benches::cluster::Place;
+use tabularaft_benches::cluster::Role;
 use tabularaft_benches::figures::overload::{both_paused, one_paused, small};
 use tabularaft_benches::protocol::WriteFigures;
 
@@ -16,9 +16,9 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_cluster");
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_writers_and_a_paused_follower_leave_memory_bounded_and_the_others_writing() {
     let dir = tempfile::tempdir().unwrap();
-    for place in [Place::Leader, Place::Follower] {
-        let seen = one_paused(&small(Path::new(PROGRAM), dir.path()), place).await.unwrap();
-        println!("{place:?}: {seen:?}");
+    for role in [Role::Leader, Role::Follower] {
+        let seen = one_paused(&small(Path::new(PROGRAM), dir.path()), role).await.unwrap();
+        println!("{role:?}: {seen:?}");
         assert_eq!(seen.failed, 0, "waiting is all that happens to writers");
         assert!(seen.resident_bytes.iter().all(|bytes| *bytes < RESIDENT_BYTES_MAX), "{seen:?}");
         assert!(seen.rate_paused > seen.rate / 4.0, "a paused follower slows nobody: {seen:?}");
@@ -27,7 +27,7 @@ async fn ten_thousand_writers_and_a_paused_follower_leave_memory_bounded_and_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writers_beyond_what_may_wait_are_told_so_and_writing_goes_on_afterwards() {
+async fn writers_beyond_what_may_wait_are_rejected_and_writing_continues_afterwards() {
     let dir = tempfile::tempdir().unwrap();
     let seen = both_paused(&small(Path::new(PROGRAM), dir.path())).await.unwrap();
     println!("{seen:?}");

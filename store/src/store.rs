@@ -128,7 +128,7 @@ impl Store {
         &self.shared.history
     }
 
-    /// Whether so many changes are waiting for the next checkpoint that the caller should pause applying.
+    /// Whether the caller should pause applying, because too many changes wait for the next checkpoint.
     pub fn overloaded(&self) -> bool {
         self.shared.is_overloaded()
     }

@@ -46,7 +46,7 @@ impl TestCluster {
 
     /// Adds a node that is not started yet, and returns its number.
     pub fn add(&mut self, name: &str) -> usize {
-        let place = self.options.place();
+        let place = self.options.node_dir();
         self.add_at(name, place)
     }
 

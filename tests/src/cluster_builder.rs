@@ -71,11 +71,11 @@ impl ClusterBuilder {
 }
 
 impl Options {
-    pub(crate) fn place(&self) -> NodeDir {
+    pub(crate) fn node_dir(&self) -> NodeDir {
         if self.diskless {
             return NodeDir::Diskless;
         }
-        NodeDir::Disc(tempfile::tempdir().expect("the system has a place for temporary files"))
+        NodeDir::Disk(tempfile::tempdir().expect("the system has a place for temporary files"))
     }
 
     /// What all nodes have in common.

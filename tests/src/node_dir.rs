@@ -9,7 +9,7 @@ use tempfile::TempDir;
 #[derive(Debug)]
 pub enum NodeDir {
     /// A directory of its own, deleted with the cluster.
-    Disc(TempDir),
+    Disk(TempDir),
     /// Nothing is kept.
     Diskless,
 }
@@ -18,7 +18,7 @@ impl NodeDir {
     /// The data directory.
     pub fn dir(&self) -> Option<&Path> {
         match self {
-            NodeDir::Disc(dir) => Some(dir.path()),
+            NodeDir::Disk(dir) => Some(dir.path()),
             NodeDir::Diskless => None,
         }
     }

@@ -49,12 +49,12 @@ impl TestNode {
     }
 
     /// Where it keeps its data.
-    pub fn place(&self) -> &NodeDir {
+    pub fn node_dir(&self) -> &NodeDir {
         &self.place
     }
 
     /// The faults of its disk.
-    pub fn disc(&self) -> &FaultyDisk {
+    pub fn disk(&self) -> &FaultyDisk {
         &self.disc
     }
 
@@ -87,7 +87,7 @@ impl TestNode {
             .disk(Arc::clone(&self.disc) as _)
             .boot_id(format!("boot {} of {}", self.boots, self.name));
         let builder = match &self.place {
-            NodeDir::Disc(dir) => builder.data_dir(dir.path()),
+            NodeDir::Disk(dir) => builder.data_dir(dir.path()),
             NodeDir::Diskless => builder.diskless(),
         };
         let runtime = self.runtime();

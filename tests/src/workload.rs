@@ -108,7 +108,7 @@ impl Writers {
         self.stop.store(true, Ordering::SeqCst);
         let mut tallies = Vec::new();
         for task in self.tasks {
-            tallies.push(task.await.expect("the writer was told nothing impossible"));
+            tallies.push(task.await.expect("the writer got no impossible reply"));
         }
         tallies
     }

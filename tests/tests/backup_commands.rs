@@ -114,7 +114,7 @@ fn files_that_are_no_whole_backup_are_refused_with_the_place() {
     let bytes = std::fs::read(&good).unwrap();
     let mut flipped = bytes.clone();
     flipped[bytes.len() - 30] ^= 1;
-    for (what, bytes, told) in [
+    for (what, bytes, expected) in [
         ("flipped", &flipped[..], "is damaged at byte"),
         ("short", &bytes[..200], "it ends at byte 200"),
         ("not", b"x", "is no tabularaft backup"),
@@ -124,7 +124,7 @@ fn files_that_are_no_whole_backup_are_refused_with_the_place() {
         let file = file.to_str().unwrap();
         for args in [&["restore", file, "--replace"][..], &["backup-info", file]] {
             let why = source.node.refused(args);
-            assert!(why.contains(told) && why.contains(what), "{args:?}: {why}");
+            assert!(why.contains(expected) && why.contains(what), "{args:?}: {why}");
         }
     }
     assert_eq!(source.node.done(&["dump", "fruit"]).lines().count(), 100);

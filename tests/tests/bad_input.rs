@@ -98,7 +98,7 @@ async fn data_of_another_node_of_another_cluster_or_in_use_is_refused_and_left_a
     let mut cluster = TestCluster::start(1).await;
     cluster.create::<DiscWord>().await;
     cluster[0].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("a", "b")).await.unwrap();
-    let dir = cluster[0].place().dir().unwrap().to_owned();
+    let dir = cluster[0].node_dir().dir().unwrap().to_owned();
 
     let thief = cluster.add("thief@localhost");
     let in_use = cluster.start_with(thief, |builder| builder.data_dir(&dir)).await.unwrap_err();
@@ -107,13 +107,13 @@ async fn data_of_another_node_of_another_cluster_or_in_use_is_refused_and_left_a
 
     cluster.kill(0).await;
     let not_theirs = cluster.start_with(thief, |builder| builder.data_dir(&dir)).await.unwrap_err();
-    let told = not_theirs.to_string();
-    assert!(told.contains("n1@localhost") && told.contains("thief@localhost"), "{told}");
+    let text = not_theirs.to_string();
+    assert!(text.contains("n1@localhost") && text.contains("thief@localhost"), "{text}");
 
     let config = NodeConfig { cluster_name: "another".to_owned(), ..NodeConfig::default() };
     let not_here = cluster.start_with(0, |builder| builder.config(config)).await.unwrap_err();
-    let told = not_here.to_string();
-    assert!(told.contains("tabularaft") && told.contains("another"), "{told}");
+    let text = not_here.to_string();
+    assert!(text.contains("tabularaft") && text.contains("another"), "{text}");
 
     cluster.restart(0).await;
     cluster.wait_ready().await;
@@ -124,7 +124,7 @@ async fn data_of_another_node_of_another_cluster_or_in_use_is_refused_and_left_a
 async fn a_data_directory_of_a_newer_format_is_refused_and_left_alone() {
     let mut cluster = TestCluster::start(1).await;
     cluster.kill(0).await;
-    let identity = cluster[0].place().dir().unwrap().join("identity");
+    let identity = cluster[0].node_dir().dir().unwrap().join("identity");
     let before = std::fs::read(&identity).unwrap();
     let text = String::from_utf8(before.clone()).unwrap();
     let (_, body) = text.split_once('\n').unwrap();
@@ -148,7 +148,7 @@ async fn a_port_in_use_is_named_before_anything_on_disk_is_touched() {
     let refused = cluster.start_with(at, |builder| builder.listen(&address)).await.unwrap_err();
     assert!(matches!(refused, StartError::Listen(TransportError::AddressInUse { .. })), "{refused}");
     assert!(refused.to_string().contains(&address), "{refused}");
-    assert!(!cluster[at].place().dir().unwrap().join("log").exists());
+    assert!(!cluster[at].node_dir().dir().unwrap().join("log").exists());
     cluster.start_alone(at).await.unwrap();
 }
 
@@ -161,7 +161,7 @@ async fn outside_of_loopback_a_node_without_a_secret_does_not_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_stops_its_node_which_says_so_and_the_others_go_on() {
+async fn a_full_disk_stops_its_node_which_says_so_and_the_others_continue() {
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<DiscEvent>().await;
     cluster.create::<DiscCount>().await;
@@ -171,7 +171,7 @@ async fn a_full_disk_stops_its_node_which_says_so_and_the_others_go_on() {
     // First the disk of a follower is full, then, after the follower has recovered, that of the leader.
     for full in [others[0], leader] {
         writers.wait_for_more(50).await;
-        cluster[full].disc().set_full(true);
+        cluster[full].disk().set_full(true);
         let events = cluster[others[1]].node().table::<DiscEvent>().unwrap();
         events.insert(&DiscEvent { writer: "through".to_owned(), number: full as u64 }).await.unwrap();
         let node = cluster[full].node();
@@ -184,7 +184,7 @@ async fn a_full_disk_stops_its_node_which_says_so_and_the_others_go_on() {
         })
         .await;
         println!("a node with a full disk says: {said}");
-        cluster[full].disc().set_full(false);
+        cluster[full].disk().set_full(false);
         cluster.kill(full).await;
         cluster.restart(full).await;
         cluster.wait_ready().await;
@@ -197,14 +197,14 @@ async fn a_write_that_a_full_disk_stops_says_so() {
     let cluster = TestCluster::start(1).await;
     cluster.create::<DiscEvent>().await;
     let events = cluster[0].node().table::<DiscEvent>().unwrap();
-    cluster[0].disc().set_full(true);
+    cluster[0].disk().set_full(true);
     // The first write is in progress when the disk rejects it, the second finds the node without a disk.
     for number in 0..2 {
         let error =
             events.insert(&DiscEvent { writer: "w".to_owned(), number }).await.unwrap_err().to_string();
         assert!(error.contains("no space left") && !error.contains("deadline"), "{error}");
     }
-    cluster[0].disc().set_full(false);
+    cluster[0].disk().set_full(false);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -216,7 +216,7 @@ async fn a_sync_that_fails_stops_the_node_and_nothing_acknowledged_is_lost() {
     for _ in 0..2 {
         writers.wait_for_more(60).await;
         let leader = cluster.wait_leader().await;
-        cluster[leader].disc().fail_next_sync();
+        cluster[leader].disk().fail_next_sync();
         let node = cluster[leader].node().clone();
         eventually("the node whose sync failed leads no more", PATIENCE, || !node.is_leader()).await;
         drop(node);
@@ -237,11 +237,11 @@ async fn a_slow_disk_of_one_follower_slows_nobody_else() {
     cluster.create::<DiscCount>().await;
     let leader = cluster.wait_leader().await;
     let (slow, quick) = ((leader + 1) % 3, (leader + 2) % 3);
-    cluster[slow].disc().delay_syncs(Duration::from_millis(300));
+    cluster[slow].disk().delay_syncs(Duration::from_millis(300));
     let writers = Writers::start::<DiscEvent, DiscCount>(&cluster, &[leader, quick]);
     writers.wait_for_more(200).await;
     let tallies = writers.stop().await;
-    cluster[slow].disc().delay_syncs(Duration::ZERO);
+    cluster[slow].disk().delay_syncs(Duration::ZERO);
     let gap = tallies.iter().map(|tally| tally.longest_gap).max().unwrap();
     println!("longest_write_gap {} ms", gap.as_millis());
     check_all::<DiscEvent, DiscCount>(&cluster, &tallies).await;
@@ -281,7 +281,7 @@ async fn a_node_whose_directory_is_gone_starts_as_a_new_node_and_takes_its_old_p
     cluster.create::<DiscWord>().await;
     cluster[0].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("a", "b")).await.unwrap();
     cluster.kill(2).await;
-    let NodeDir::Disc(dir) = cluster[2].place() else { panic!("it has a disc") };
+    let NodeDir::Disk(dir) = cluster[2].node_dir() else { panic!("it has a disk") };
     for entry in std::fs::read_dir(dir.path()).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {

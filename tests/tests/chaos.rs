@@ -18,7 +18,7 @@ fn plan(seed: u64, seconds: u64) -> Plan {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_clients_of_real_processes_are_told_is_true_whatever_goes_wrong() {
+async fn the_replies_to_clients_of_real_processes_are_true_whatever_goes_wrong() {
     let report = plan(2, 30).run().await.unwrap_or_else(|failure| {
         panic!("{}\n{failure}; data and logs in {}", failure.trace.join("\n"), failure.dir.display())
     });

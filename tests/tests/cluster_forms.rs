@@ -94,30 +94,31 @@ async fn records_are_not_discarded_unasked_and_exported_ones_can_be_read_back() 
 /// EK-5
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hook_that_objects_stops_the_join_and_hooks_run_in_their_order() {
-    let told: Arc<Mutex<Vec<String>>> = Arc::default();
-    let telling = Arc::clone(&told);
+    let calls: Arc<Mutex<Vec<String>>> = Arc::default();
+    let shared_calls = Arc::clone(&calls);
     let cluster = TestCluster::builder(1).adapt(move |builder| {
-        let (first, second, rebooted) = (Arc::clone(&telling), Arc::clone(&telling), Arc::clone(&telling));
+        let (first, second, rebooted) =
+            (Arc::clone(&shared_calls), Arc::clone(&shared_calls), Arc::clone(&shared_calls));
         builder
             .prepare("first", move |reason| {
-                let told = Arc::clone(&first);
+                let calls = Arc::clone(&first);
                 async move {
-                    told.lock().unwrap().push(format!("first {reason:?}"));
+                    calls.lock().unwrap().push(format!("first {reason:?}"));
                     Ok(())
                 }
                 .boxed()
             })
             .prepare("second", move |reason| {
-                let told = Arc::clone(&second);
+                let calls = Arc::clone(&second);
                 async move {
-                    told.lock().unwrap().push(format!("second {reason:?}"));
+                    calls.lock().unwrap().push(format!("second {reason:?}"));
                     if reason == Reason::Join { Err("not now".to_owned()) } else { Ok(()) }
                 }
                 .boxed()
             })
             .rebooted("third", move |reason| {
-                let told = Arc::clone(&rebooted);
-                async move { told.lock().unwrap().push(format!("third {reason:?}")) }.boxed()
+                let calls = Arc::clone(&rebooted);
+                async move { calls.lock().unwrap().push(format!("third {reason:?}")) }.boxed()
             })
     });
     let mut cluster = cluster.start().await;
@@ -129,7 +130,7 @@ async fn a_hook_that_objects_stops_the_join_and_hooks_run_in_their_order() {
         error => panic!("{error}"),
     }
     assert_eq!(cluster[other].node().incarnation(), before, "nothing was touched");
-    assert_eq!(*told.lock().unwrap(), ["first Join", "second Join"]);
+    assert_eq!(*calls.lock().unwrap(), ["first Join", "second Join"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -58,7 +58,7 @@ async fn a_leader_whose_disk_is_full_says_so_makes_room_for_another_and_comes_ba
     write(&cluster, leader, "before").await;
     let id = cluster[leader].node().incarnation().unwrap().node;
 
-    cluster[leader].disc().set_full(true);
+    cluster[leader].disk().set_full(true);
     let refused = cluster[leader].node().table::<DiscWord>().unwrap().insert(&word("refused", "never")).await;
     assert!(refused.is_err(), "nothing is acknowledged: {refused:?}");
     until_it_says(&cluster, leader, "no space left").await;
@@ -68,12 +68,12 @@ async fn a_leader_whose_disk_is_full_says_so_makes_room_for_another_and_comes_ba
     let transacted = cluster[leader].node().transaction(put).await.unwrap_err().to_string();
     assert!(transacted.contains("no space left"), "{transacted}");
     let read = cluster[leader].node().table::<DiscWord>().unwrap().get("before").unwrap();
-    assert!(read.is_some(), "local reads go on");
+    assert!(read.is_some(), "local reads continue");
 
     cluster.wait_leader_among(&others).await;
     write(&cluster, others[0], "meanwhile").await;
 
-    cluster[leader].disc().set_full(false);
+    cluster[leader].disk().set_full(false);
     write(&cluster, leader, "after").await;
     cluster.wait_ready().await;
     cluster.wait_equal_copies().await;
@@ -92,7 +92,7 @@ async fn a_node_whose_sync_failed_comes_back_as_one_that_may_have_forgotten() {
     for at in [leader, (leader + 1) % 3] {
         let id = cluster[at].node().incarnation().unwrap().node;
         write(&cluster, at, &format!("before {at}")).await;
-        cluster[at].disc().fail_next_sync();
+        cluster[at].disk().fail_next_sync();
         let other = (at + 2) % 3;
         write(&cluster, other, &format!("meanwhile {at}")).await;
         let node = cluster[at].node();
@@ -128,8 +128,8 @@ async fn ram_tables_keep_their_records_when_the_disks_of_all_nodes_are_full_at_o
         let before: Vec<_> = cluster.handles().iter().map(Node::incarnation).collect();
         for at in 0..3 {
             match is_full {
-                true => cluster[at].disc().set_full(true),
-                false => cluster[at].disc().fail_next_sync(),
+                true => cluster[at].disk().set_full(true),
+                false => cluster[at].disk().fail_next_sync(),
             }
         }
         let refused = cluster[0].node().table::<DiscWord>().unwrap().with_timeout(Duration::from_secs(1));
@@ -138,7 +138,7 @@ async fn ram_tables_keep_their_records_when_the_disks_of_all_nodes_are_full_at_o
             for at in 0..3 {
                 until_it_says(&cluster, at, "no space left").await;
             }
-            (0..3).for_each(|at| cluster[at].disc().set_full(false));
+            (0..3).for_each(|at| cluster[at].disk().set_full(false));
         }
         until("every node has opened its data again", async || {
             let now = cluster.handles().into_iter().map(|node| node.incarnation());
@@ -151,7 +151,7 @@ async fn ram_tables_keep_their_records_when_the_disks_of_all_nodes_are_full_at_o
     }
 }
 
-/// Rejoining under a new id sets the data aside, and each step of that may fail.
+/// Rejoining under a new id retires the data, and each step of that may fail.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_returning_node_whose_disk_fails_once_more_runs_again_without_a_restart_of_its_process() {
     let cluster = TestCluster::start(3).await;
@@ -159,16 +159,16 @@ async fn a_returning_node_whose_disk_fails_once_more_runs_again_without_a_restar
     for sync in [2, 5, 8] {
         let at = (cluster.wait_leader().await + 1) % 3;
         let id = cluster[at].node().incarnation().unwrap().node;
-        cluster[at].disc().fail_next_sync();
+        cluster[at].disk().fail_next_sync();
         write(&cluster, (at + 1) % 3, &format!("before {sync}")).await;
         until("the first sync has failed", async || !why_not_ready(&cluster, at).await.is_empty()).await;
-        cluster[at].disc().fail_sync_number(sync);
+        cluster[at].disk().fail_sync_number(sync);
         let node = cluster[at].node();
         until("it has another id", async || {
             node.incarnation().is_some_and(|incarnation| incarnation.node != id)
         })
         .await;
-        cluster[at].disc().fail_sync_number(0);
+        cluster[at].disk().fail_sync_number(0);
         write(&cluster, at, &format!("after {sync}")).await;
         until_all_vote(&cluster).await;
     }
@@ -176,11 +176,11 @@ async fn a_returning_node_whose_disk_fails_once_more_runs_again_without_a_restar
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_alone_whose_sync_failed_goes_on_with_what_is_on_its_disk() {
+async fn a_node_alone_whose_sync_failed_continues_with_what_is_on_its_disk() {
     let cluster = TestCluster::start(1).await;
     cluster.create::<DiscWord>().await;
     write(&cluster, 0, "before").await;
-    cluster[0].disc().fail_next_sync();
+    cluster[0].disk().fail_next_sync();
     let lost = cluster[0].node().table::<DiscWord>().unwrap().insert(&word("in flight", "perhaps")).await;
     assert!(lost.is_err(), "{lost:?}");
     write(&cluster, 0, "after").await;
@@ -246,7 +246,7 @@ fn a_process_on_a_disk_that_is_really_full_says_so_and_comes_back_when_there_is_
 
     std::fs::remove_file(&ballast).unwrap();
     let put = ["--timeout", "5", "put", "note", r#"{"id":1000,"text":"after"}"#];
-    wait_for_blocking("writes go on", PATIENCE, || node.admin(&put).status.success());
+    wait_for_blocking("writes continue", PATIENCE, || node.admin(&put).status.success());
     for id in written.iter().chain(&[1]) {
         assert!(
             node.admin(&["get", "note", &id.to_string()]).status.success(),

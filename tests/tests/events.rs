@@ -84,8 +84,8 @@ async fn last_word(table: &Table<RamCount>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_subscriber_that_dies_and_goes_on_elsewhere_sees_every_change_once_also_when_the_leader_is_killed()
-{
+async fn a_subscriber_that_dies_and_continues_elsewhere_sees_every_change_once_also_when_the_leader_is_killed()
+ {
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<RamEvent>().await;
     cluster.create::<RamCount>().await;
@@ -122,7 +122,7 @@ async fn a_subscriber_that_dies_and_goes_on_elsewhere_sees_every_change_once_als
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_subscriber_that_falls_behind_the_history_is_told_and_goes_on_with_a_new_view() {
+async fn a_subscriber_that_falls_behind_the_history_is_notified_and_continues_with_a_new_view() {
     let cluster = TestCluster::builder(1).config(|config| config.history_bytes = 50_000).start().await;
     cluster.create::<RamWord>().await;
     let words = cluster[0].node().table::<RamWord>().unwrap();
@@ -134,7 +134,7 @@ async fn a_subscriber_that_falls_behind_the_history_is_told_and_goes_on_with_a_n
         quick.follow_to(cluster[0].node().applied()).await;
     }
     let SubscribeError::Compacted { wanted, oldest } = slow.next().await.unwrap_err() else {
-        panic!("it is told how far the history reaches");
+        panic!("the error says how far the history reaches");
     };
     assert_eq!(wanted, began.index());
     assert!(oldest > wanted && oldest < cluster[0].node().applied());

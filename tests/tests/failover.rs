@@ -26,7 +26,7 @@ fn longest_gap(tallies: &[Tally]) -> Duration {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_go_on_after_the_leader_is_killed_and_nothing_acknowledged_is_lost_or_doubled() {
+async fn writes_continue_after_the_leader_is_killed_and_nothing_acknowledged_is_lost_or_doubled() {
     let mut cluster = cluster_with_tables().await;
     let leader = cluster.wait_leader().await;
     let [a, b] = others(leader);

@@ -96,7 +96,7 @@ async fn records_that_are_wanted_in_opposite_order_are_no_deadlock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_queue_goes_on_when_callers_give_up_and_nodes_and_leaders_die() {
+async fn a_queue_continues_when_callers_give_up_and_nodes_and_leaders_die() {
     let mut cluster = cluster().await;
     let (stop, counted) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let callers = |node: Node| {
@@ -125,11 +125,11 @@ async fn a_queue_goes_on_when_callers_give_up_and_nodes_and_leaders_die() {
     let mut tasks: Vec<_> = cluster.handles().into_iter().flat_map(callers).collect();
     for _ in 0..3 {
         let more = counted.load(Ordering::SeqCst) + 100;
-        eventually("the queue goes on", PATIENCE, || counted.load(Ordering::SeqCst) >= more).await;
+        eventually("the queue continues", PATIENCE, || counted.load(Ordering::SeqCst) >= more).await;
         let leader = cluster.wait_leader().await;
         cluster.kill(leader).await;
         let more = counted.load(Ordering::SeqCst) + 100;
-        eventually("the queue goes on without the leader", PATIENCE, || {
+        eventually("the queue continues without the leader", PATIENCE, || {
             counted.load(Ordering::SeqCst) >= more
         })
         .await;

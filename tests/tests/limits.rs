@@ -206,7 +206,7 @@ async fn transactions_at_their_limit(node: &Node) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writes_go_on_beside_a_request_that_is_too_large() {
+async fn writes_continue_beside_a_request_that_is_too_large() {
     let cluster = TestCluster::builder(1).diskless().start().await;
     cluster.create::<Book>().await;
     cluster.create::<DiscWord>().await;

@@ -100,14 +100,14 @@ async fn what_an_operator_has_set_for_a_node_survives_each_way_back_and_ends_whe
     for way in ["its machine crashed", "its disk failed", "its data is lost"] {
         let id = cluster[3].node().incarnation().unwrap().node;
         match way {
-            "its disk failed" => cluster[3].disc().fail_next_sync(),
+            "its disk failed" => cluster[3].disk().fail_next_sync(),
             "its machine crashed" => {
                 cluster.crash_machine(3).await;
                 cluster.restart(3).await;
             }
             _ => {
                 cluster.kill(3).await;
-                std::fs::remove_dir_all(cluster[3].place().dir().unwrap()).unwrap();
+                std::fs::remove_dir_all(cluster[3].node_dir().dir().unwrap()).unwrap();
                 cluster.start_joining(3, 0).await.unwrap();
             }
         }
@@ -187,7 +187,7 @@ async fn when_the_machines_of_all_nodes_crashed_they_start_together_once_all_are
     cluster.restart(1).await;
     let words = cluster[0].node().table::<DiscEvent>().unwrap().with_timeout(SEVERAL_ELECTIONS);
     let early = words.insert(&DiscEvent { writer: "early".to_owned(), number: 0 }).await;
-    assert!(early.is_err(), "two of three crashed voters went on without the third: {early:?}");
+    assert!(early.is_err(), "two of three crashed voters continued without the third: {early:?}");
     cluster.restart(2).await;
     cluster.wait_ready().await;
     let copies = cluster.wait_equal_copies().await;

@@ -44,7 +44,7 @@ async fn members_join_and_leave_the_leader_among_them_while_others_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_node_that_starts_again_is_told_so_and_forms_no_cluster_of_its_own() {
+async fn a_removed_node_that_starts_again_is_notified_and_forms_no_cluster_of_its_own() {
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<DiscWord>().await;
     cluster[0].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("a", "b")).await.unwrap();
@@ -59,7 +59,7 @@ async fn a_removed_node_that_starts_again_is_told_so_and_forms_no_cluster_of_its
     for _ in 0..2 {
         cluster.restart(2).await;
         let node = cluster[2].node();
-        retry("the node is told that it was removed", PATIENCE, || async {
+        retry("the node learns that it was removed", PATIENCE, || async {
             match node.wait_for_tables(&[], Duration::from_millis(100)).await {
                 Err(error) if error.to_string().contains("removed") => Ok(()),
                 other => Err(format!("{other:?}")),
@@ -86,7 +86,7 @@ async fn a_removed_node_that_starts_again_is_told_so_and_forms_no_cluster_of_its
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_node_joins_again_at_once_although_it_has_not_been_told() {
+async fn a_removed_node_joins_again_at_once_although_it_has_not_been_notified() {
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<DiscWord>().await;
     cluster.wait_equal_copies().await;
@@ -293,7 +293,7 @@ async fn a_node_without_a_disk_that_is_removed_keeps_its_records_and_says_that_i
     let name = cluster[guest].name().clone();
     cluster[0].node().remove(&name, RemoveOptions { live: true, force: false }).await.unwrap();
     let node = cluster[guest].node();
-    retry("the node is told that it was removed", PATIENCE, || async {
+    retry("the node learns that it was removed", PATIENCE, || async {
         match node.wait_for_tables(&[], Duration::from_millis(100)).await {
             Err(error) if error.to_string().contains("removed") => Ok(()),
             other => Err(format!("{other:?}")),

@@ -52,7 +52,7 @@ async fn after_a_recovery_no_lost_version_matches_and_no_lost_position_is_gone_o
         cluster.kill(at).await;
     }
 
-    let NodeDir::Disc(dir) = cluster[2].place() else { panic!("it has a disc") };
+    let NodeDir::Disk(dir) = cluster[2].node_dir() else { panic!("it has a disk") };
     let survivor = Survivor::open(dir.path()).unwrap();
     let plan = survivor.plan(std::slice::from_ref(cluster[2].name())).unwrap();
     survivor.recover(&plan).unwrap();
@@ -103,7 +103,7 @@ async fn what_all_voters_forgot_when_they_lost_power_lends_its_versions_and_posi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_behind_goes_on_from_a_position_once_it_is_there_and_refuses_one_of_the_future() {
+async fn a_node_that_is_behind_continues_from_a_position_once_it_is_there_and_refuses_one_of_the_future() {
     let cluster = three_voters().await;
     cluster.create::<DiscWord>().await;
     let leader = cluster.wait_leader().await;

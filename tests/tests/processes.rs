@@ -161,7 +161,7 @@ fn assert_dumps_equal(cluster: &Cluster) {
 }
 
 #[test]
-fn a_node_with_records_joins_only_when_told_what_becomes_of_them() {
+fn a_node_with_records_joins_only_with_a_choice_for_them() {
     let cluster = Cluster::start();
     let joiner = NodeProcess::start("n4@127.0.0.1", &cluster.data_dir(3), ANY_PORT, &[]);
     let create = [
@@ -203,13 +203,13 @@ fn a_node_with_records_joins_only_when_told_what_becomes_of_them() {
 
 /// EK-3, EM-3, EM-8
 #[test]
-fn a_dead_node_can_be_removed_and_is_told_so_when_it_comes_back() {
+fn a_dead_node_can_be_removed_and_learns_it_when_it_restarts() {
     let mut cluster = Cluster::start();
     create_tables(&cluster.nodes[0]);
     cluster.nodes[2].kill();
     cluster.until_done(0, &["cluster", "remove", "n3@127.0.0.1"]);
     cluster.restart(2);
-    wait_for_blocking("the removed node is told", PATIENCE, || {
+    wait_for_blocking("the removed node is notified", PATIENCE, || {
         cluster.nodes[2].done(&["cluster", "status"]).contains("was removed from the cluster")
     });
     cluster.nodes[2].refused(&[

@@ -65,7 +65,7 @@ fn said(output: &Output) -> String {
 }
 
 #[test]
-fn a_cluster_goes_on_with_one_of_three_and_the_lost_nodes_are_refused_when_they_come_back() {
+fn a_cluster_continues_with_one_of_three_and_the_lost_nodes_are_refused_when_they_come_back() {
     let mut cluster = Cluster::start();
     for id in 0..20 {
         cluster.nodes[id % 3].done(&["put", "note", &format!(r#"{{"id":{id},"text":"before"}}"#)]);
@@ -121,7 +121,7 @@ fn a_cluster_goes_on_with_one_of_three_and_the_lost_nodes_are_refused_when_they_
 }
 
 #[test]
-fn a_leader_that_a_recovery_has_left_behind_is_told_and_can_join_again() {
+fn a_leader_that_a_recovery_has_left_behind_is_notified_and_can_join_again() {
     let dir = tempfile::tempdir().unwrap();
     let data_dir = |i: usize| dir.path().join(format!("n{}", i + 1));
     let mut first = NodeProcess::start(&name(0), &data_dir(0), "127.0.0.1:0", &[]);
@@ -142,7 +142,7 @@ fn a_leader_that_a_recovery_has_left_behind_is_told_and_can_join_again() {
     let done = recover(&data_dir(0), &["--keep", &name(0), "--yes"]);
     assert!(done.status.success(), "{done:?}");
     let first = NodeProcess::start(&name(0), &data_dir(0), &address, &[]);
-    wait_for_blocking("the second node is told", PATIENCE, || {
+    wait_for_blocking("the second node is notified", PATIENCE, || {
         String::from_utf8_lossy(&second.admin(&["cluster", "status"]).stdout).contains("was removed")
     });
     second.done(&["cluster", "join", &first.address, "--on-local-data", "discard"]);
@@ -204,7 +204,7 @@ fn a_node_without_its_identity_file_says_so_and_is_rebuilt_only_when_that_is_ask
     }
     assert!(data_dir.join("log/00000001.log").exists(), "its data was touched");
 
-    // The rebuild is interrupted after the data was set aside.
+    // The rebuild is interrupted after the data was retired.
     let damaged = DamagedNode::open(&data_dir, Some(NodeName::new(&name(2)).unwrap())).unwrap();
     drop(damaged.retire().unwrap());
     let why = refused(&cluster, 2, &[]);

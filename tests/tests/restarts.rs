@@ -96,16 +96,16 @@ async fn what_writers_put_on_disc_survives_the_death_of_all_nodes() {
         for at in 0..3 {
             cluster.kill((at + round) % 3).await;
         }
-        let told = writers.stop().await;
+        let outcomes = writers.stop().await;
         for at in 0..3 {
             cluster.restart(at).await;
         }
         cluster.wait_ready().await;
-        check_all::<DiscEvent, DiscCount>(&cluster, &told).await;
+        check_all::<DiscEvent, DiscCount>(&cluster, &outcomes).await;
         // The next round's writers have the same names: what is there must be theirs alone.
         cluster[0].node().table::<DiscEvent>().unwrap().clear().await.unwrap();
         cluster[0].node().table::<DiscCount>().unwrap().clear().await.unwrap();
-        tallies.extend(told);
+        tallies.extend(outcomes);
     }
     assert!(tallies.iter().all(|tally| tally.acknowledged() > 0));
 }
@@ -139,7 +139,7 @@ async fn a_node_that_starts_alone_serves_its_disc_tables_and_says_for_whom_it_wa
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restarted_node_loads_its_ram_tables_from_a_live_copy_while_writes_go_on() {
+async fn a_restarted_node_loads_its_ram_tables_from_a_live_copy_while_writes_continue() {
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<RamEvent>().await;
     cluster.create::<RamCount>().await;

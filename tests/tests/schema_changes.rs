@@ -100,7 +100,7 @@ async fn every_node_changes_its_mode_while_four_writers_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_only_table_refuses_writes_and_names_the_way_out_while_others_go_on() {
+async fn a_read_only_table_refuses_writes_and_names_the_way_out_while_others_continue() {
     let cluster = TestCluster::start(3).await;
     cluster.create::<RamWord>().await;
     cluster.create::<DiscWord>().await;
@@ -276,7 +276,7 @@ async fn a_copy_is_not_called_complete_while_it_is_still_put_into_another_mode()
     cluster[0].node().table::<RamWord>().unwrap().insert(&RamWord::new("a", "b")).await.unwrap();
     let client = AdminClient::connect(&cluster[0].address(), None, PATIENCE).await.unwrap();
     let (table, node) = ("ram_word".parse().unwrap(), cluster[0].node().name().clone());
-    cluster[0].disc().delay_syncs(Duration::from_millis(700));
+    cluster[0].disk().delay_syncs(Duration::from_millis(700));
     let mut complete = 0;
     let is_complete = |OperationStatus { progress, finished, .. }: &OperationStatus| {
         finished.is_none() && progress.records_total > 0 && progress.records >= progress.records_total
@@ -285,6 +285,6 @@ async fn a_copy_is_not_called_complete_while_it_is_still_put_into_another_mode()
         complete += usize::from(is_complete(progress));
     });
     copied.await.unwrap();
-    cluster[0].disc().delay_syncs(Duration::ZERO);
+    cluster[0].disk().delay_syncs(Duration::ZERO);
     assert!(complete <= 1, "it was complete {complete} times before it was");
 }

@@ -12,15 +12,18 @@ use tabularaft_tests::{PATIENCE, wait_for_blocking};
 const CONFIG: &str = "heartbeat_ms = 50\nelection_ms = 3000\nrecord_bytes_max = 8388608\n";
 const LARGE_BYTES: usize = 4 << 20;
 
-struct Place {
+struct LeaderTerm {
     leader: String,
     term: u64,
 }
 
-fn place(node: &NodeProcess) -> Place {
+fn leader_term(node: &NodeProcess) -> LeaderTerm {
     let status: serde_json::Value =
         serde_json::from_str(&node.done(&["cluster", "status", "--json"])).unwrap();
-    Place { leader: status["leader"].as_str().unwrap().to_owned(), term: status["term"].as_u64().unwrap() }
+    LeaderTerm {
+        leader: status["leader"].as_str().unwrap().to_owned(),
+        term: status["term"].as_u64().unwrap(),
+    }
 }
 
 #[test]
@@ -43,7 +46,7 @@ fn records_of_4_mib_travel_over_slow_links_while_the_leader_stays() {
         .collect();
     let fields = ["--field", "k:string", "--field", "v:string", "--key", "k"];
     nodes[0].done(&[&["table", "create", "t", "--kind", "set", "--copy", "disc"], &fields[..]].concat());
-    let before = place(&nodes[0]);
+    let before = leader_term(&nodes[0]);
 
     let slow = Pace::of(10, Duration::from_millis(200));
     links.iter().for_each(|link| link.set(slow));
@@ -54,6 +57,6 @@ fn records_of_4_mib_travel_over_slow_links_while_the_leader_stays() {
     }
     let has_both = || nodes[2].done(&["scan", "t"]).len() > 2 * LARGE_BYTES;
     wait_for_blocking("the third node has both records", PATIENCE, has_both);
-    let after = place(&nodes[2]);
+    let after = leader_term(&nodes[2]);
     assert_eq!((after.leader, after.term), (before.leader, before.term), "there was an election");
 }

@@ -187,7 +187,7 @@ async fn records_are_transformed_while_four_writers_write_and_no_write_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_later_leader_goes_on_rewriting_where_the_last_one_was_killed() {
+async fn a_later_leader_continues_rewriting_where_the_last_one_was_killed() {
     const RECORDS: u64 = 12_000;
     let mut cluster = TestCluster::start(3).await;
     cluster.create::<PartV1>().await;

@@ -132,7 +132,7 @@ async fn pages_of<W: Word>(words: &Table<W>, cursor: &mut Option<Cursor>, pages:
     found
 }
 
-async fn a_cursor_goes_on_elsewhere<W: Word>(cluster: &mut TestCluster) {
+async fn a_cursor_continues_elsewhere<W: Word>(cluster: &mut TestCluster) {
     filled::<W>(cluster).await;
     cluster.wait_equal_copies().await;
     let name = W::table_def().name;
@@ -149,10 +149,10 @@ async fn a_cursor_goes_on_elsewhere<W: Word>(cluster: &mut TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cursor_goes_on_at_another_node_and_after_a_restart() {
+async fn a_cursor_continues_at_another_node_and_after_a_restart() {
     let mut cluster = TestCluster::start(3).await;
-    a_cursor_goes_on_elsewhere::<RamWord>(&mut cluster).await;
-    a_cursor_goes_on_elsewhere::<DiscWord>(&mut cluster).await;
+    a_cursor_continues_elsewhere::<RamWord>(&mut cluster).await;
+    a_cursor_continues_elsewhere::<DiscWord>(&mut cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

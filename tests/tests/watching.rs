@@ -203,7 +203,7 @@ async fn a_watcher_that_is_killed_and_resumed_sees_every_change_once_also_when_t
     nodes.nodes[leader].kill();
     wait_for_more(&written, 80).await;
     let seen = watcher.count();
-    eventually("the watcher goes on", PATIENCE, || watcher.count() > seen + 20).await;
+    eventually("the watcher continues", PATIENCE, || watcher.count() > seen + 20).await;
     lines.extend(watcher.killed());
     let from = position(lines.last().unwrap());
     let watcher = Watcher::start(&nodes.nodes[a].address, &["disc_word", "--from", &from]);
@@ -288,7 +288,7 @@ async fn write_numbers(client: &AdminClient, numbers: std::ops::Range<u64>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_whose_node_dies_goes_on_at_another_with_nothing_lost_and_nothing_twice() {
+async fn a_watch_whose_node_dies_continues_at_another_with_nothing_lost_and_nothing_twice() {
     let mut nodes = Nodes::start(3);
     nodes.client(0).await.create_table(DiscWord::table_def()).await.unwrap();
     let leader = nodes.leader();
@@ -300,7 +300,7 @@ async fn a_watch_whose_node_dies_goes_on_at_another_with_nothing_lost_and_nothin
     eventually("the watcher prints", PATIENCE, || watcher.count() > 20).await;
     nodes.nodes[watched].kill();
     write_numbers(&client, 50..100).await;
-    eventually("the watcher goes on", PATIENCE, || watcher.count() >= 100).await;
+    eventually("the watcher continues", PATIENCE, || watcher.count() >= 100).await;
     watcher.signal(Signal::INT);
     let (lines, status, stderr) = watcher.ended();
     assert!(status.success() && stderr.is_empty(), "{status} {stderr}");

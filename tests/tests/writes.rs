@@ -127,7 +127,7 @@ async fn additions_from_all_nodes_at_once_sum_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_record_over_the_limit_is_refused_with_both_sizes_and_the_node_goes_on() {
+async fn a_record_over_the_limit_is_refused_with_both_sizes_and_the_node_continues() {
     let cluster = TestCluster::builder(3).config(|config| config.record_bytes_max = 1_000).start().await;
     cluster.create::<RamWord>().await;
     let words = table::<RamWord>(&cluster.handles()[2]);
@@ -168,7 +168,7 @@ async fn links_that_break_while_others_write_make_no_write_happen_twice() {
         let (from, to) = (cluster[leader].name().clone(), cluster[follower].name().clone());
         cluster.links().block(&from, &to);
         let heard = cluster[leader].node().applied();
-        eventually("the leader goes on without the follower hearing of it", PATIENCE, || {
+        eventually("the leader continues without the follower hearing of it", PATIENCE, || {
             cluster[leader].node().applied() > heard || !cluster[leader].node().is_leader()
         })
         .await;

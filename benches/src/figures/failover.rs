@@ -10,7 +10,7 @@ use tabularaft_tests::namespaces::Machines;
 
 use super::{Scale, pause};
 use crate::Failure;
-use crate::cluster::{Cluster, NODES, Place};
+use crate::cluster::{Cluster, NODES, Role};
 use crate::items::TableChoice;
 use crate::process::NodeProcess;
 use crate::protocol::{Command, WriteFigures};
@@ -52,7 +52,7 @@ pub(super) async fn take(scale: &Scale) -> Result<(), Failure> {
     let mut cluster = Cluster::form_on(&scale.dir, &std::env::current_exe()?, machines.ok()).await?;
     let mut deposed = 0;
     for table in TableChoice::BOTH {
-        for who in [Place::Leader, Place::Follower] {
+        for who in [Role::Leader, Role::Follower] {
             for fault in &faults {
                 let name = format!(
                     "failover_{}_{}_{}",
@@ -85,12 +85,12 @@ fn print(name: &str, gaps: Vec<f64>) {
 async fn run(
     cluster: &mut Cluster,
     table: TableChoice,
-    who: Place,
+    who: Role,
     fault: Fault,
     scale: &Scale,
 ) -> Result<Seen, Failure> {
     let leader = cluster.leader().await?;
-    let at = if who == Place::Leader { leader } else { (leader + 1) % NODES };
+    let at = if who == Role::Leader { leader } else { (leader + 1) % NODES };
     let mut gone = cluster.nodes.remove(at);
     begin_writes(cluster, table, scale).await?;
     pause(AROUND_SECONDS).await;

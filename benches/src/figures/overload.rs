@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::{LOADERS, Scale, pause};
 use crate::Failure;
-use crate::cluster::{Cluster, NODES, Place};
+use crate::cluster::{Cluster, NODES, Role};
 use crate::items::TableChoice;
 use crate::process::NodeProcess;
 use crate::protocol::{Command, WriteFigures};
@@ -84,9 +84,9 @@ pub(super) async fn take(scale: &Scale) -> Result<(), Failure> {
     let small = small(&std::env::current_exe()?, &scale.dir);
     let paused = if is_quick { small.paused } else { Duration::from_secs(60) };
     let load = Load { records: scale.written_records, paused, seconds: scale.seconds, ..small };
-    for place in [Place::Leader, Place::Follower] {
-        let seen = one_paused(&load, place).await?;
-        let name = format!("overload_{}", place.label());
+    for role in [Role::Leader, Role::Follower] {
+        let seen = one_paused(&load, role).await?;
+        let name = format!("overload_{}", role.label());
         print_memory(&name, seen.resident_bytes);
         report::figure(format!("{name}_rate"), seen.rate, "ops/s");
         report::figure(format!("{name}_rate_paused"), seen.rate_paused, "ops/s");
@@ -119,14 +119,14 @@ async fn filled(load: &Load) -> Result<Cluster, Failure> {
     Ok(cluster)
 }
 
-/// Many callers in one place, while the last node is paused.
+/// Many callers on the node of this role, while the last node is paused.
 ///
 /// # Errors
 ///
 /// When a node failed or did not answer.
-pub async fn one_paused(load: &Load, place: Place) -> Result<Seen, Failure> {
+pub async fn one_paused(load: &Load, role: Role) -> Result<Seen, Failure> {
     let mut cluster = filled(load).await?;
-    let at = usize::from(place == Place::Follower);
+    let at = usize::from(role == Role::Follower);
     let before = write(&mut cluster, load, at, FEW, load.seconds).await?;
     let unpaused = write(&mut cluster, load, at, load.callers, load.seconds).await?;
 

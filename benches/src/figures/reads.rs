@@ -2,7 +2,7 @@
 
 use super::{LOADERS, Scale};
 use crate::Failure;
-use crate::cluster::{Cluster, Place};
+use crate::cluster::{Cluster, Role};
 use crate::items::TableChoice;
 use crate::protocol::{Command, ReadFigures, ReadKind, Reply};
 use crate::report;
@@ -31,7 +31,7 @@ async fn run(
     scale: &Scale,
 ) -> Result<ReadFigures, Failure> {
     let (table, records, seconds) = (TableChoice::Ram, scale.records, scale.seconds);
-    let node = cluster.on(Place::Follower).await?;
+    let node = cluster.on(Role::Follower).await?;
     match node.ask(&Command::Read { table, how, records, threads, seconds }).await? {
         Reply::Read(figures) => Ok(figures),
         other => Err(node.unexpected(&other)),

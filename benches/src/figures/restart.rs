@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use super::{LOADERS, Scale};
 use crate::Failure;
-use crate::cluster::{Cluster, Place};
+use crate::cluster::{Cluster, Role};
 use crate::items::TableChoice;
 use crate::protocol::Command;
 use crate::report;
@@ -33,7 +33,7 @@ async fn run(
     in_order: bool,
     records: u64,
 ) -> Result<f64, Failure> {
-    let node = cluster.on(Place::Follower).await?;
+    let node = cluster.on(Role::Follower).await?;
     if in_order {
         node.shut_down().await?;
     } else {

@@ -11,7 +11,7 @@ use crate::Failure;
 use crate::items::{Item, key};
 use crate::protocol::{ReadFigures, ReadKind};
 
-/// Keys are created beforehand, so that creating them is not measured. There are so many that their records do not
+/// Keys are created beforehand, so that creating them is not measured. Their records are too many to
 /// fit into the processor's caches.
 const KEYS: usize = 256 * 1024;
 /// Reads between two checks of the clock.

@@ -81,7 +81,7 @@ pub struct NameFilter {
     pub prefix: String,
     /// Only names after this one.
     pub after: Option<String>,
-    /// No further name is added to so many items; 1 to [`LISTING_ITEMS_MAX`]. The items of one name stay together.
+    /// No further name is added to this many items; 1 to [`LISTING_ITEMS_MAX`]. The items of one name stay together.
     pub limit: u32,
 }
 

@@ -110,7 +110,7 @@ pub struct NodeStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NodeRole {
-    /// Takes part in elections and in the majority a commit needs.
+    /// Votes in elections, and counts for the quorum of a commit.
     Voter,
     /// Receives the log and serves reads, without a vote.
     Learner,

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_that_holds_records_is_refused_unless_told_otherwise() {
+    fn a_table_that_holds_records_is_refused_by_default() {
         let refused = how_of(&holding("t", 5), OnExisting::Refuse).unwrap_err().to_string();
         assert!(
             refused.contains("table t exists with 5 records") && refused.contains("--replace"),

@@ -16,7 +16,7 @@ use crate::transport::{
     ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,
 };
 
-/// Beyond so many addresses, the counters of those without a connection are dropped.
+/// Beyond this many addresses, the counters of those without a connection are dropped.
 const ADDRESSES_KEPT: usize = 1_024;
 
 /// They do not belong to a cluster or an incarnation: the secret is all that a caller needs.

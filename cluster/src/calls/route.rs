@@ -46,7 +46,7 @@ fn instance_of(provider: &Provider) -> Instance {
     Instance { incarnation: provider.incarnation, registration: provider.registration }
 }
 
-/// Which member of a group gets a call. All policies skip members that are down, unreachable or draining, and go on to
+/// Which member of a group gets a call. All policies skip members that are down, unreachable or draining, and move to
 /// the next one if a member cannot be connected to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]

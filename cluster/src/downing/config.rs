@@ -8,7 +8,7 @@ use tabularaft_schema::NodeName;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DowningConfig {
-    /// Which side of a partition goes on. Default `keep-majority`.
+    /// Which side of a partition continues. Default `keep-majority`.
     pub strategy: DowningStrategy,
     /// Only members with this role count, if there are any. Default: all, and for a majority the voters.
     pub role: Option<String>,
@@ -21,13 +21,13 @@ pub struct DowningConfig {
     pub on_down: OnDown,
 }
 
-/// Which side of a partition goes on. A member that has stopped cleanly makes no partition.
+/// Which side of a partition continues. A member that has stopped cleanly makes no partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum DowningStrategy {
     /// The side with more than half of the voters; of two halves, the one with the oldest voter.
     KeepMajority,
-    /// The side with at least `size` members. If both sides could have so many, the larger one.
+    /// The side with at least `size` members. If both sides could have this many, the larger one.
     StaticQuorum {
         /// At least 1, and best more than half of the members.
         size: u32,

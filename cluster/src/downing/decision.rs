@@ -1,4 +1,4 @@
-//! Which side of a partition goes on, and when that is decided. A pure core.
+//! Which side of a partition continues, and when that is decided. A pure core.
 //!
 //! Nodes that reach each other only through a third one are on the same side: a broken link downs nobody.
 
@@ -135,7 +135,7 @@ mod tests {
 
     /// SB-1
     #[test]
-    fn exactly_one_side_of_every_partition_in_two_goes_on() {
+    fn exactly_one_side_of_every_partition_in_two_continues() {
         let oldest = |down_if_alone| KeepOldest { down_if_alone };
         for strategy in [
             KeepMajority,

@@ -1,4 +1,4 @@
-//! Downing: whether the application's services on this node go on during a partition. Raft alone decides about data.
+//! Downing: whether the application's services on this node continue during a partition. Raft alone decides about data.
 
 pub(crate) mod config;
 mod decision;

@@ -39,7 +39,7 @@ pub struct ClusterPosition {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{text:?} is no position. A position names its cluster too, as in \"position\" of `store-admin cluster status --json` \
-     and of each line of a watch. Without one, resync: take the position of the status, read the table, and go on from \
+     and of each line of a watch. Without one, resync: take the position of the status, read the table, and continue from \
      that position"
 )]
 pub struct InvalidPosition {

@@ -8,7 +8,7 @@ use tabularaft_schema::NodeId;
 use super::config::{DetectorMethod, FailureDetectorConfig};
 
 const SAMPLES_MAX: usize = 1_000;
-/// A late observer waits at most so many intervals longer.
+/// A late observer waits at most this many intervals longer.
 const ALLOWANCE_INTERVALS_MAX: u32 = 8;
 
 pub(super) struct Detector {

@@ -23,7 +23,7 @@ use crate::system_tables::read::SystemRow;
 use crate::system_tables::records::{LockRecord, SessionRecord};
 use crate::write::{Op, Request};
 
-/// A session is suspended when its node has not answered for so many heartbeats.
+/// A session is suspended when its node has not answered for this many heartbeats.
 const SILENT_HEARTBEATS: u64 = 3;
 /// How many locks are changed at once. Other writes pass between two such batches.
 const SWEEP_LOCKS: usize = 500;

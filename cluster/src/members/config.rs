@@ -12,7 +12,7 @@ const ROLES_MAX: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MembershipConfig {
-    /// A node is up only once so many members are active. Its store serves before that. Default 1.
+    /// A node is up only once this many members are active. Its store serves before that. Default 1.
     pub members_min: u32,
     /// The same for the members with a role. Default: none.
     pub role_members_min: BTreeMap<String, u32>,
@@ -27,7 +27,7 @@ pub struct MembershipConfig {
     /// How long a member is unreachable before the leader removes it. A new leader starts the count again.
     /// Default: never; 86,400,000 (24 h) is a good value.
     pub autoclean_ms: Option<u64>,
-    /// Autoclean leaves at least so many members that may vote. Default 2.
+    /// Autoclean leaves at least this many members that may vote. Default 2.
     pub autoclean_voters_min: u32,
     /// Whether a node that autoclean has removed joins again when it returns. Default false.
     pub autoheal: bool,

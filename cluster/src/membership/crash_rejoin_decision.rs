@@ -2,10 +2,10 @@
 //! core of `crash_rejoin`.
 //!
 //! A majority is counted as in Raft: while the voters change, it takes a majority of the old voters and one of the
-//! new ones, and either may depend on a crash-recovering node (a suspect):
+//! new ones, and either may depend on a crash-recovering node:
 //!
 //! ```text
-//! voters {2, 3} and {2, 3, 4}, 3 is suspect: 2 and 4 are two of three, and yet elect nobody -> start together
+//! voters {2, 3} and {2, 3, 4}, 3 is recovering: 2 and 4 are two of three, and yet elect nobody -> start together
 //! ```
 //!
 //! The voters are those that the most up-to-date log names. The crash-recovering node's own log may be older than
@@ -83,7 +83,7 @@ mod tests {
 
     use super::*;
 
-    const SUSPECT: NodeId = 1;
+    const RECOVERING: NodeId = 1;
 
     /// A voter: (its id, whether its machine crashed, whether it leads a majority, its last log index).
     type Voter = (NodeId, bool, bool, u64);
@@ -120,50 +120,50 @@ mod tests {
     #[test]
     fn a_crashed_node_comes_back_through_the_member_that_leads() {
         let heard = heard(&[&[1, 2, 3]], &[(2, false, false, 7), (3, false, true, 7)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Rejoin("p3".to_owned()));
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Rejoin("p3".to_owned()));
     }
 
     #[test]
     fn a_crashed_node_waits_while_a_healthy_majority_has_no_leader_yet() {
         let heard = heard(&[&[1, 2, 3]], &[(2, false, false, 7), (3, false, false, 7)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait);
     }
 
     #[test]
     fn crashed_voters_start_together_once_all_of_them_are_present() {
         let voters: &[&[NodeId]] = &[&[1, 2, 3]];
-        assert_eq!(verdict(SUSPECT, &heard(voters, &[(2, true, false, 7)])), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard(voters, &[(2, true, false, 7)])), Verdict::Wait);
         let both = heard(voters, &[(2, true, false, 7), (3, true, false, 8)]);
-        assert_eq!(verdict(SUSPECT, &both), start_together(8));
+        assert_eq!(verdict(RECOVERING, &both), start_together(8));
         let one = heard(voters, &[(2, true, false, 7), (3, false, false, 8)]);
-        assert_eq!(verdict(SUSPECT, &one), start_together(8));
+        assert_eq!(verdict(RECOVERING, &one), start_together(8));
         let alone = heard(&[&[1]], &[]);
-        assert_eq!(verdict(SUSPECT, &alone), Verdict::StartTogether { others_last: None });
-        assert_eq!(verdict(SUSPECT, &heard(&[], &[])), Verdict::StartTogether { others_last: None });
+        assert_eq!(verdict(RECOVERING, &alone), Verdict::StartTogether { others_last: None });
+        assert_eq!(verdict(RECOVERING, &heard(&[], &[])), Verdict::StartTogether { others_last: None });
     }
 
     #[test]
     fn while_the_voters_change_a_majority_of_the_old_and_of_the_new_ones_is_needed() {
         let others = [(2, false, false, 8), (4, false, false, 8)];
-        assert_eq!(verdict(SUSPECT, &heard(&[&[1, 2, 4]], &others)), Verdict::Wait);
-        assert_eq!(verdict(SUSPECT, &heard(&[&[1, 2], &[1, 2, 4]], &others)), start_together(8));
-        assert_eq!(verdict(SUSPECT, &heard(&[&[1, 2], &[1, 2, 4]], &others[..1])), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard(&[&[1, 2, 4]], &others)), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard(&[&[1, 2], &[1, 2, 4]], &others)), start_together(8));
+        assert_eq!(verdict(RECOVERING, &heard(&[&[1, 2], &[1, 2, 4]], &others[..1])), Verdict::Wait);
         let others = [(2, false, false, 8), (3, false, false, 8), (4, false, false, 8)];
-        assert_eq!(verdict(SUSPECT, &heard(&[&[1, 2, 3], &[1, 2, 3, 4]], &others)), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard(&[&[1, 2, 3], &[1, 2, 3, 4]], &others)), Verdict::Wait);
     }
 
     #[test]
     fn the_voters_are_those_of_the_log_that_reaches_furthest() {
         let others = [(2, false, false, 9), (3, false, false, 9), (4, false, false, 9)];
         let mut heard = heard(&[&[1, 2]], &others[..1]);
-        assert_eq!(verdict(SUSPECT, &heard), start_together(9));
+        assert_eq!(verdict(RECOVERING, &heard), start_together(9));
         heard.electorates.push(electorate(&[&[1, 2, 3, 4]], 9));
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait, "nobody knows of two of them");
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait, "nobody knows of two of them");
         heard.present = self::heard(&[], &others).present;
         heard.sound.clone_from(&heard.electorates);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait, "three of four can go on");
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait, "three of four can continue");
         heard.electorates.extend([electorate(&[&[1, 2]], 8), electorate(&[], 10)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait, "that is no news");
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait, "that is no news");
     }
 
     #[test]
@@ -171,42 +171,42 @@ mod tests {
         let mut heard = heard(&[&[1, 3], &[1, 3, 4]], &[(3, false, false, 7), (4, false, false, 7)]);
         heard.electorates.push(electorate(&[&[1, 3, 4]], 8));
         assert_eq!(
-            verdict(SUSPECT, &heard),
+            verdict(RECOVERING, &heard),
             start_together(7),
-            "only the suspect knows that the change is over"
+            "only the recovering node knows that the change is over"
         );
     }
 
     #[test]
     fn a_node_comes_back_through_a_leader_that_was_no_voter_yet_when_it_crashed() {
         let heard = heard(&[&[1, 2, 3]], &[(2, true, false, 7), (3, false, false, 8), (9, false, true, 9)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Rejoin("p9".to_owned()));
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Rejoin("p9".to_owned()));
     }
 
     #[test]
     fn a_voter_that_lives_on_under_another_id_is_not_waited_for() {
         let mut heard = heard(&[&[1, 2, 3]], &[(2, false, false, 7), (3, false, false, 8)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait);
         let (address, answered) = heard.present.remove(&2).unwrap();
         assert_eq!(as_voter(2, answered.clone()), answered);
         heard.present.insert(2, (address, as_voter(2, Presence { node: 5, ..answered })));
-        assert_eq!(verdict(SUSPECT, &heard), start_together(8));
+        assert_eq!(verdict(RECOVERING, &heard), start_together(8));
     }
 
     #[test]
     fn a_voter_whose_id_is_lost_is_not_waited_for_unless_it_answers_after_all() {
         let voters: &[&[NodeId]] = &[&[1, 2, 3], &[1, 2, 3, 4]];
         let mut heard = heard(voters, &[(2, false, false, 8), (3, false, false, 8)]);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait);
         let lost = Electorate { gone: BTreeSet::from([4]), ..electorate(voters, 8) };
         heard.electorates.push(lost);
-        assert_eq!(verdict(SUSPECT, &heard), start_together(8));
+        assert_eq!(verdict(RECOVERING, &heard), start_together(8));
         heard.present.extend(self::heard(&[], &[(4, false, false, 8)]).present);
-        assert_eq!(verdict(SUSPECT, &heard), Verdict::Wait);
+        assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait);
     }
 
     #[test]
-    fn a_suspect_does_not_come_back_through_another_suspect() {
-        assert_eq!(verdict(SUSPECT, &heard(&[&[1, 2, 3]], &[(2, true, true, 7)])), Verdict::Wait);
+    fn a_recovering_node_does_not_rejoin_through_another_one() {
+        assert_eq!(verdict(RECOVERING, &heard(&[&[1, 2, 3]], &[(2, true, true, 7)])), Verdict::Wait);
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! check -> prepare hooks -> stop -> retire local data -> admit -> copy -> start -> catch up -> decide -> vote -> reboot hooks
-//! \______ nothing touched ______/   \______ a failure brings the retired data back ______/   \__ goes on at a restart __/
+//! \______ nothing touched ______/   \______ a failure brings the retired data back ______/   \__ resumes at a restart __/
 //! ```
 //!
 //! From the prepare hooks on, a change runs in a task of the node: dropping the caller's future does not stop it

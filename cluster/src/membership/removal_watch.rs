@@ -86,7 +86,7 @@ fn removed_in_own_log(replica: &Replica) -> Option<LogIndex> {
 async fn reported_removal(replica: &Replica, address: &str) -> Option<LogIndex> {
     let connected = replica.peers.connect(address, Lane::Calls, None);
     let answer = runtime::within(runtime::ms(ANSWER_MS), connected).await?;
-    PeerError::from(answer.err()?).removal()
+    PeerError::from(answer.err()?).removed_at()
 }
 
 /// Selects the member to ask next: all in turn, beginning with a random one.

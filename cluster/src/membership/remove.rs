@@ -3,8 +3,8 @@
 //! A removal has three steps. The cluster can continue after each of them, whichever node dies:
 //!
 //! ```text
-//! vote -> learner | Remove entry: the id is fenced | told -> out of the Raft group
-//! \__ a member __/ \______________ the next leader completes it _________________/
+//! vote -> learner | Remove entry: the id is fenced | notified -> out of the Raft group
+//! \__ a member __/ \________________ the next leader completes it ___________________/
 //! ```
 //!
 //! *The vote first*: a node that learns of its removal stops at once, and without it there might be no majority to

@@ -25,7 +25,7 @@ pub(crate) struct Candidate {
     pub(crate) leads: bool,
 }
 
-/// The number of voters among so many candidates.
+/// The number of voters among this many candidates.
 pub(super) fn number_of_voters(candidates: usize, voters_max: usize) -> usize {
     match candidates.min(voters_max) {
         most @ 0..=2 => most,
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_is_told_why_it_has_no_vote() {
+    fn a_learner_learns_why_it_has_no_vote() {
         let why = |candidate, voters, may_vote, max| why_no_vote(&candidate, voters, may_vote, max);
         assert!(why(Candidate { may_vote: false, ..learner(4) }, 3, 3, 5).contains("may not vote"));
         assert!(why(learner(4), 3, 4, 5).contains("with one more node"));

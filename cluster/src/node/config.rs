@@ -79,7 +79,7 @@ pub struct NodeConfig {
     pub membership: MembershipConfig,
     /// When a member is unreachable.
     pub failure_detector: FailureDetectorConfig,
-    /// Whose services go on during a partition.
+    /// Whose services continue during a partition.
     pub downing: DowningConfig,
 }
 

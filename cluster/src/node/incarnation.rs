@@ -115,7 +115,7 @@ impl NodeShared {
             raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
         }
         let founding = [
-            MemberChange::Found {
+            MemberChange::Bootstrap {
                 cluster_id,
                 cluster_name: self.config.cluster_name.clone(),
                 formed_at_unix_ms: runtime::unix_ms(),

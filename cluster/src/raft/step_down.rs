@@ -14,7 +14,7 @@
 //!
 //! ```text
 //! links are left from n2 to each other node, and n1 leads
-//! unsafe: n1 -> n2 heartbeats go on -> n2 does not stand, n3, n4 and n5 reach no majority -> no write while the cut lasts
+//! unsafe: n1 -> n2 heartbeats continue -> n2 does not stand, n3, n4 and n5 reach no majority -> no write while the cut lasts
 //! safe:   n1 hears one of four      -> n1 steps down, n2 hears no leader                  -> n2 is elected
 //! ```
 //!

@@ -135,8 +135,11 @@ mod tests {
             let (name, address) = (name(at), String::new());
             MemberChange::Admit { node, name, address, may_vote: true }
         };
-        let found =
-            MemberChange::Found { cluster_id: 7, cluster_name: "orders".to_owned(), formed_at_unix_ms: 5 };
+        let found = MemberChange::Bootstrap {
+            cluster_id: 7,
+            cluster_name: "orders".to_owned(),
+            formed_at_unix_ms: 5,
+        };
         let changes = [found, admit(1, "a@h"), admit(2, "b@h"), admit(3, "c@h")];
         let apply = |state: SystemState, change: &MemberChange| state.apply(change, LogIndex(4)).unwrap();
         changes.iter().fold(SystemState::default(), apply)

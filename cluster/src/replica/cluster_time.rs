@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_leader_goes_on_from_the_logged_time_and_what_it_has_measured_since() {
+    fn a_new_leader_continues_from_the_logged_time_and_what_it_has_measured_since() {
         let now = runtime::now();
         let after = |ms| now + Duration::from_millis(ms);
         let mut time = ClusterTime::seen(Some(1_000), now);

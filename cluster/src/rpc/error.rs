@@ -20,8 +20,8 @@ pub(crate) enum PeerError {
 }
 
 impl PeerError {
-    /// Whether the peer refuses this node because it was removed, and as of which index.
-    pub(crate) fn removal(&self) -> Option<LogIndex> {
+    /// The index of this node's removal, if the peer refuses it for that.
+    pub(crate) fn removed_at(&self) -> Option<LogIndex> {
         let Self::Connect(error) = self else { return None };
         let Refusal::Removed { at, .. } = error.refusal()? else { return None };
         Some(LogIndex(*at))

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn more_subjects_than_can_be_told_apart_are_counted_together() {
+    fn more_subjects_than_can_be_distinguished_are_counted_together() {
         let (log, began) = (FaultLog::default(), runtime::now());
         let noted = |number: u32| log.note_at(began, &format!("10.0.0.{number}"), "refused");
         assert_eq!((0..10_000).filter_map(noted).count(), FAULTS_MAX + 1);

@@ -89,7 +89,7 @@ impl LeaderClient {
                     }
                     Ok(Answer::Failed(why)) => return Err(LeaderError::Refused(why)),
                     Ok(answer) => return Ok(answer),
-                    Err(error) if error.removal().is_some() => return Err(LeaderError::Removed),
+                    Err(error) if error.removed_at().is_some() => return Err(LeaderError::Removed),
                     Err(error) => {
                         last = match error {
                             PeerError::TimedOut(_) => format!("{address} has not answered"),

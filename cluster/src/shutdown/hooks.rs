@@ -34,7 +34,7 @@ pub enum ShutdownPhase {
 }
 
 /// Work of the application in one phase of a shutdown. The hooks of a phase run concurrently, unless one is
-/// [`after`](Self::after) another. A hook that fails, panics or is late is reported, and the shutdown goes on.
+/// [`after`](Self::after) another. A hook that fails, panics or is late is reported, and the shutdown continues.
 ///
 /// The hooks also run when a start fails, since a failed join has run the reboot hooks.
 ///

@@ -22,7 +22,7 @@ const BODY_BYTES_MAX: usize = 65_535;
 const LENGTH_BYTES: usize = 2;
 const NOISE_TAG_BYTES: usize = 16;
 const CHECKSUM_BYTES: usize = 4;
-/// After so many records a direction gets its next key, by Noise's `Rekey`. That is at most 256 MiB; TLS allows an
+/// After this many records a direction gets its next key, by Noise's `Rekey`. That is at most 256 MiB; TLS allows an
 /// AES-GCM key about 360 GiB (RFC 8446, 5.5).
 const RECORDS_PER_KEY: u64 = 4_096;
 const NOT_POISONED: &str = "replacing a key does not panic";

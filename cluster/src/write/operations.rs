@@ -35,11 +35,11 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             if copy.is_loading() {
                 pending.clear(copy);
             }
-            Ok(OpResult::Found(copy.is_loading()))
+            Ok(OpResult::HadEffect(copy.is_loading()))
         }
         Op::Schema(change) => change_schema(pending, change),
         Op::Member(change) => change_members(pending, change),
-        Op::System(op) => super::system_ops::decide(pending, op).map(OpResult::Found),
+        Op::System(op) => super::system_ops::decide(pending, op).map(OpResult::HadEffect),
         Op::Nothing => Ok(OpResult::Done),
         Op::Barrier { token } => {
             pending.push(Effect::Barrier { token: *token });
@@ -50,7 +50,7 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             if follows {
                 pending.push(Effect::Clock { at_ms: *at_ms, upto: *upto });
             }
-            Ok(OpResult::Found(follows))
+            Ok(OpResult::HadEffect(follows))
         }
         Op::Transform { table, shape, checked } => transform(pending, table, shape, *checked),
         Op::Rewrite { table, record_version, records } => rewrite(pending, *table, *record_version, records),
@@ -172,17 +172,17 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
     match change {
         SchemaChange::Transform { table, shape } => return transform(pending, table, shape, 0),
         SchemaChange::ForgetFormerShapes { table } if !names_present_version(pending, table) => {
-            return Ok(OpResult::Found(false));
+            return Ok(OpResult::HadEffect(false));
         }
         _ => {}
     }
     match view.schema().apply(change) {
-        Ok(None) => Ok(OpResult::Found(false)),
+        Ok(None) => Ok(OpResult::HadEffect(false)),
         Ok(Some(next)) => {
             check_schema(&next)?;
             super::system_ops::check_system_tables(view.schema(), &next)?;
             pending.push(Effect::Schema(change.clone()));
-            Ok(OpResult::Found(true))
+            Ok(OpResult::HadEffect(true))
         }
         Err(error) => Err(Rejection::Schema(error.to_string())),
     }

@@ -129,7 +129,7 @@ pub(super) fn transform(
     let refused = |error: &dyn std::fmt::Display| Rejection::Schema(error.to_string());
     let next = match pending.state.view.schema().apply(&change) {
         Ok(Some(next)) => next,
-        Ok(None) => return Ok(OpResult::Found(false)),
+        Ok(None) => return Ok(OpResult::HadEffect(false)),
         Err(error) => return Err(refused(&error)),
     };
     check_schema(&next)?;
@@ -139,7 +139,7 @@ pub(super) fn transform(
     upgrade.check().map_err(|error| refused(&error))?;
     check_records(pending.table(next.id)?, &next.def, &upgrade, checked, &|_| {})?;
     pending.push(Effect::Schema(change));
-    Ok(OpResult::Found(true))
+    Ok(OpResult::HadEffect(true))
 }
 
 /// Whether the request names the table's present record version: what it says of former ones is valid only then.

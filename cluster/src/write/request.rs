@@ -87,7 +87,7 @@ pub(crate) struct Committed {
 impl Committed {
     /// For a request of one operation that may do nothing.
     pub(crate) fn had_effect(&self) -> bool {
-        self.results.first() == Some(&OpResult::Found(true))
+        self.results.first() == Some(&OpResult::HadEffect(true))
     }
 }
 

@@ -277,11 +277,11 @@ mod tests {
             (Some(30_000), Some(5_000_000_000), Some(7))
         );
         for wrong in ["30", "0s", "s", "1w", "99999999999999999999d", "-1s"] {
-            let told = message(&parse_quote!(
+            let text = message(&parse_quote!(
                 #[record(table = "t", ttl = #wrong)]
                 struct T;
             ));
-            assert!(told.contains("expected a time"), "{wrong}: {told}");
+            assert!(text.contains("expected a time"), "{wrong}: {text}");
         }
     }
 

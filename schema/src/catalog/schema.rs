@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_hold_tables_as_defined_unless_told_otherwise() {
+    fn nodes_hold_tables_as_defined_by_default() {
         let schema = with(&["a"]);
         assert_eq!(schema.mode_on("a", &node("n1")), Some(CopyMode::Disc));
         assert_eq!(schema.mode_on("x", &node("n1")), None);

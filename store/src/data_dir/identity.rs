@@ -88,7 +88,7 @@ pub enum IdentityError {
     #[error(
         "{dir} holds the data of a node, but its file `identity` is missing, so nothing says whose data it is. Nothing was \
          touched: put the file back, or let `store-admin recover --data-dir {dir} --name NAME --listen IP:PORT \
-         --from-cluster HOST:PORT` set the data aside and rebuild the node from its peers",
+         --from-cluster HOST:PORT` retire the data and rebuild the node from its peers",
         dir = path.display()
     )]
     Missing {

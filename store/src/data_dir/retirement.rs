@@ -26,7 +26,7 @@ const NOTE: &str = "retirement";
 const RETIRED_PREFIX: &str = "retired-";
 const NOTE_FILE: SmallFile = SmallFile { kind: "retirement", version: 1, way_out: WAY_OUT };
 
-/// The data of an earlier incarnation, set aside in a folder of its own.
+/// The data of an earlier incarnation, in a folder of its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retired {
     /// Counts the retirements of this data directory.

@@ -45,8 +45,8 @@ pub enum OpResult {
     Unsigned(u64),
     /// A floating-point number that the operation computed.
     Float(f64),
-    /// Whether the record was there.
-    Found(bool),
+    /// Whether the operation changed something; of a deletion, whether the record was there.
+    HadEffect(bool),
     /// What a registered function returned, encoded.
     Value(Bytes),
 }

@@ -66,7 +66,7 @@ impl IndexBounds {
         Self { low: Bound::Included(prefix.to_vec()), high: end_of(prefix) }
     }
 
-    /// What starts with `prefix` and goes on with bytes between the bounds.
+    /// What starts with `prefix` and continues with bytes between the bounds.
     #[must_use]
     pub fn behind_prefix(prefix: &[u8], (low, high): (Bound<&[u8]>, Bound<&[u8]>)) -> Self {
         let join = |bound: Bound<&[u8]>, otherwise| match bound {

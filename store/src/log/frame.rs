@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_frame_is_told_from_a_broken_one() {
+    fn a_newer_frame_is_distinguished_from_a_broken_one() {
         let mut segment = segment_with_frame();
         put(&mut segment, 128 + 8, &2u16.to_le_bytes());
         assert!(matches!(Frame::at(&segment, 7, 128), Err(FrameFault::Invalid(_))));

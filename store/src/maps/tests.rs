@@ -195,7 +195,7 @@ proptest! {
         }
         let loaded = MemoryTable::Ordered(builder.finish());
         holds_exactly(&loaded, &records);
-        goes_on_like_any_other(loaded, records, steps);
+        behaves_like_any_other(loaded, records, steps);
     }
 
     #[test]
@@ -216,12 +216,12 @@ proptest! {
         let loaded = MemoryTable::Hashed(map);
         prop_assert_eq!(loaded.heap_bytes(), recounted_heap_bytes(&loaded));
         holds_exactly(&loaded, &records);
-        goes_on_like_any_other(loaded, records, steps);
+        behaves_like_any_other(loaded, records, steps);
     }
 }
 
 /// Changes a table that was loaded in bulk, beside a clone that must stay as it is.
-fn goes_on_like_any_other(loaded: MemoryTable, records: Model, steps: Vec<Step>) {
+fn behaves_like_any_other(loaded: MemoryTable, records: Model, steps: Vec<Step>) {
     let mut changed = loaded.clone();
     let mut model = records.clone();
     for step in steps {
@@ -290,7 +290,7 @@ fn many_records_come_and_go_in_both_structures() {
 
 #[test]
 fn a_set_loaded_in_bulk_is_as_large_as_one_that_was_inserted() {
-    // So few that the root does not fill, and so many that both threads build half of the table.
+    // Too few to fill the root, and enough that both threads build half of the table.
     for records in [0, 10, 300, 20_000] {
         let mut inserted = MemoryTable::hashed();
         let (mut builder, mut first, mut second) =

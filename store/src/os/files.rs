@@ -140,13 +140,13 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     /// As the operating system's.
     fn reserve(&self, bytes: u64) -> io::Result<()>;
 
-    /// Makes the content, and whatever is needed to find it, durable.
+    /// Makes the content, and whatever is needed to find it, durable: `fdatasync`.
     ///
     /// # Errors
     /// As the operating system's: what was written before may be lost, and a later success does not take that back.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// The same, including all metadata of the file.
+    /// The same, including all metadata of the file: `fsync`.
     ///
     /// # Errors
     /// As [`sync_data`](Self::sync_data).

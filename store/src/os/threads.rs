@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn both_pieces_of_work_are_done_and_a_panic_in_the_thread_is_told() {
+    fn both_pieces_of_work_are_done_and_a_panic_in_the_thread_is_reported() {
         assert_eq!(both(&OsThreads, "other", || 1, || "two").unwrap(), (1, "two"));
         let panicked: Result<(i32, ()), _> = both(&OsThreads, "other", || 1, || panic!("on purpose"));
         assert!(matches!(panicked, Err(StoreError::Panicked)), "{panicked:?}");

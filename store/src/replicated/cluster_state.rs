@@ -110,7 +110,7 @@ mod tests {
     fn what_the_cluster_went_through_comes_back() {
         let mut state = ClusterState { last_batch: (3, 8), ..ClusterState::default() };
         let changes = [
-            MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 },
+            MemberChange::Bootstrap { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 },
             MemberChange::Admit {
                 node: 1,
                 name: "a@h".parse().unwrap(),
@@ -139,8 +139,9 @@ mod tests {
             let system = Arc::clone(&state.system);
             state.windows.retain(|incarnation| system.may_write(incarnation));
         };
-        let found = MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 };
-        apply(&mut state, found, 0);
+        let bootstrap =
+            MemberChange::Bootstrap { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 };
+        apply(&mut state, bootstrap, 0);
         for node in 1..=100 {
             let name = format!("a{node}@h").parse().unwrap();
             let address = String::new();

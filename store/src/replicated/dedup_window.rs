@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn of_what_functions_return_so_many_bytes_are_kept() {
+    fn the_kept_results_of_functions_are_limited_in_bytes() {
         let mut windows = Windows::default();
         let returned = Bytes::from(vec![7; 64 * 1024]);
         for sequence in 0..1_000 {

@@ -21,7 +21,7 @@ const REMOVED_KEPT: usize = 25;
 #[non_exhaustive]
 pub enum MemberChange {
     /// The cluster is created; the first entry of its log.
-    Found {
+    Bootstrap {
         /// Drawn at random, to distinguish two clusters of one name.
         cluster_id: u128,
         /// What the operator calls the cluster.
@@ -110,7 +110,7 @@ impl MemberChange {
     /// The one member that it changes; `None` if it is about the whole cluster.
     pub fn member(&self) -> Option<NodeId> {
         match self {
-            Self::Found { .. } | Self::Recover { .. } => None,
+            Self::Bootstrap { .. } | Self::Recover { .. } => None,
             Self::Status { of, .. } | Self::Draining { of, .. } => Some(of.node),
             Self::Admit { node, .. }
             | Self::Started { node, .. }
@@ -231,7 +231,7 @@ impl SystemState {
     pub fn apply(&self, change: &MemberChange, at: LogIndex) -> Result<SystemState, MemberError> {
         let mut next = self.clone();
         match change {
-            MemberChange::Found { cluster_id, cluster_name, formed_at_unix_ms } => {
+            MemberChange::Bootstrap { cluster_id, cluster_name, formed_at_unix_ms } => {
                 next.create_cluster(*cluster_id, cluster_name, *formed_at_unix_ms)?
             }
             MemberChange::Admit { node, name, address, may_vote } => {

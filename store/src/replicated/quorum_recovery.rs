@@ -82,7 +82,7 @@ mod tests {
 
     fn founded() -> SystemState {
         let changes = [
-            MemberChange::Found { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 },
+            MemberChange::Bootstrap { cluster_id: 7, cluster_name: "c".to_owned(), formed_at_unix_ms: 5 },
             MemberChange::Admit { node: 1, name: name("a@h"), address: "h:1".to_owned(), may_vote: true },
             MemberChange::Admit { node: 2, name: name("b@h"), address: "h:2".to_owned(), may_vote: true },
             MemberChange::Admit { node: 3, name: name("c@h"), address: "h:3".to_owned(), may_vote: true },

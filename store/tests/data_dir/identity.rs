@@ -47,7 +47,7 @@ fn the_owner_of_the_data_is_checked_by_name_and_cluster() {
 }
 
 #[test]
-fn a_crash_of_the_machine_is_told_from_a_kill_and_from_a_clean_stop() {
+fn a_crash_of_the_machine_is_distinguished_from_a_kill_and_from_a_clean_stop() {
     let temp = tempfile::tempdir().unwrap();
     let dir = DataDir::open(temp.path()).unwrap();
     let mut identity = identity();
@@ -55,7 +55,7 @@ fn a_crash_of_the_machine_is_told_from_a_kill_and_from_a_clean_stop() {
     identity.begin_incarnation(&dir, "boot 1", 7).unwrap();
     assert!(!identity.machine_crashed("boot 1"), "killed");
     assert!(identity.machine_crashed("boot 2"), "crashed");
-    assert!(identity.machine_crashed("unknown"), "cannot be told, hence assumed");
+    assert!(identity.machine_crashed("unknown"), "cannot be known, hence assumed");
     identity.end_incarnation(&dir).unwrap();
     assert!(!identity.machine_crashed("boot 2"), "stopped in order");
     assert!(!identity.machine_crashed("unknown"));

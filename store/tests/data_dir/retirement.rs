@@ -146,7 +146,7 @@ fn crash_at_every_step(
 }
 
 #[test]
-fn a_crash_at_any_step_of_a_retirement_leaves_the_old_incarnation_in_place_or_set_aside() {
+fn a_crash_at_any_step_of_a_retirement_leaves_the_old_incarnation_in_place_or_retired() {
     crash_at_every_step(
         |path| {
             write_incarnation(path, "old");

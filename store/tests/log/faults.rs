@@ -18,7 +18,7 @@ fn faulty() -> (TempDir, Arc<FaultyDisk>, RaftLog) {
 }
 
 #[test]
-fn a_full_disk_is_told_from_other_errors_and_poisons_the_log() {
+fn a_full_disk_is_distinguished_from_other_errors_and_poisons_the_log() {
     let (dir, disk, log) = faulty();
     disk.set_full(true);
     let error = done(|tell| log.append(vec![(entry(1, 3, b"x"), Durability::Written)], tell)).unwrap_err();

@@ -136,7 +136,7 @@ fn the_outcome_of_a_request_is_known_once_its_entry_is_published() {
     let store = diskless();
     let mut log = Log::new();
     let request = RequestId { incarnation: Incarnation { node: 1, start: 1 }, sequence: 9 };
-    let results = vec![OpResult::Version(4), OpResult::Found(true)];
+    let results = vec![OpResult::Version(4), OpResult::HadEffect(true)];
     let decided = Decided { request, completed_below: 3, results: results.clone() };
     let at = log.append_decided(vec![decided.clone()], Vec::new());
 
@@ -157,7 +157,7 @@ fn members_come_and_go_through_the_log_and_a_removed_id_never_comes_back() {
         let (name, address) = (self::node(name), "host:1".into());
         Effect::Member(MemberChange::Admit { node, name, address, may_vote: true })
     };
-    log.append(vec![Effect::Member(MemberChange::Found {
+    log.append(vec![Effect::Member(MemberChange::Bootstrap {
         cluster_id: 7,
         cluster_name: "c".into(),
         formed_at_unix_ms: 5,
@@ -214,7 +214,7 @@ fn a_purge_is_recorded_for_the_incarnation_that_it_concerns() {
     let started =
         |start| MemberChange::Started { node: 1, start, address: "host:1".into(), labels: Box::default() };
     let changes = [
-        MemberChange::Found { cluster_id: 7, cluster_name: "c".into(), formed_at_unix_ms: 5 },
+        MemberChange::Bootstrap { cluster_id: 7, cluster_name: "c".into(), formed_at_unix_ms: 5 },
         MemberChange::Admit { node: 1, name: node("a@x"), address: "host:1".into(), may_vote: true },
         started(1 << 32),
         MemberChange::Purged { node: 1, start: 1 << 32 },

@@ -37,7 +37,7 @@ fn a_checkpoint_that_hangs_on_the_disk_stops_neither_writer_nor_readers() {
 }
 
 #[test]
-fn a_writer_that_outruns_the_checkpoint_is_told_so_until_the_next_one_begins() {
+fn a_writer_that_outruns_the_checkpoint_gets_backpressure_until_the_next_one_begins() {
     let (dir, disk) = (tempfile::tempdir().unwrap(), Arc::new(FaultyDisk::new()));
     let options =
         StoreOptions { files: disk.clone(), checkpoint_bytes: 1000, ..options().with_dir(dir.path()) };

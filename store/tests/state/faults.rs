@@ -33,7 +33,7 @@ fn a_full_disk_poisons_the_store_and_the_next_start_recovers() {
     let refused = store.writer().apply(put, &log.entries.last().unwrap().1).unwrap_err();
     assert!(refused.is_disk_full(), "{refused}");
     assert!(store.poisoned().is_some_and(|cause| cause.is_disk_full()));
-    assert_eq!(value(&store, id, "a").as_deref(), Some("1"), "reads go on");
+    assert_eq!(value(&store, id, "a").as_deref(), Some("1"), "reads continue");
     assert!(store.close().is_err());
     drop(store);
 

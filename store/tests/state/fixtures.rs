@@ -28,11 +28,15 @@ fn batch() -> Batch {
         OpResult::Integer(-7),
         OpResult::Unsigned(7),
         OpResult::Float(0.5),
-        OpResult::Found(true),
+        OpResult::HadEffect(true),
     ];
     let (name, address) = (node("a@b"), "host:7100".to_owned());
     let members = [
-        MemberChange::Found { cluster_id: 1 << 100, cluster_name: "cluster".into(), formed_at_unix_ms: 5 },
+        MemberChange::Bootstrap {
+            cluster_id: 1 << 100,
+            cluster_name: "cluster".into(),
+            formed_at_unix_ms: 5,
+        },
         MemberChange::Admit { node: 2, name, address: address.clone(), may_vote: true },
         MemberChange::Started { node: 2, start: 3, address, labels: Box::default() },
         MemberChange::MayVote { node: 2, may_vote: false },
@@ -84,10 +88,11 @@ fn log() -> Log {
     let request = RequestId { incarnation: INCARNATION, sequence: 5 };
     let decided = Decided { request, completed_below: 2, results: vec![OpResult::Version(1000)] };
     log.append_decided(vec![decided], vec![owned]);
-    let found = MemberChange::Found { cluster_id: 7, cluster_name: "cluster".into(), formed_at_unix_ms: 5 };
+    let bootstrap =
+        MemberChange::Bootstrap { cluster_id: 7, cluster_name: "cluster".into(), formed_at_unix_ms: 5 };
     let (name, address) = (node("a@b"), "host:7100".into());
     let admit = MemberChange::Admit { node: 2, name, address, may_vote: true };
-    log.append(vec![Effect::Member(found), Effect::Member(admit)]);
+    log.append(vec![Effect::Member(bootstrap), Effect::Member(admit)]);
     log
 }
 

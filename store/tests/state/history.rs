@@ -253,7 +253,7 @@ fn the_history_of_a_copied_table_begins_when_the_copy_is_complete() {
     assert_eq!(changes[1].old_record().unwrap().0, b"while it is copied");
     assert_eq!(changes[1].new_record().unwrap().0, b"after it was copied");
     let whole = read(&store, began);
-    assert_eq!(whole.len(), 2, "the whole store's followers are told where the copy appeared");
+    assert_eq!(whole.len(), 2, "the whole store's followers learn where the copy appeared");
 }
 
 #[test]
@@ -304,7 +304,7 @@ fn tables_and_members_that_come_change_and_go_are_in_the_history() {
     })]);
     log.feed(&store);
     let entries = read(&store, None);
-    let told = entries.iter().flat_map(|entry| &entry.changes).map(|change| match change {
+    let reported = entries.iter().flat_map(|entry| &entry.changes).map(|change| match change {
         Change::Table { table, event, def } => (*table, Some(*event), def.name.to_string()),
         Change::Member(changed) => {
             let name = changed.member.as_ref().map(|member| &member.name);
@@ -312,7 +312,7 @@ fn tables_and_members_that_come_change_and_go_are_in_the_history() {
         }
         other => panic!("{other:?}"),
     });
-    let told: Vec<_> = told.collect();
+    let reported: Vec<_> = reported.collect();
     let expected = [
         (id, Some(TableEvent::Created), "t".to_owned()),
         (id, Some(TableEvent::CopyGivenUp), "t".to_owned()),
@@ -321,7 +321,7 @@ fn tables_and_members_that_come_change_and_go_are_in_the_history() {
         (id, Some(TableEvent::Altered), "v".to_owned()),
         (TableId(0), None, format!("{:?}", (admit, Some(node("n@h"))))),
     ];
-    assert_eq!(told, expected, "what did not apply is no change");
+    assert_eq!(reported, expected, "what did not apply is no change");
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn rows_of_a_former_version_keep_their_bytes_and_are_read_in_the_present_shape_a
 }
 
 #[test]
-fn rewritten_rows_keep_their_versions_and_those_who_follow_the_table_are_told_nothing() {
+fn rewritten_rows_keep_their_versions_and_subscribers_get_no_event() {
     for kind in KINDS {
         let store = Store::open(options()).unwrap();
         let (mut log, id) = transformed(kind, CopyMode::Ram);
@@ -118,13 +118,13 @@ fn rewritten_rows_keep_their_versions_and_those_who_follow_the_table_are_told_no
         assert_eq!(store.view().last_version(), 10);
         let page = store.history().read(before, None, 100).unwrap();
         let records = page.entries.iter().flat_map(|entry| &entry.changes);
-        let told = records.filter(|change| !matches!(change, Change::Table { .. })).count();
-        assert_eq!(told, 0, "{kind}");
+        let reported = records.filter(|change| !matches!(change, Change::Table { .. })).count();
+        assert_eq!(reported, 0, "{kind}");
     }
 }
 
 #[test]
-fn what_a_change_replaced_is_told_in_the_present_shape() {
+fn what_a_change_replaced_is_reported_in_the_present_shape() {
     for kind in KINDS {
         let store = Store::open(options()).unwrap();
         let (mut log, id) = transformed(kind, CopyMode::Ram);

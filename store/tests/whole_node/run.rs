@@ -196,7 +196,7 @@ fn said(error: impl std::fmt::Display) -> String {
 
 /// Submits an operation and waits for its callback.
 fn done(operation: impl FnOnce(OnDone) -> Result<(), LogError>) -> Result<(), LogError> {
-    let (tell, told) = sync_channel(1);
-    operation(Box::new(move |outcome| drop(tell.send(outcome))))?;
-    told.recv_timeout(DEADLINE).expect("the callback of the log was not called")
+    let (sender, receiver) = sync_channel(1);
+    operation(Box::new(move |outcome| drop(sender.send(outcome))))?;
+    receiver.recv_timeout(DEADLINE).expect("the callback of the log was not called")
 }

@@ -13,7 +13,7 @@ use super::protocol::{Answer, Ask};
 use crate::checker::{Mop, Outcome};
 use crate::history::History;
 use crate::list_append_clients::Lists;
-use crate::sim::client_log::{ClientLog, Told, What};
+use crate::sim::client_log::{ClientLog, Reply, What};
 use crate::sim::execute::ACCOUNTS;
 use crate::sim::random::Random;
 
@@ -126,23 +126,23 @@ impl Round {
         table: &'static str,
         key: &str,
         what: What,
-    ) -> Told {
+    ) -> Reply {
         let operation = self.ledger.begin(client, table, key, what.clone());
         let is_read = what == What::Read;
         let ask = Ask::Operate { table: table.to_owned(), key: key.to_owned(), what };
-        let told = match link.ask(ask, PATIENCE).await {
-            Ok(Answer::Told(told)) => told,
-            Ok(other) => Told::No(format!("{other:?}")),
+        let reply = match link.ask(ask, PATIENCE).await {
+            Ok(Answer::Reply(reply)) => reply,
+            Ok(other) => Reply::No(format!("{other:?}")),
             // A read without an answer has no result and no effect.
-            Err(lost) if is_read => Told::No(format!("{lost:?}")),
-            Err(_) => Told::Unknown,
+            Err(lost) if is_read => Reply::No(format!("{lost:?}")),
+            Err(_) => Reply::Unknown,
         };
-        if let Told::Version(version) | Told::Value { version, .. } = &told {
+        if let Reply::Version(version) | Reply::Value { version, .. } = &reply {
             let mut versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
             versions.insert((table, key.to_owned()), *version);
         }
-        self.ledger.end(operation, told.clone());
-        told
+        self.ledger.end(operation, reply.clone());
+        reply
     }
 
     fn version(&self, table: &'static str, key: &str) -> u64 {
@@ -198,7 +198,7 @@ impl Client {
             What::Transfer { .. } => "bank".to_owned(),
             _ => self.key(),
         };
-        self.round.operate(link, self.number, table, &key, what).await != Told::Unknown
+        self.round.operate(link, self.number, table, &key, what).await != Reply::Unknown
     }
 
     fn key(&mut self) -> String {
@@ -212,7 +212,7 @@ impl Client {
             true => What::Swap { expected: self.round.version(table, &key), value },
             false => What::Write(value),
         };
-        self.round.operate(link, self.number, table, &key, what).await != Told::Unknown
+        self.round.operate(link, self.number, table, &key, what).await != Reply::Unknown
     }
 
     fn transfer(&mut self) -> What {

@@ -10,11 +10,11 @@ use super::run::{Plan, Report};
 
 const USAGE: &str = "\
 usage: cargo xtask chaos [--minutes M | --seconds S] [--seed N] [--history DIR] [--trace] [--calm] [--only WORD]… [--weaken WHAT]
-Fails when a client was told what is not true, and when nothing is written for 5 s while a majority lives: longer where other
+Fails when a client gets a reply that is not true, and when nothing is written for 5 s while a majority lives: longer where other
 programs had the processors, which it says.
   --minutes M      lets things go wrong for so long (default 3)
   --seed N         which faults and which operations; when they hit is up to the machine. Default: from the clock
-  --history DIR    keeps what clients asked and were told, as JSON lines, in lists-N.jsonl and records-N.jsonl
+  --history DIR    keeps the requests of clients and their outcomes, as JSON lines, in lists-N.jsonl and records-N.jsonl
   --trace          says what was done to the nodes, also when nothing was found
   --calm           lets nothing go wrong
   --only WORD      only the faults with this word in their name, such as kill, cut, star or guest

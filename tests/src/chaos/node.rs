@@ -14,7 +14,7 @@ use tracing_subscriber::EnvFilter;
 use super::protocol::{Answer, Ask, Request, Response, Standing};
 use crate::list_append_clients::{DiscList, RamList, transact};
 use crate::silence::SilentConnections;
-use crate::sim::client_log::{Told, What};
+use crate::sim::client_log::{Reply, What};
 use crate::sim::execute::{self, Account};
 use crate::table_contents::contents_of;
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, LargeWord, RamCount, RamEvent, RamWord};
@@ -208,16 +208,16 @@ async fn operate(
     weakness: Weakness,
 ) -> Result<Answer, String> {
     if *what == What::Read && weakness == Weakness::StaleReads {
-        let told = match table {
+        let reply = match table {
             "ram_word" => execute::table::<RamWord>(node).map(|table| execute::read(&table, key)),
             "disc_word" => execute::table::<DiscWord>(node).map(|table| execute::read(&table, key)),
             "large_word" => execute::table::<LargeWord>(node).map(|table| execute::read(&table, key)),
             _ => execute::table::<DiscOnlyWord>(node).map(|table| execute::read(&table, key)),
         };
-        return Ok(Answer::Told(told.unwrap_or_else(|| Told::No("there is no such table".to_owned()))));
+        return Ok(Answer::Reply(reply.unwrap_or_else(|| Reply::No("there is no such table".to_owned()))));
     }
-    let told = execute::perform(node, table, key, what).await;
-    Ok(Answer::Told(told.unwrap_or_else(|| Told::No(format!("there is no table {table}")))))
+    let reply = execute::perform(node, table, key, what).await;
+    Ok(Answer::Reply(reply.unwrap_or_else(|| Reply::No(format!("there is no table {table}")))))
 }
 
 fn standing(node: &Node) -> Standing {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::checker::{Mop, Outcome};
-use crate::sim::client_log::{Told, What};
+use crate::sim::client_log::{Reply, What};
 
 /// A line to a node.
 #[derive(Debug, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ pub(super) enum Answer {
     /// The node runs.
     Started,
     Done,
-    Told(Told),
+    Reply(Reply),
     Transacted {
         outcome: Outcome,
         mops: Vec<Mop>,

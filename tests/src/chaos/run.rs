@@ -13,7 +13,7 @@ use super::node::Weakness;
 use super::protocol::{Answer, Ask};
 use crate::checker::{self, Outcome};
 use crate::history::History;
-use crate::sim::client_log::{ClientLog, Told, What};
+use crate::sim::client_log::{ClientLog, Reply, What};
 use crate::sim::history::History as Records;
 use crate::sim::oracle::{self, Holdings};
 
@@ -28,7 +28,7 @@ const CORES: [usize; 2] = [3, 5];
 /// A round with fewer successful operations proves nothing.
 const OPERATIONS_MIN: usize = 200;
 /// The beginning of the error for a round in which clients received impossible outcomes.
-pub const UNTRUE: &str = "clients were told what cannot be: ";
+pub const UNTRUE: &str = "clients got impossible replies: ";
 const WORDS: [&str; 4] = ["disc_word", "ram_word", "disc_only_word", "large_word"];
 const COUNTERS: [&str; 2] = ["disc_count", "ram_count"];
 const SETS: [&str; 2] = ["disc_event", "ram_event"];
@@ -238,8 +238,8 @@ async fn final_reads(fleet: &Fleet, round: &Round) -> Result<Holdings, String> {
         let link = fleet.link(number)?;
         let reader = round.next();
         for (table, key) in WORDS.iter().flat_map(|table| (0..KEYS).map(move |key| (*table, key))) {
-            let told = round.operate(&link, reader, table, &round.key(key), What::Read).await;
-            if let Told::No(why) = told {
+            let reply = round.operate(&link, reader, table, &round.key(key), What::Read).await;
+            if let Reply::No(why) = reply {
                 return Err(format!("node {number} cannot read {table}: {why}"));
             }
         }

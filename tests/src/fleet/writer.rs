@@ -43,7 +43,7 @@ impl Writer {
     pub(super) fn await_progress<'a>(writers: impl IntoIterator<Item = &'a Self>) {
         let count = |writer: &Self| writer.acknowledged.load(Ordering::Relaxed);
         let goals: Vec<_> = writers.into_iter().map(|writer| (writer, count(writer) + 3)).collect();
-        wait_for_blocking("writes go on", PATIENCE, || {
+        wait_for_blocking("writes continue", PATIENCE, || {
             goals.iter().all(|(writer, goal)| writer.thread.is_finished() || count(writer) >= *goal)
         });
     }

@@ -8,7 +8,7 @@
 //! | `trials.rs`, `timings.rs` | the trials with faults; those that only measure |
 //! | `driver.rs`, `report.rs` | the steps of a trial, on either testbed; its figures |
 //! | `processes.rs` | the testbed of real processes |
-//! | `application.rs`, `workload.rs` | what a node does when it is told to; what it does all the time |
+//! | `application.rs`, `workload.rs` | what a node does on request; what it does all the time |
 //! | `history.rs`, `checks.rs` | what the nodes record, and what must hold in it |
 //! | `command.rs` | the command line |
 

@@ -58,12 +58,12 @@ pub(crate) enum What {
 #[derive(Debug, Clone)]
 pub(crate) struct End {
     pub(crate) at_us: u64,
-    pub(crate) told: Told,
+    pub(crate) reply: Reply,
 }
 
 /// The outcome that the client received.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Told {
+pub(crate) enum Reply {
     /// It is done, and the record has this version.
     Version(u64),
     /// This is what the key holds: a version (0: no record) and a value.
@@ -78,7 +78,7 @@ pub(crate) enum Told {
     Unknown,
 }
 
-impl Told {
+impl Reply {
     /// The outcome of a failed write.
     pub(crate) fn error(error: &WriteError) -> Self {
         match error {
@@ -117,9 +117,9 @@ impl ClientLog {
     }
 
     /// Records its end.
-    pub(crate) fn end(&self, number: usize, told: Told) {
+    pub(crate) fn end(&self, number: usize, reply: Reply) {
         let mut book = self.book();
-        let end = End { at_us: (self.clock)(), told };
+        let end = End { at_us: (self.clock)(), reply };
         if let Some(operation) = book.operations.get_mut(number) {
             operation.end = Some(end);
         }
@@ -160,12 +160,12 @@ impl ClientLog {
 impl Operation {
     /// Whether it took effect for certain.
     pub(crate) fn is_done(&self) -> bool {
-        self.end.as_ref().is_some_and(|end| end.told.is_yes())
+        self.end.as_ref().is_some_and(|end| end.reply.is_yes())
     }
 
     /// Whether it certainly did not take effect.
     pub(crate) fn is_refused(&self) -> bool {
-        matches!(&self.end, Some(End { told: Told::No(_), .. }))
+        matches!(&self.end, Some(End { reply: Reply::No(_), .. }))
     }
 
     /// Whether its table is in memory alone.

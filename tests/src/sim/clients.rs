@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tabularaft::{Node, WriteError};
 
-use super::client_log::{ClientLog, Told, What};
+use super::client_log::{ClientLog, Reply, What};
 use super::execute::{ACCOUNTS, Lease, Word, perform, table};
 use super::random::Random;
 use crate::tables::{DiscWord, RamWord};
@@ -130,10 +130,10 @@ impl Client {
 
     pub(super) async fn perform_as(&self, number: u64, table: &'static str, key: &str, what: What) -> bool {
         let operation = self.clients.ledger.begin(number, table, key, what.clone());
-        let told = perform(&self.node, table, key, &what).await;
-        let told = told.unwrap_or_else(|| Told::No(format!("there is no table {table}")));
-        let knows = told != Told::Unknown;
-        self.clients.ledger.end(operation, told);
+        let reply = perform(&self.node, table, key, &what).await;
+        let reply = reply.unwrap_or_else(|| Reply::No(format!("there is no table {table}")));
+        let knows = reply != Reply::Unknown;
+        self.clients.ledger.end(operation, reply);
         knows
     }
 

@@ -24,7 +24,7 @@ usage: cargo xtask sim [--seed N | --seeds A..B | --minutes M | --mutations [BUG
                   within 300 seeds, counted from the first of --seeds
   --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, lossy-hour, lossy-day;
                   or as one of `cargo xtask services`: services (its `faults`), leaders, singleton
-  --history FILE  writes what clients asked and were told, as JSON lines
+  --history FILE  writes the requests of clients and their outcomes, as JSON lines
   --trace         says what was done to the cluster, also when nothing was found
   --log FILTER    prints what the nodes log, with the simulated time: `tabularaft=debug`
 ";

@@ -147,7 +147,7 @@ fn without_a_nonce_a_node_whose_data_was_put_back_acknowledges_what_was_never_wr
 }
 
 #[test]
-fn the_second_node_on_copied_data_is_refused_by_name_and_the_first_one_goes_on() {
+fn the_second_node_on_copied_data_is_refused_by_name_and_the_first_one_continues() {
     for (seed, both_start_at_once) in [(0, false), (1, false), (2, true), (3, true)] {
         let mut world = formed(seed);
         if both_start_at_once {

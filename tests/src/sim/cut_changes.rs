@@ -149,7 +149,7 @@ fn leave_cut(nodes: usize, killed_after_ms: u64) -> bool {
 }
 
 #[test]
-fn a_joiner_that_is_killed_at_any_moment_leaves_one_node_writing_or_goes_on_when_it_starts_again() {
+fn a_joiner_that_is_killed_at_any_moment_leaves_one_node_writing_or_continues_when_it_starts_again() {
     let voted = (0..260).step_by(4).filter(|killed_after_ms| joins(1, *killed_after_ms)).count();
     assert!(voted > 0 && voted < 60, "{voted} of 65 had a vote");
 }
@@ -175,7 +175,7 @@ fn a_node_that_is_killed_while_it_leaves_takes_no_majority_with_it() {
 }
 
 #[test]
-fn a_founder_that_is_killed_while_the_second_node_joins_goes_on_with_it() {
+fn a_founder_that_is_killed_while_the_second_node_joins_continues_with_it() {
     for killed_after_ms in (0..200).step_by(8) {
         let mut world = formed(killed_after_ms, 1, 2);
         world.start(1, Some(FOUNDER));

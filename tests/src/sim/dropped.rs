@@ -83,7 +83,7 @@ fn drop_at_every_poll<T: Send + 'static, F>(
 }
 
 /// Waits for the end of a membership change of this node that is in progress.
-fn settle(world: &mut World, context: &str) {
+fn await_membership_change(world: &mut World, context: &str) {
     for _ in 0..600 {
         let busy = in_time(world, OTHER, |node| async move {
             matches!(node.join("127.0.0.1:9").await, Err(JoinError::Busy))
@@ -116,7 +116,7 @@ fn a_join_whose_caller_goes_away_is_seen_through_or_has_not_begun() {
     let join = |node: Node, peer: String| async move { node.join_with(&peer, LocalData::Discard).await };
     drop_at_every_poll(3, OTHER, join, |world, polls| {
         let context = format!("dropped after {polls} polls");
-        settle(world, &context);
+        await_membership_change(world, &context);
         let joined = members(world, OTHER);
         assert!(joined == 1 || joined == 4, "{context}: {joined} members");
         writes(world, OTHER, &context);
@@ -136,7 +136,7 @@ fn a_leave_whose_caller_goes_away_is_seen_through_or_has_not_begun() {
     let leave = |node: Node, _| async move { node.leave().await };
     drop_at_every_poll(4, OTHER, leave, |world, polls| {
         let context = format!("dropped after {polls} polls");
-        settle(world, &context);
+        await_membership_change(world, &context);
         assert_eq!(members(world, OTHER), 1, "{context}");
         assert!(world.wait(10_000, |world| members(world, 0) == 3), "{context}");
         writes(world, OTHER, &context);
@@ -167,7 +167,7 @@ fn a_removal_whose_caller_goes_away_can_be_asked_for_again() {
 }
 
 #[test]
-fn a_shutdown_whose_caller_goes_away_goes_on() {
+fn a_shutdown_whose_caller_goes_away_continues() {
     let stop = |node: Node, _| async move { node.shutdown().await };
     drop_at_every_poll(4, OTHER, stop, |world, polls| {
         let is_over = |world: &World| node(world, OTHER).is_some_and(|node| node.incarnation().is_none());
@@ -311,7 +311,7 @@ fn a_call_whose_caller_goes_away_can_be_made_again() {
     }
 }
 
-/// Each step by which the data is set aside fails, once or several times in a row, so that the rollback fails too.
+/// Each step by which the data is retired fails, once or several times in a row, so that the rollback fails too.
 #[test]
 fn a_node_whose_data_directory_fails_while_it_joins_runs_with_what_it_had_and_joins_later() {
     for times in [1, 3] {
@@ -368,7 +368,7 @@ fn a_node_whose_data_directory_fails_while_it_leaves_leaves_in_the_end() {
     }
 }
 
-/// Its machine loses power, so that it has to rejoin under a new id, and cannot set its data aside at first.
+/// Its machine loses power, so that it has to rejoin under a new id, and cannot retire its data at first.
 #[test]
 fn a_node_whose_data_directory_fails_while_it_rejoins_rejoins_in_the_end() {
     for after in 0..20 {

@@ -62,7 +62,7 @@ fn the_only_node_that_reaches_all_others_leads_soon_whichever_led_before() {
             assert!(after_ms.is_some(), "machine {center} is the center, no write through {host}");
         }
         world.wait(CUT_MS, |_| false);
-        assert_eq!(leader(&world), Some(center), "and it goes on to lead");
+        assert_eq!(leader(&world), Some(center), "and it continues to lead");
         let after_ms = written_after_ms(&mut world, by, 1_000);
         assert!(after_ms.is_some(), "machine {center} is the center, and still leads");
     }
@@ -77,7 +77,7 @@ fn a_leader_that_hears_nobody_steps_down_although_all_hear_it() {
     }
     let other = (old + 1) % 3;
     let after_ms = written_after_ms(&mut world, other, RETURN_MS);
-    assert!(after_ms.is_some(), "writes go on at the others");
+    assert!(after_ms.is_some(), "writes continue at the others");
     assert_ne!(leader(&world), Some(old));
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft::{Node, Record, Sum, Table, TransactionError, TxError};
 
-use super::client_log::{Told, What};
+use super::client_log::{Reply, What};
 use super::large;
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, LargeWord, RamCount, RamEvent, RamWord};
 use crate::workload::{Count, Event};
@@ -99,7 +99,7 @@ pub(crate) async fn deposit(node: &Node) -> Result<(), String> {
 }
 
 /// Runs the operation. `None`: the node has no such table at the moment, and nothing was sent.
-pub(crate) async fn perform(node: &Node, table: &str, key: &str, what: &What) -> Option<Told> {
+pub(crate) async fn perform(node: &Node, table: &str, key: &str, what: &What) -> Option<Reply> {
     match table {
         "ram_word" => word::<RamWord>(node, key, what).await,
         "disc_word" => word::<DiscWord>(node, key, what).await,
@@ -120,76 +120,76 @@ pub(crate) fn table<R: Record>(node: &Node) -> Option<Table<R>> {
     Some(node.table::<R>().ok()?.with_timeout(PATIENCE))
 }
 
-async fn word<W: Word>(node: &Node, key: &str, what: &What) -> Option<Told> {
+async fn word<W: Word>(node: &Node, key: &str, what: &What) -> Option<Reply> {
     let table = table::<W>(node)?;
     Some(match what {
         What::Write(value) => match table.insert(&W::new(key, *value)).await {
-            Ok(version) => Told::Version(version),
-            Err(error) => Told::error(&error),
+            Ok(version) => Reply::Version(version),
+            Err(error) => Reply::error(&error),
         },
         What::Swap { expected, value } => {
             match table.compare_and_swap(*expected, &W::new(key, *value)).await {
-                Ok(version) => Told::Version(version),
-                Err(error) => Told::error(&error),
+                Ok(version) => Reply::Version(version),
+                Err(error) => Reply::error(&error),
             }
         }
         _ => match table.linearize().await {
             Ok(_) => read(&table, key),
-            Err(error) => Told::No(error.to_string()),
+            Err(error) => Reply::No(error.to_string()),
         },
     })
 }
 
 /// Reads the node's own copy, which may be stale.
-pub(crate) fn read<W: Word>(table: &Table<W>, key: &str) -> Told {
+pub(crate) fn read<W: Word>(table: &Table<W>, key: &str) -> Reply {
     match table.get_versioned(key) {
-        Ok(Some(found)) => Told::Value { version: found.version, value: found.record.value() },
-        Ok(None) => Told::Value { version: 0, value: 0 },
-        Err(error) => Told::No(error.to_string()),
+        Ok(Some(found)) => Reply::Value { version: found.version, value: found.record.value() },
+        Ok(None) => Reply::Value { version: 0, value: 0 },
+        Err(error) => Reply::No(error.to_string()),
     }
 }
 
-async fn count<C: Count>(node: &Node, key: &str) -> Option<Told> {
+async fn count<C: Count>(node: &Node, key: &str) -> Option<Reply> {
     let table = table::<C>(node)?;
     Some(match table.add(key, "value", 1, Some(&C::zero(key))).await {
-        Ok(Sum::Unsigned(sum)) => Told::Sum(sum),
-        Ok(other) => Told::No(format!("a sum that cannot be: {other:?}")),
-        Err(error) => Told::error(&error),
+        Ok(Sum::Unsigned(sum)) => Reply::Sum(sum),
+        Ok(other) => Reply::No(format!("a sum that cannot be: {other:?}")),
+        Err(error) => Reply::error(&error),
     })
 }
 
-async fn add<E: Event>(node: &Node, key: &str, what: &What) -> Option<Told> {
+async fn add<E: Event>(node: &Node, key: &str, what: &What) -> Option<Reply> {
     let table = table::<E>(node)?;
     let What::Add(element) = what else { return None };
     Some(match table.insert(&E::new(key, *element)).await {
-        Ok(_) => Told::Done,
-        Err(error) => Told::error(&error),
+        Ok(_) => Reply::Done,
+        Err(error) => Reply::error(&error),
     })
 }
 
 /// Takes the ticket after the last one: this reads a range, and a ticket that is taken twice stays visible.
-async fn take_ticket(node: &Node, what: &What) -> Told {
-    let What::Add(holder) = *what else { return Told::No("tickets are only taken".to_owned()) };
+async fn take_ticket(node: &Node, what: &What) -> Reply {
+    let What::Add(holder) = *what else { return Reply::No("tickets are only taken".to_owned()) };
     let options = tabularaft::TransactionOptions { attempts_max: None, timeout: Some(PATIENCE) };
     let outcome = node.transaction_with(options, |tx| {
         let tickets = tx.table::<Ticket>()?;
         let last = tickets.last()?.map_or(0, |ticket| ticket.number);
         tickets.insert(&Ticket { number: last + 1, holder })
     });
-    told(outcome.await)
+    reply_of(outcome.await)
 }
 
-fn told<T>(outcome: Result<T, TransactionError>) -> Told {
+fn reply_of<T>(outcome: Result<T, TransactionError>) -> Reply {
     match outcome {
-        Ok(_) => Told::Done,
-        Err(TransactionError::Write(error)) => Told::error(&error),
-        Err(error) => Told::No(error.to_string()),
+        Ok(_) => Reply::Done,
+        Err(TransactionError::Write(error)) => Reply::error(&error),
+        Err(error) => Reply::No(error.to_string()),
     }
 }
 
-async fn transfer(node: &Node, what: &What) -> Told {
+async fn transfer(node: &Node, what: &What) -> Reply {
     let What::Transfer { from, to, amount } = *what else {
-        return Told::No("accounts are only moved between".to_owned());
+        return Reply::No("accounts are only moved between".to_owned());
     };
     let options = tabularaft::TransactionOptions { attempts_max: None, timeout: Some(PATIENCE) };
     let outcome = node.transaction_with(options, |tx| {
@@ -210,5 +210,5 @@ async fn transfer(node: &Node, what: &What) -> Told {
         accounts.insert(&Account { number: from, balance: left })?;
         accounts.insert(&Account { number: to, balance: more })
     });
-    told(outcome.await)
+    reply_of(outcome.await)
 }

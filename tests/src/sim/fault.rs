@@ -51,7 +51,7 @@ pub(super) enum Fault {
     SpaceForAll,
     /// The next sync fails.
     FailSync(Host),
-    /// Of the steps by which data is set aside and brought back, some succeed, and then some fail.
+    /// Of the steps by which data is retired and restored, some succeed, and then some fail.
     FailDataDir { host: Host, after: u64, times: u64 },
     /// The time of day jumps.
     Jump(i64),

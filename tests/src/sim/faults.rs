@@ -216,7 +216,7 @@ impl Faults {
         self.with_end(now_ms, cut, self.election_ms / 2, self.election_ms * 5 / 4, Fault::Heal)
     }
 
-    /// A node that has to rejoin cannot set its data aside, or bring it back.
+    /// A node that has to rejoin cannot retire its data, or restore it.
     fn fail_to_rejoin(&mut self, now_ms: u64, host: Host) -> Vec<Fault> {
         let (after, times) = (self.random.below(16), self.random.between(1, 4));
         self.later(now_ms, 500, 3_000, Fault::Restart(host));

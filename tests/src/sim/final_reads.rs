@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use tabularaft::{Node, Record};
 
-use super::client_log::{ClientLog, Told, What};
+use super::client_log::{ClientLog, Reply, What};
 use super::execute::{self, Account, Ticket, Word};
 use super::fleet_state::FleetState;
 use super::large::Tome;
@@ -93,11 +93,11 @@ fn words<W: Word>(node: &Node, ledger: &ClientLog, reader: u64, name: &'static s
     for key in 0..super::clients::KEYS {
         let key = format!("k{key}");
         let operation = ledger.begin(reader, name, &key, What::Read);
-        let told = execute::read(&table, &key);
-        if let Told::No(why) = &told {
+        let reply = execute::read(&table, &key);
+        if let Reply::No(why) = &reply {
             return Err(why.clone());
         }
-        ledger.end(operation, told);
+        ledger.end(operation, reply);
     }
     Ok(())
 }

@@ -89,7 +89,7 @@ impl FleetState {
     }
 
     /// The id of the member on this machine, according to the node that has applied the most.
-    fn place(&self, host: Host) -> Option<u64> {
+    fn member_id(&self, host: Host) -> Option<u64> {
         let view = self.newest()?.store_view()?;
         view.system().member_named(&self.name(host)).map(|(id, _)| id)
     }
@@ -97,7 +97,7 @@ impl FleetState {
     /// The machines whose nodes vote, according to the node that has applied the most.
     pub(super) fn voters(&self) -> BTreeSet<Host> {
         let voters = self.newest().map(Node::voters).unwrap_or_default();
-        let votes = |host: &Host| self.place(*host).is_some_and(|id| voters.contains(&id));
+        let votes = |host: &Host| self.member_id(*host).is_some_and(|id| voters.contains(&id));
         (0..self.world.machines().len()).filter(votes).collect()
     }
 
@@ -124,7 +124,7 @@ impl FleetState {
         let Some(node) = self.node(host).filter(|_| !self.is_losing_power(host)) else { return false };
         let in_order = node.standing().is_some_and(|standing| {
             // A node may continue for a while under an id that the cluster has removed.
-            let has_place = self.place(host) == Some(standing.node);
+            let has_place = self.member_id(host) == Some(standing.node);
             standing.failure.is_none() && standing.cluster == self.cluster && has_place
         });
         in_order && node.store_view().is_some_and(|view| view.tables().all(|copy| copy.is_ready()))

@@ -36,13 +36,13 @@ fn node(world: &World, host: Host) -> Option<&Node> {
 
 /// The members and the Raft group, if all nodes of [`STAY`] agree on them.
 fn agreed(world: &World) -> Option<(BTreeSet<NodeName>, BTreeSet<u64>)> {
-    let told = STAY.iter().map(|host| {
+    let reported = STAY.iter().map(|host| {
         let node = node(world, *host)?;
         node.leader()?;
         Some((node.members().into_iter().collect(), node.raft_group().into_iter().collect()))
     });
-    let told: Vec<_> = told.collect::<Option<_>>()?;
-    told.windows(2).all(|two| two[0] == two[1]).then(|| told[0].clone())
+    let reported: Vec<_> = reported.collect::<Option<_>>()?;
+    reported.windows(2).all(|two| two[0] == two[1]).then(|| reported[0].clone())
 }
 
 /// Whether the membership change is complete: the Raft group has exactly the members.
@@ -87,8 +87,9 @@ fn a_removal_whose_leader_dies_is_completed_by_the_next_one_or_has_not_begun() {
             assert!(serves(&mut world), "a member that does not serve; {context}");
             stayed += 1;
         } else {
-            let is_told = |world: &World| node(world, OTHER).is_some_and(|node| node.standing().is_none());
-            assert!(world.wait(10_000, is_told), "it is not told; {context}");
+            let is_notified =
+                |world: &World| node(world, OTHER).is_some_and(|node| node.standing().is_none());
+            assert!(world.wait(10_000, is_notified), "it is not notified; {context}");
             removed += 1;
         }
         completed += completed_by_the_next();

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::client_log::{Operation, Told, What};
+use super::client_log::{Operation, Reply, What};
 
 /// The requests of the clients of a run, with their outcomes.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl History {
             };
             lines.push((operation.began_us, line(operation.began_us, "invoke", asked.clone())));
             if let Some(end) = &operation.end {
-                let (kind, value) = told(&end.told, asked);
+                let (kind, value) = event_of(&end.reply, asked);
                 lines.push((end.at_us, line(end.at_us, kind, value)));
             }
         }
@@ -62,14 +62,14 @@ fn asked(operation: &Operation) -> (&'static str, Value) {
     }
 }
 
-fn told(told: &Told, asked: Value) -> (&'static str, Value) {
-    match told {
-        Told::Version(_) | Told::Done => ("ok", asked),
-        Told::Value { version: 0, .. } => ("ok", Value::Null),
-        Told::Value { value, .. } => ("ok", json!(value)),
-        Told::Sum(sum) => ("ok", json!(sum)),
-        Told::No(_) => ("fail", asked),
-        Told::Unknown => ("info", asked),
+fn event_of(reply: &Reply, asked: Value) -> (&'static str, Value) {
+    match reply {
+        Reply::Version(_) | Reply::Done => ("ok", asked),
+        Reply::Value { version: 0, .. } => ("ok", Value::Null),
+        Reply::Value { value, .. } => ("ok", json!(value)),
+        Reply::Sum(sum) => ("ok", json!(sum)),
+        Reply::No(_) => ("fail", asked),
+        Reply::Unknown => ("info", asked),
     }
 }
 
@@ -80,15 +80,15 @@ mod tests {
 
     #[test]
     fn a_write_is_two_lines_in_the_order_of_time() {
-        let operation = |began_us, end: Option<(u64, Told)>| Operation {
+        let operation = |began_us, end: Option<(u64, Reply)>| Operation {
             client: 4,
             table: "disc_word",
             key: "k".to_owned(),
             what: What::Write(9),
             began_us,
-            end: end.map(|(at_us, told)| End { at_us, told }),
+            end: end.map(|(at_us, reply)| End { at_us, reply }),
         };
-        let operations = vec![operation(5, Some((8, Told::Version(1)))), operation(6, None)];
+        let operations = vec![operation(5, Some((8, Reply::Version(1)))), operation(6, None)];
         let lines: Vec<String> = History { operations }.lines().iter().map(Value::to_string).collect();
         assert_eq!(
             lines[0],

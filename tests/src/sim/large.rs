@@ -4,7 +4,7 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tabularaft::{Node, Record, Sum, WriteError};
 
-use super::client_log::{Told, What};
+use super::client_log::{Reply, What};
 use super::clients::Client;
 use super::execute::table;
 
@@ -48,12 +48,12 @@ pub(super) async fn prepare(node: &Node) -> Result<(), String> {
 }
 
 /// Adds one to the counter.
-pub(super) async fn count(node: &Node, key: &str) -> Option<Told> {
+pub(super) async fn count(node: &Node, key: &str) -> Option<Reply> {
     let tomes = table::<Tome>(node)?;
     Some(match tomes.add(key, "value", 1, None).await {
-        Ok(Sum::Unsigned(sum)) => Told::Sum(sum),
-        Ok(other) => Told::No(format!("a sum that cannot be: {other:?}")),
-        Err(error) => Told::error(&error),
+        Ok(Sum::Unsigned(sum)) => Reply::Sum(sum),
+        Ok(other) => Reply::No(format!("a sum that cannot be: {other:?}")),
+        Err(error) => Reply::error(&error),
     })
 }
 

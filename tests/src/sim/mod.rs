@@ -54,9 +54,9 @@ mod local_tables;
 #[cfg(test)]
 mod log_lines;
 #[cfg(test)]
-mod moved;
-#[cfg(test)]
 mod narrow_links;
+#[cfg(test)]
+mod new_addresses;
 #[cfg(test)]
 mod outlived;
 #[cfg(test)]

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::client_log::{Operation, Told, What};
+use super::client_log::{Operation, Reply, What};
 use super::execute::{ACCOUNTS, DEPOSIT};
 
 /// What one node holds at the end.
@@ -70,7 +70,7 @@ pub(crate) fn check_dead(operations: &[Operation], died_us: u64, end: &Holdings)
 fn check_versions(operations: &[Operation]) -> Result<(), String> {
     let mut given = BTreeSet::new();
     for operation in operations {
-        let Some(Told::Version(version)) = operation.end.as_ref().map(|end| &end.told) else { continue };
+        let Some(Reply::Version(version)) = operation.end.as_ref().map(|end| &end.reply) else { continue };
         if !given.insert(version) {
             return Err(format!("version {version} was given twice, also here: {operation:?}"));
         }
@@ -117,14 +117,14 @@ fn check_word(operations: &[&Operation]) -> Result<(), String> {
     let mut written = BTreeSet::new();
     for operation in operations {
         let Some(end) = &operation.end else { continue };
-        let (place, value, moved) = match (&operation.what, &end.told) {
-            (What::Write(value) | What::Swap { value, .. }, Told::Version(version)) => {
+        let (place, value, moved) = match (&operation.what, &end.reply) {
+            (What::Write(value) | What::Swap { value, .. }, Reply::Version(version)) => {
                 if !written.insert(*version) {
                     return Err(format!("version {version} was given twice, also here: {operation:?}"));
                 }
                 (*version, *value, true)
             }
-            (What::Read, Told::Value { version, value }) => (*version, *value, false),
+            (What::Read, Reply::Value { version, value }) => (*version, *value, false),
             _ => continue,
         };
         let known = *values.entry(place).or_insert(value);
@@ -160,7 +160,7 @@ fn check_sources(operations: &[&Operation], values: &BTreeMap<u64, u64>) -> Resu
 fn check_swaps(operations: &[&Operation], values: &BTreeMap<u64, u64>) -> Result<(), String> {
     for operation in operations {
         let What::Swap { expected, .. } = operation.what else { continue };
-        let Some(Told::Version(version)) = operation.end.as_ref().map(|end| &end.told) else { continue };
+        let Some(Reply::Version(version)) = operation.end.as_ref().map(|end| &end.reply) else { continue };
         if let Some((between, _)) = values.range(expected + 1..*version).next() {
             return Err(format!("version {between} came between the two of a swap: {operation:?}"));
         }
@@ -173,10 +173,10 @@ fn check_counter(operations: &[&Operation], end: Option<&u64>) -> Result<(), Str
     let mut sums = BTreeSet::new();
     for operation in operations {
         if let Some(end) = &operation.end
-            && let Told::Sum(sum) = end.told
+            && let Reply::Sum(sum) = end.reply
         {
             if !sums.insert(sum) {
-                return Err(format!("sum {sum} was told twice, also here: {operation:?}"));
+                return Err(format!("sum {sum} was returned twice, also here: {operation:?}"));
             }
             facts.push(Fact { operation, ended_us: end.at_us, place: sum, moved: true });
         }
@@ -244,14 +244,14 @@ mod tests {
     use super::super::client_log::End;
     use super::*;
 
-    fn operation(what: What, began_us: u64, told: Option<(u64, Told)>) -> Operation {
+    fn operation(what: What, began_us: u64, reply: Option<(u64, Reply)>) -> Operation {
         Operation {
             client: 1,
             table: "disc_word",
             key: "k".to_owned(),
             what,
             began_us,
-            end: told.map(|(at_us, told)| End { at_us, told }),
+            end: reply.map(|(at_us, reply)| End { at_us, reply }),
         }
     }
 
@@ -269,9 +269,9 @@ mod tests {
 
     #[test]
     fn a_read_behind_an_acknowledged_write_is_found() {
-        let write = operation(What::Write(7), 1, Some((2, Told::Version(5))));
-        let old = operation(What::Read, 3, Some((4, Told::Value { version: 0, value: 0 })));
-        let new = operation(What::Read, 3, Some((4, Told::Value { version: 5, value: 7 })));
+        let write = operation(What::Write(7), 1, Some((2, Reply::Version(5))));
+        let old = operation(What::Read, 3, Some((4, Reply::Value { version: 0, value: 0 })));
+        let new = operation(What::Read, 3, Some((4, Reply::Value { version: 5, value: 7 })));
         assert!(verdict(&[write.clone(), new]).is_ok());
         assert!(verdict(&[write.clone(), old.clone()]).unwrap_err().contains("at place 5 before"));
         let early = Operation { began_us: 2, ..old };
@@ -280,10 +280,10 @@ mod tests {
 
     #[test]
     fn a_write_of_unknown_outcome_may_be_seen_and_a_refused_one_may_not() {
-        let read = operation(What::Read, 9, Some((9, Told::Value { version: 5, value: 7 })));
+        let read = operation(What::Read, 9, Some((9, Reply::Value { version: 5, value: 7 })));
         let lost = operation(What::Write(7), 1, None);
-        let unknown = operation(What::Write(7), 1, Some((2, Told::Unknown)));
-        let refused = operation(What::Write(7), 1, Some((2, Told::No("no".to_owned()))));
+        let unknown = operation(What::Write(7), 1, Some((2, Reply::Unknown)));
+        let refused = operation(What::Write(7), 1, Some((2, Reply::No("no".to_owned()))));
         assert!(verdict(&[lost, read.clone()]).is_ok());
         assert!(verdict(&[unknown, read.clone()]).is_ok());
         assert!(verdict(&[refused, read]).unwrap_err().contains("refused"));
@@ -291,16 +291,16 @@ mod tests {
 
     #[test]
     fn a_swap_over_a_write_in_between_is_found() {
-        let first = operation(What::Write(1), 1, Some((9, Told::Version(1))));
-        let second = operation(What::Write(2), 1, Some((9, Told::Version(2))));
-        let swap = operation(What::Swap { expected: 1, value: 3 }, 1, Some((9, Told::Version(3))));
+        let first = operation(What::Write(1), 1, Some((9, Reply::Version(1))));
+        let second = operation(What::Write(2), 1, Some((9, Reply::Version(2))));
+        let swap = operation(What::Swap { expected: 1, value: 3 }, 1, Some((9, Reply::Version(3))));
         assert!(verdict(&[first, second, swap]).unwrap_err().contains("came between"));
     }
 
     #[test]
     fn a_count_that_happened_twice_is_found() {
         let count =
-            |sum| Operation { table: "disc_count", ..operation(What::Count, 1, Some((2, Told::Sum(sum)))) };
+            |sum| Operation { table: "disc_count", ..operation(What::Count, 1, Some((2, Reply::Sum(sum)))) };
         let end = |value| Holdings {
             counters: BTreeMap::from([(("disc_count", "k".to_owned()), value)]),
             ..Holdings::default()
@@ -312,7 +312,7 @@ mod tests {
 
     #[test]
     fn an_acknowledged_element_that_is_missing_is_found() {
-        let add = Operation { table: "disc_event", ..operation(What::Add(4), 1, Some((2, Told::Done))) };
+        let add = Operation { table: "disc_event", ..operation(What::Add(4), 1, Some((2, Reply::Done))) };
         assert!(verdict(&[add]).unwrap_err().contains("missing"));
     }
 }

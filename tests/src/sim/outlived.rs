@@ -34,7 +34,7 @@ fn words(node: &Node) -> Option<Vec<RamWord>> {
 
 /// Whether all nodes serve, have applied the same index, and hold the same words.
 fn agree(world: &World) -> bool {
-    let told: Option<Vec<_>> = (0..4)
+    let reported: Option<Vec<_>> = (0..4)
         .map(|host| {
             let node = world.machines()[host].node()?;
             let standing = node.standing().filter(|standing| standing.failure.is_none())?;
@@ -42,7 +42,7 @@ fn agree(world: &World) -> bool {
             Some((standing.applied, words(node)?))
         })
         .collect();
-    told.is_some_and(|told| told.windows(2).all(|two| two[0] == two[1]))
+    reported.is_some_and(|reported| reported.windows(2).all(|two| two[0] == two[1]))
 }
 
 /// Prints the state of all nodes, to find the cause of a failure.

@@ -146,7 +146,7 @@ fn a_node_that_is_killed_while_its_place_is_replaced_comes_back_again() {
 
 /// All processes die while the fourth node joins, and one of the other machines loses what it had not synced.
 #[test]
-fn a_cluster_that_dies_while_a_node_joins_goes_on_although_another_ones_machine_had_crashed() {
+fn a_cluster_that_dies_while_a_node_joins_continues_although_another_ones_machine_had_crashed() {
     for killed_after_ms in (0..160).step_by(4) {
         let mut world = form_of(killed_after_ms, 3, 4);
         world.start(3, Some(0));

@@ -27,12 +27,12 @@ async fn a_damaged_foreign_newer_or_short_file_is_refused_and_nothing_changes() 
         ("empty", Vec::new(), "no tabularaft backup"),
     ];
     let before = node.store_view().unwrap();
-    for (what, bytes, told) in cases {
+    for (what, bytes, expected) in cases {
         let file = dir.path().join(what);
         std::fs::write(&file, bytes).unwrap();
         let refused = node.restore(&file, &replacing()).await.unwrap_err();
         let said = refused.to_string();
-        assert!(said.contains(told) && said.contains(what), "{what}: {said}");
+        assert!(said.contains(expected) && said.contains(what), "{what}: {said}");
         assert!(matches!(refused, BackupFailure::File(_)), "{refused:?}");
     }
     let missing = node.restore(dir.path().join("missing"), &defaults()).await.unwrap_err();
@@ -65,7 +65,7 @@ async fn an_interrupted_restore_shows_nothing_of_its_table_and_the_next_one_clea
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_goes_on_under_another_leader() {
+async fn a_restore_continues_under_another_leader() {
     let backed_up = BackedUp::words(20_000).await;
     let mut cluster = elsewhere(3).await;
     let leader = cluster.wait_leader().await;

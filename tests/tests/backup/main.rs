@@ -325,7 +325,7 @@ async fn a_table_is_replaced_while_others_read_and_write_it() {
             }
         })
     };
-    eventually("reads go on", PATIENCE, || reads.load(Ordering::SeqCst) > 100).await;
+    eventually("reads continue", PATIENCE, || reads.load(Ordering::SeqCst) > 100).await;
     for _ in 0..3 {
         cluster[1].node().restore(&file, &replacing()).await.unwrap();
     }

@@ -13,7 +13,7 @@ pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 
 /// Records the number, and returns the bytes.
 pub(crate) const ECHO: Method<(u64, Bytes), Bytes> = Method::new("echo");
-/// Records the number, waits for so many milliseconds, and returns the number of its node.
+/// Records the number, waits for this many milliseconds, and returns the number of its node.
 pub(crate) const SLEEP: Method<u64, usize> = Method::new("sleep");
 
 pub(crate) fn ms(ms: u64) -> Duration {

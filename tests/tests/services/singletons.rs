@@ -24,7 +24,7 @@ fn everywhere(cluster: &mut Cluster, singleton: &Singleton) -> [SingletonHandle;
 }
 
 /// Where it answers half a second from now.
-fn place(cluster: &mut Cluster, from: usize) -> usize {
+fn host(cluster: &mut Cluster, from: usize) -> usize {
     cluster.advance(ms(500));
     cluster.run(from, async |node| node.proxy("s").call(SLEEP, &0).await).unwrap()
 }
@@ -34,7 +34,7 @@ fn place(cluster: &mut Cluster, from: usize) -> usize {
 fn a_singleton_moves_at_a_drain_and_after_a_crash_and_its_proxy_follows() {
     let mut cluster = Cluster::new(3, 1);
     let _handles = everywhere(&mut cluster, &"s".into());
-    let first = place(&mut cluster, 0);
+    let first = host(&mut cluster, 0);
     let (caller, answers) = ((first + 1) % 3, Ledger::default());
     let (proxy, noted) =
         (cluster.with_node(caller, |node| node.proxy("s").timeout(ms(300))), answers.clone());
@@ -46,12 +46,12 @@ fn a_singleton_moves_at_a_drain_and_after_a_crash_and_its_proxy_follows() {
         })
     });
     assert_eq!(cluster.run(first, async |node| node.drain().await).unwrap(), []);
-    assert_ne!(place(&mut cluster, caller), first);
+    assert_ne!(host(&mut cluster, caller), first);
     cluster.run(first, async |node| node.undrain().await).unwrap();
-    assert_eq!(place(&mut cluster, caller), first);
+    assert_eq!(host(&mut cluster, caller), first);
     assert!(!calls.is_finished() && answers.all().iter().any(|at| *at != first), "a call has failed");
     cluster.kill(first);
-    assert_ne!(place(&mut cluster, caller), first, "its name does not wait for the grace period");
+    assert_ne!(host(&mut cluster, caller), first, "its name does not wait for the grace period");
 }
 
 /// SG-4
@@ -62,7 +62,7 @@ fn singletons_spread_over_the_nodes_with_their_role_and_can_be_pinned() {
     let _others: Vec<_> =
         (0..8).map(|n| everywhere(&mut cluster, &Singleton::new(n.to_string()).role("worker"))).collect();
     let handles = everywhere(&mut cluster, &Singleton::new("s").role("worker"));
-    let first = place(&mut cluster, 0);
+    let first = host(&mut cluster, 0);
     let holders: BTreeSet<_> = cluster
         .with_node(0, Node::singletons)
         .unwrap()
@@ -73,13 +73,13 @@ fn singletons_spread_over_the_nodes_with_their_role_and_can_be_pinned() {
     for (to, expected) in [(Some(3 - first), 3 - first), (Some(0), 3 - first), (None, first)] {
         let name = to.map(|at| cluster.with_node(at, |node| node.name().clone()));
         let moved = cluster.run(0, async move |node| node.move_singleton("s", name.as_ref()).await);
-        assert_eq!((moved.is_err(), place(&mut cluster, 0)), (to == Some(0), expected));
+        assert_eq!((moved.is_err(), host(&mut cluster, 0)), (to == Some(0), expected));
     }
     let again = |node: &Node| node.singleton("s", async |_| Ok(()));
     assert!(matches!(cluster.with_node(first, again), Err(RegisterError::NameTaken { .. })));
     let mut handles = Vec::from(handles);
     cluster.run(first, |_| handles.remove(first).stop());
-    assert_eq!(place(&mut cluster, 0), 3 - first);
+    assert_eq!(host(&mut cluster, 0), 3 - first);
     assert!(cluster.with_node(first, again).is_ok());
 }
 
@@ -89,7 +89,7 @@ fn a_leader_bound_task_follows_the_leader() {
     everywhere(&mut cluster, &Singleton::new("s").on_leader()).into_iter().for_each(SingletonHandle::keep);
     for at in [0, 2, 1] {
         cluster.run(at, async |node| node.transfer_leader(Some(node.name())).await).unwrap();
-        assert_eq!(place(&mut cluster, 0), at);
+        assert_eq!(host(&mut cluster, 0), at);
     }
 }
 
@@ -162,7 +162,7 @@ fn a_job_runs_once_in_each_period_and_makes_up_for_a_crash_as_set() {
 fn the_calls_of_an_instance_finish_before_its_hand_over_and_end_with_its_lock() {
     let mut cluster = cluster(3);
     let _handles = everywhere(&mut cluster, &"s".into());
-    let first = place(&mut cluster, 0);
+    let first = host(&mut cluster, 0);
     let next = cluster.with_node((first + 1) % 3, |node| node.name().clone());
     cluster.run(0, async move |node| {
         let (proxy, lock) = (node.proxy("s"), || node.locks().unwrap().remove(0));

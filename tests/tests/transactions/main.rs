@@ -296,10 +296,10 @@ async fn what_a_table_cannot_do_in_a_transaction_is_said_with_its_name_and_the_w
     cluster.create::<RamEvent>().await;
     cluster.create::<OwnNote>().await;
     let refused = node.transaction(|tx| tx.table::<RamEvent>()?.get_for_update("w")).await.unwrap_err();
-    let told = refused.to_string();
-    assert!(told.contains("ram_event") && told.contains("bag") && told.contains("get_all"), "{told}");
+    let text = refused.to_string();
+    assert!(text.contains("ram_event") && text.contains("bag") && text.contains("get_all"), "{text}");
     let refused = node.transaction(|tx| tx.table::<OwnNote>()?.insert(&OwnNote { id: 1 })).await.unwrap_err();
-    let told = refused.to_string();
-    assert!(told.contains("own_note") && told.contains("through its own handle"), "{told}");
+    let text = refused.to_string();
+    assert!(text.contains("own_note") && text.contains("through its own handle"), "{text}");
     node.table::<OwnNote>().unwrap().insert(&OwnNote { id: 1 }).await.unwrap();
 }

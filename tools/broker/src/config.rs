@@ -90,7 +90,7 @@ impl Default for Partition {
 pub(crate) enum PartitionPolicy {
     /// Clients are disconnected and refused.
     Refuse,
-    /// All goes on that needs no write to the store.
+    /// All continues that needs no write to the store.
     ServeLocal,
 }
 

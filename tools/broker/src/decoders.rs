@@ -74,7 +74,7 @@ fn pass_on(message: &Message, version: Version) {
     let Some(Ok(Incoming::Publish { message: again, .. })) = frame.map(|frame| frame.decode(version)) else {
         panic!("{message:?} has become {bytes:02X?}");
     };
-    // The clock goes on between the two.
+    // The clock continues between the two.
     assert_eq!(&Message { expires_at_ms: again.expires_at_ms.and(message.expires_at_ms), ..again }, message);
 }
 

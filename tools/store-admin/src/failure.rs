@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_told_once() {
+    fn a_cause_is_shown_once() {
         for message in ["cannot open", "cannot open: no disc"] {
             let error = Caused { message, cause: io::Error::other("no disc") };
             let Failure::Said(said) = Failure::of(&error) else { panic!("said") };

@@ -36,7 +36,7 @@ pub async fn main() -> ExitCode {
 /// Runs a command line, whose first word is the name of the program. Wrong usage ends the process with 2.
 ///
 /// # Cancel safety
-/// A change that was sent to a node goes on there.
+/// A change that was sent to a node continues there.
 pub async fn run(arguments: Vec<std::ffi::OsString>) -> ExitCode {
     failure::exit_code(commands::run(Cli::read(arguments)).await)
 }

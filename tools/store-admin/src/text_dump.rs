@@ -63,21 +63,21 @@ pub(crate) fn place_for_backup() -> Outcome<(TempDir, PathBuf)> {
 
 /// Writes a backup as lines of text.
 pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Outcome {
-    let mut tell = |told: &Line| line(&serde_json::to_string(told).map_err(Failure::new)?);
+    let mut emit = |next: &Line| line(&serde_json::to_string(next).map_err(Failure::new)?);
     let mut reader = BackupReader::open(backup).map_err(|error| Failure::of(&error))?;
-    tell(&Line::Dump(Head::of(reader.header())))?;
+    emit(&Line::Dump(Head::of(reader.header())))?;
     for table in reader.tables() {
-        tell(&Line::Table(TableDef::clone(&table.def)))?;
+        emit(&Line::Table(TableDef::clone(&table.def)))?;
     }
     let mut records = 0;
     for entry in &mut reader {
         let entry = entry.map_err(|error| Failure::of(&error))?;
         let name = &entry.def.name;
         let record = entry.to_json().context(format_args!("a record of table {name}"))?;
-        tell(&Line::Record(name.clone(), record))?;
+        emit(&Line::Record(name.clone(), record))?;
         records += 1;
     }
-    tell(&Line::End(End { records }))
+    emit(&Line::End(End { records }))
 }
 
 /// Converts lines to a backup. An error names the invalid line; no node is contacted yet.

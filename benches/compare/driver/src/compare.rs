@@ -18,7 +18,7 @@ pub struct Settings {
     pub rounds: usize,
     /// Seconds of one run.
     pub seconds: f64,
-    /// Who takes part.
+    /// The systems that are measured.
     pub peers: Vec<Peer>,
     /// Where the nodes keep their data.
     pub dir: PathBuf,
@@ -43,10 +43,10 @@ pub struct WorkloadResult {
 /// One contender's figures round by round, or why there are none.
 pub type Outcome = Result<Vec<Figures>, String>;
 
-/// Drivers of one run have numbers of their own, so many apart from those of the next run, and so of nodes.
+/// Drivers of one run have numbers of their own, this far apart from those of the next run, and so of nodes.
 const DRIVERS_MAX: usize = 3_000;
 const NODES_MAX: usize = 3;
-/// After tables were filled, work that goes on behind is given this long.
+/// After tables were filled, background work is given this long.
 const SETTLE: Duration = Duration::from_millis(1500);
 
 /// Runs a scene. A contender that fails is left out of the workload, and its failure reported.
@@ -208,7 +208,7 @@ async fn on_every_node(cluster: &mut Cluster, command: &Line) -> Result<Figures,
     Ok(Figures::of_nodes(&figures))
 }
 
-/// Says what is going on.
+/// Prints the present step.
 pub fn step(what: impl std::fmt::Display) {
     eprintln!("# {what}");
 }

@@ -72,7 +72,7 @@ pub struct Workload {
     pub command: Line,
     /// Records that one call is about; rates are of records.
     pub records_per_call: f64,
-    /// Who takes part.
+    /// The systems that are measured.
     pub contenders: Vec<Contender>,
 }
 

@@ -83,7 +83,7 @@ async fn call_until<C: Caller>(mut caller: C, count_from: Instant, until: Instan
 }
 
 /// Runs calls that end in the caller's own thread, in as many threads as the command has callers. `make` makes one
-/// thread's call from its number; each call is told how often it was called before.
+/// thread's call from its number; each call gets how often it was called before.
 ///
 /// # Errors
 ///

@@ -26,7 +26,7 @@ pub struct DiscoveryConfig {
     pub give_up_ms: Option<u64>,
     /// How long to wait for the application to be ready. Default 10,000; at most one day.
     pub app_ready_ms: u64,
-    /// Whether to stop if the application is not ready by then. Default: go on with a warning.
+    /// Whether to stop if the application is not ready by then. Default: continue with a warning.
     pub require_app_ready: bool,
     /// The list of the strategy `static`: 1 to 4,096 addresses, in the same order on every node.
     pub seeds: Vec<String>,

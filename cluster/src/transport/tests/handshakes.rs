@@ -108,7 +108,7 @@ async fn garbage_is_rejected_at_once_and_the_listener_stays_up() {
         let _ = stream.write_all(&bytes).await;
         let mut answer = Vec::new();
         soon("the end of the answer", stream.read_to_end(&mut answer)).await.unwrap();
-        assert!(answer.starts_with(b"TABRAFT\n"), "even a stranger is told whom it has reached");
+        assert!(answer.starts_with(b"TABRAFT\n"), "even an unauthenticated peer learns what it has reached");
         drop(stream);
         let why = server.next_rejected().await;
         assert!(
@@ -151,7 +151,7 @@ async fn every_refusal_of_the_admission_reaches_the_dialer_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_peer_that_is_fenced_while_it_is_connected_is_cut_off_and_told_why_when_it_returns() {
+async fn a_peer_that_is_fenced_while_it_is_connected_is_cut_off_and_learns_why_when_it_returns() {
     let config = with(&secret());
     let server = Server::echo(config.clone()).await;
     let connection = server.connect(&config).await;
@@ -164,7 +164,7 @@ async fn a_peer_that_is_fenced_while_it_is_connected_is_cut_off_and_told_why_whe
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_dialer_that_wants_another_node_is_told_who_lives_here() {
+async fn a_dialer_that_wants_another_node_learns_which_node_this_is() {
     let server = Server::echo(TransportConfig::default()).await;
     let refusal = refused(&server, Hello { wants: Some(5), ..hello() }, &TransportConfig::default()).await;
     assert_eq!(refusal, Refusal::WrongNode { wanted: 5, actual: 2 });

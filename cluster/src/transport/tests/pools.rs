@@ -20,7 +20,7 @@ async fn however_many_ask_at_once_each_lane_is_dialed_once() {
 }
 
 #[tokio::test]
-async fn a_dial_goes_on_for_others_when_the_first_who_asked_gives_up() {
+async fn a_dial_continues_for_others_when_the_first_who_asked_gives_up() {
     let config = TransportConfig::default();
     let server = Server::echo(config.clone()).await;
     let pool = pool(&config);
@@ -105,7 +105,7 @@ async fn another_node_at_a_known_address_is_noticed() {
 }
 
 #[tokio::test]
-async fn closing_all_ends_connections_and_attempts_and_the_pool_can_go_on() {
+async fn closing_all_ends_connections_and_attempts_and_the_pool_can_continue() {
     let config = TransportConfig::default();
     let server = Server::echo(config.clone()).await;
     let hole = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

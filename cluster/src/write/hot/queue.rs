@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_ends_after_so_many_leases_and_the_rest_asks_again() {
+    fn a_group_ends_after_its_last_lease_and_the_rest_asks_again() {
         let mut groups = Groups::default();
         let (group, _) = asked(groups.join(record_keys("a"), "member"));
         (1..LEASES_MAX + 5).for_each(|_| drop(groups.join(record_keys("a"), "member")));

@@ -229,13 +229,13 @@ mod tests {
         let message = |shapes: &[&[(&str, &str)]]| {
             Upgrade::of(&table("missing", shapes)).check().unwrap_err().to_string()
         };
-        let told = message(&[&[("id", "u64")], new]);
+        let text = message(&[&[("id", "u64")], new]);
         assert!(
-            told.contains("`size` of type u64 is new") && told.contains("from record version 1 to 2"),
-            "{told}"
+            text.contains("`size` of type u64 is new") && text.contains("from record version 1 to 2"),
+            "{text}"
         );
-        let told = message(&[&[("id", "u64"), ("size", "string")], new]);
-        assert!(told.contains("`size` was string and is to be u64"), "{told}");
+        let text = message(&[&[("id", "u64"), ("size", "string")], new]);
+        assert!(text.contains("`size` was string and is to be u64"), "{text}");
     }
 
     #[test]

@@ -103,5 +103,5 @@ pub(crate) fn leading_number(bytes: &[u8]) -> u64 {
 /// The shortest key that is above `left` and not above `right`, given `left < right`.
 pub(super) fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
     let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();
-    right.get(..=shared).expect("the right key is above the left one, so it goes on where they part")
+    right.get(..=shared).expect("the right key is above the left one, so it continues where they part")
 }

@@ -180,7 +180,7 @@ mod tests {
 
     /// SV-4
     #[test]
-    fn writes_go_on_while_all_names_of_a_node_end() {
+    fn writes_continue_while_all_names_of_a_node_end() {
         passes(|driver| timings::registrations(driver, 200));
     }
 }

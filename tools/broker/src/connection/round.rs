@@ -20,7 +20,7 @@ use crate::store::messages::{self, Write};
 
 /// Packets of one round, in each direction.
 const ROUND_PACKETS_MAX: usize = 256;
-/// After so many packets the subscribers get the thread, so that one fast publisher does not fill their mailboxes.
+/// After this many packets the subscribers get the thread, so that one fast publisher does not fill their mailboxes.
 const YIELD_AFTER_PACKETS: usize = 16;
 /// Below the time that a new connection on another node waits for this one.
 const TAKE_OVER_DELAY_MAX: Duration = Duration::from_millis(500);
@@ -74,7 +74,7 @@ impl<'c, 'a> Connection<'c, 'a> {
         self.wire.release();
         loop {
             let (packets, has_more_to_send) = self.round().await?;
-            let has_input = self.wire.settle().await;
+            let has_input = self.wire.end_round().await;
             let paused_until = self.paused_until();
             let has_more_to_send = has_more_to_send && !self.wire.is_backlogged();
             if packets >= YIELD_AFTER_PACKETS || has_more_to_send {

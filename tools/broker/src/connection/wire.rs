@@ -96,7 +96,7 @@ impl<'a> Wire<'a> {
     }
 
     /// Ends a round: writes what the socket takes without waiting. Returns whether a packet is left to receive.
-    pub(super) async fn settle(&mut self) -> bool {
+    pub(super) async fn end_round(&mut self) -> bool {
         poll_fn(|context| {
             self.write(context);
             Poll::Ready(())

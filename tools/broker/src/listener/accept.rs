@@ -20,7 +20,7 @@ use crate::reason::Reason;
 
 /// The file descriptors that clients leave to the store and to the other nodes.
 const DESCRIPTORS_RESERVED: u64 = 512;
-/// So many connections over a limit get a CONNACK that says so. Further ones are only closed.
+/// This many connections over a limit get a CONNACK that says so. Further ones are only closed.
 const REFUSALS_MAX: usize = 64;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 

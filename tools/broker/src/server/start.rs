@@ -57,7 +57,7 @@ pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
         tasks.join_next().await;
         Err::<Infallible, Box<dyn Error>>("a task of the broker has failed; see the log".into())
     };
-    // The broker goes on while the node runs its shutdown hooks.
+    // The broker continues while the node runs its shutdown hooks.
     tokio::select! {
         cause = node.run_until_signal() => match cause? {
             StopCause::Shutdown => Ok(()),

@@ -14,7 +14,7 @@ pub(crate) struct ListingArgs {
     /// Only names after this one: continues a listing
     #[arg(long, value_name = "NAME")]
     after: Option<String>,
-    /// Stop after so many entries, at most 10000; the entries of one name stay together
+    /// Stop after this many entries, at most 10000; the entries of one name stay together
     #[arg(long, value_name = "N", default_value_t = 1_000)]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(LISTING_ITEMS_MAX)))]
     limit: u32,

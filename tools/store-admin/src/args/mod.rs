@@ -145,7 +145,7 @@ pub(crate) enum Command {
     Restore(RestoreArgs),
     /// Copies a table of another cluster
     Import(ImportArgs),
-    /// Goes on after the majority is lost for good, or rebuilds a node with damaged data from its peers; the node must be
+    /// Continues after the majority is lost for good, or rebuilds a node with damaged data from its peers; the node must be
     /// stopped
     Recover(RecoverArgs),
 }

@@ -54,7 +54,7 @@ pub(crate) struct ScanArgs {
     /// for which a function that the node's program registered for indexes gives this value. Several must all hold
     #[arg(long = "where", value_name = "FIELD=VALUE")]
     pub(crate) filters: Vec<WhereArg>,
-    /// At most so many records
+    /// At most this many records
     #[arg(long, value_name = "N", value_parser = number::<u64>)]
     pub(crate) limit: Option<u64>,
     /// From the last key to the first

@@ -15,14 +15,14 @@ pub(crate) struct RecoverArgs {
     /// Directory of the stopped node's data
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
-    /// The majority is lost for good: go on with this node's data; names every member that is left, this node first of
+    /// The majority is lost for good: continue with this node's data; names every member that is left, this node first of
     /// all. Shows what may be lost, and does it with --yes
     #[arg(long, value_name = "NAME@HOST", num_args = 1..)]
     pub(crate) keep: Vec<NodeName>,
     /// Do it
     #[arg(long, requires = "keep")]
     pub(crate) yes: bool,
-    /// This node's data is damaged: put it aside, and copy everything again from the cluster of this member
+    /// This node's data is damaged: retire it, and copy everything again from the cluster of this member
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(crate) from_cluster: Option<String>,
     /// Name of the damaged node, if its identity file is damaged too

@@ -14,7 +14,7 @@ use super::with_bar;
 /// Runs a `cluster` command.
 ///
 /// # Cancel safety
-/// A change that was sent to a node goes on there.
+/// A change that was sent to a node continues there.
 pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
     match command {
         ClusterCommand::Status(args) => status(global, &args).await,

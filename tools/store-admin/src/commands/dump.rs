@@ -36,14 +36,14 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
         .map_err(|failure| Failure::of(&failure))?;
     // The thread is not dropped with this future, but it notices that the other end of the channel is.
     let (_wanted, mut given_up) = oneshot::channel::<()>();
-    let told = tokio::task::spawn_blocking(move || {
+    let writing = tokio::task::spawn_blocking(move || {
         let write_line = |line: &str| match given_up.try_recv() {
             Err(TryRecvError::Closed) => Err(Failure::new("the dump was given up")),
             _ => target.write_line(line),
         };
         text_dump::write(&backup, write_line).map(|()| target)
     });
-    told.await.map_err(Failure::new)??.finish()?;
+    writing.await.map_err(Failure::new)??.finish()?;
     if file == Path::new("-") {
         return Ok(());
     }

@@ -33,7 +33,7 @@ pub(super) async fn run(global: &GlobalArgs, command: NodeCommand) -> Outcome {
 /// Runs a `discovery` command.
 ///
 /// # Cancel safety
-/// A change that was sent to a node goes on there.
+/// A change that was sent to a node continues there.
 pub async fn discovery(global: &GlobalArgs, command: DiscoveryCommand) -> Outcome {
     match command {
         DiscoveryCommand::Status { json } => {

@@ -111,7 +111,7 @@ fn config(args: &RunArgs) -> Outcome<NodeConfig> {
 /// Prints once that the node is ready; until then, prints what it waits for whenever that changes. The node serves
 /// local reads meanwhile.
 async fn tell_readiness(node: &Node) -> Infallible {
-    let mut told = String::new();
+    let mut logged = String::new();
     loop {
         let readiness = node.wait_for_tables(&[], LOOK_AGAIN).await;
         let who = format!("name={} listen={}", node.name(), node.listen_address());
@@ -126,9 +126,9 @@ async fn tell_readiness(node: &Node) -> Infallible {
             }
             (Err(not_ready), None) => format!("waiting for a cluster: {} {who}\n", not_ready.why),
         };
-        if line != told {
+        if line != logged {
             say(&line);
-            told = line;
+            logged = line;
         }
     }
 }

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backup_is_told_with_its_origin_and_its_tables() {
+    fn a_backup_is_shown_with_its_origin_and_its_tables() {
         let table = |name: &str, records| BackupTableReport {
             table: name.parse().unwrap(),
             records,

@@ -245,7 +245,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
     }
 
     #[test]
-    fn what_the_cluster_went_on_without_stays_in_sight() {
+    fn what_the_cluster_continued_without_stays_in_sight() {
         let recovery = RecoveryStatus {
             former_cluster_id: "7".into(),
             cluster_id: "9".into(),

@@ -86,7 +86,7 @@ impl Change {
         }
     }
 
-    /// Whether it sets data aside or brings it back.
+    /// Whether it retires data or restores it.
     fn moves_data(&self) -> bool {
         let is_retired =
             |path: &PathBuf| path.iter().any(|part| part.to_string_lossy().starts_with("retire"));
@@ -146,7 +146,7 @@ impl SimDisk {
         self.state().fail_next_sync = fails;
     }
 
-    /// Of the syncs, writes and renames by which data is set aside and brought back, the next `after` succeed and then
+    /// Of the syncs, writes and renames by which data is retired and restored, the next `after` succeed and then
     /// `times` fail.
     pub fn fail_in_data_dir(&self, after: u64, times: u64) {
         self.state().fail_in_data_dir = (after, times);
@@ -265,7 +265,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl State {
-    /// Whether the next step by which data is set aside or brought back fails.
+    /// Whether the next step by which data is retired or restored fails.
     fn fails_in_data_dir(&mut self) -> bool {
         let (after, times) = &mut self.fail_in_data_dir;
         if *times == 0 {

@@ -5,7 +5,7 @@ use super::code::code_of;
 use super::tree::Tree;
 
 /// Whole names, in lower case. A longer name that contains one is allowed.
-const RETIRED: &[&str] = &["memory", "found", "turn", "claim", "image", "life"];
+const RETIRED: &[&str] = &["memory", "found", "turn", "claim", "image", "life", "place", "settle", "moved"];
 
 const KEYWORDS: &[&str] = &["struct", "enum", "trait", "type", "union", "mod", "fn"];
 

@@ -1,4 +1,4 @@
-//! Callers of etcd, which do as they are told over standard input.
+//! Callers of etcd, which take their commands from standard input.
 
 use std::process::ExitCode;
 use std::time::Instant;

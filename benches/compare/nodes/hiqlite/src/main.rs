@@ -1,4 +1,4 @@
-//! A node of hiqlite: a program that embeds it, whose callers do as they are told over standard input.
+//! A node of hiqlite: a program that embeds it, whose callers take their commands from standard input.
 
 mod callers;
 

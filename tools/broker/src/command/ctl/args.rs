@@ -65,7 +65,7 @@ pub(super) enum Command {
     Trace {
         #[command(subcommand)]
         of: Traced,
-        /// End after so many lines
+        /// End after this many lines
         #[arg(long, value_name = "N", global = true)]
         limit: Option<usize>,
     },
@@ -104,7 +104,7 @@ pub(super) enum Verb<C: Subcommand> {
 
 #[derive(Args)]
 pub(super) struct ListArgs {
-    /// Print at most so many rows; by default 100
+    /// Print at most this many rows; by default 100
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=i64::from(ROWS_MAX)))]
     pub(super) limit: Option<u16>,
     /// Only rows that contain this text, such as a part of a client id, a user or a node

@@ -6,7 +6,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use super::shell::{Ran, command};
 use crate::harness::{Broker, PATIENCE, text};
 
-/// Also checks that the demo has started so many `processes`, and has left nothing behind.
+/// Also checks that the demo has started this many `processes`, and has left nothing behind.
 async fn demo(interrupt_at: Option<&str>, processes: usize) -> Ran {
     let dir = tempfile::tempdir().unwrap();
     let mut child = command(Broker::program(), "demo").env("TMPDIR", dir.path()).spawn().unwrap();

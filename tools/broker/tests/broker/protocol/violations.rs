@@ -170,10 +170,10 @@ async fn check(broker: &Broker, connect: Option<&str>, cases: Cases<'_>) {
             };
             // The DISCONNECT ends a connection that has wrongly survived.
             let input = input.replace('*', if is_version_3 { "" } else { "()" });
-            let told = peer.say(&format!("{input} E0()")).await.end().await;
+            let sent = peer.say(&format!("{input} E0()")).await.end().await;
             let count = broker.metric(&counter).await;
-            if (told, count) != (code.filter(|_| !is_version_3), before + 1) {
-                failures.push(format!("{input:.80}: code {told:02X?}, {counter} rose by {}", count - before));
+            if (sent, count) != (code.filter(|_| !is_version_3), before + 1) {
+                failures.push(format!("{input:.80}: code {sent:02X?}, {counter} rose by {}", count - before));
             }
             before = count;
         }

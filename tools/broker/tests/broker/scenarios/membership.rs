@@ -1,8 +1,8 @@
 //! Nodes come and go while the cluster serves.
 
-use tabularaft::{LocalData, RemoveOptions};
 use tabularaft::admin::NodeRole;
 use tabularaft::admin::protocol::ControlRequest;
+use tabularaft::{LocalData, RemoveOptions};
 use tabularaft_tests::retry;
 
 use super::durability::replayed;

@@ -49,7 +49,7 @@ async fn assert_refuses_all(broker: &Broker) {
 }
 
 #[tokio::test]
-async fn with_refuse_the_clients_of_a_node_that_is_cut_off_go_on_at_the_majority() {
+async fn with_refuse_the_clients_of_a_node_that_is_cut_off_continue_at_the_majority() {
     let Some(mut cluster) = Cluster::start_on_machines(traffic::SETTINGS).await else { return };
     let traffic = Traffic::start(&cluster, 20, PATIENCE).await;
     let mut old = cluster[leader(&cluster).await].client("twin").await;

@@ -15,9 +15,9 @@ use crate::harness::QoS::{AtLeastOnce, AtMostOnce, ExactlyOnce};
 use crate::harness::packets::{Packet, PingReq, PubComp, Publish};
 use crate::harness::{Client, Options, message, text};
 
-/// So many of the publishers retain their messages.
+/// This many of the publishers retain their messages.
 pub(super) const RETAINERS: usize = 2;
-/// A publisher uses so many topics in turn, so a wrong retained message stays long enough to be read.
+/// A publisher uses this many topics in turn, so a wrong retained message stays long enough to be read.
 pub(super) const TOPICS: u64 = 16;
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -51,7 +51,7 @@ impl Shared {
         }
     }
 
-    fn goes_on(&self) -> bool {
+    fn is_running(&self) -> bool {
         !self.is_ending.load(Ordering::Relaxed)
     }
 
@@ -87,7 +87,7 @@ pub(super) async fn publish(shared: Arc<Shared>, publisher: usize, interval: Dur
     let (options, mut node) = (Options::durable(&format!("publisher{publisher}")), publisher);
     let qos = if has_qos_2(publisher) { ExactlyOnce } else { AtLeastOnce };
     let (mut client, mut due) = (shared.connect(&options, &mut node).await, Instant::now());
-    for number in (0..).take_while(|_| shared.goes_on()) {
+    for number in (0..).take_while(|_| shared.is_running()) {
         // Few packet ids, so one that the broker wrongly keeps swallows a message.
         let (pkid, payload) = (1 + (number % 4) as u16, format!("[{publisher},{number}]"));
         let mut next = Publish {
@@ -144,7 +144,7 @@ async fn next_or_pong(client: &mut Client) -> io::Result<Packet> {
 /// Each visitor has a will and two routes, reads a retained message, and vanishes.
 pub(super) async fn visit(shared: Arc<Shared>) {
     let mut node = 0;
-    for visitor in (0..).take_while(|_| shared.goes_on()) {
+    for visitor in (0..).take_while(|_| shared.is_running()) {
         let options = Options::transient(&format!("visitor{visitor}")).will("wills", 0);
         let (mut client, publisher) = (shared.connect(&options, &mut node).await, visitor % RETAINERS);
         let acknowledged = shared.history.lock().acknowledged[publisher];

@@ -1,4 +1,4 @@
-//! Clients that go on through faults, and the check of what they have seen.
+//! Clients that continue through faults, and the check of what they have seen.
 
 mod clients;
 mod history;
