@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use tabularaft::Secret;
-use tabularaft_tests::namespaces::Machines;
+use tabularaft_tests::network::namespaces::Machines;
 use tempfile::TempDir;
 
 use crate::Failure;

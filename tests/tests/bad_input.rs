@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft::transport::TransportError;
 use tabularaft::{NodeConfig, ReadError, Record, StartError, TableError, WriteError};
+use tabularaft_tests::clients::workload::{Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamWord};
-use tabularaft_tests::workload::{Writers, check_all};
 use tabularaft_tests::{NodeDir, PATIENCE, TestCluster, eventually, retry};
 
 /// The first bytes of every dialer; the layout never changes.

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use tabularaft::{
     Change, ChangeKind, LogIndex, MemberEventKind, ReadError, Record, SubscribeError, Subscription, Table,
 };
+use tabularaft_tests::clients::workload::Writers;
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamCount, RamEvent, RamWord};
-use tabularaft_tests::workload::Writers;
 use tabularaft_tests::{PATIENCE, TestCluster};
 
 /// Records by their encoding; so that sets, ordered sets and bags compare alike.

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use tabularaft::{ReadError, WriteError};
+use tabularaft_tests::clients::workload::{Tally, Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, RamCount, RamEvent};
-use tabularaft_tests::workload::{Tally, Writers, check_all};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 async fn cluster_with_tables() -> TestCluster {

@@ -4,8 +4,8 @@
 
 use tabularaft_tests::TestCluster;
 use tabularaft_tests::checker::{Outcome, Txn, check};
+use tabularaft_tests::clients::list_append::Appenders;
 use tabularaft_tests::history::History;
-use tabularaft_tests::list_append_clients::Appenders;
 
 /// A history in which hardly anything happened proves nothing.
 fn accept(txns: &[Txn], committed_min: usize) {

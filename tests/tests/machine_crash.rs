@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tabularaft::admin::AdminClient;
 use tabularaft::{CopyMode, LocalData, Node};
+use tabularaft_tests::clients::workload::{Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamCount, RamEvent, RamWord};
-use tabularaft_tests::workload::{Writers, check_all};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 /// Long enough for several elections with the timeouts of the test cluster.

@@ -6,8 +6,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tabularaft::{CopyMode, JoinError, Lifecycle, LocalData, NodeConfig, RemoveOptions};
+use tabularaft_tests::clients::workload::{Writers, check_all};
 use tabularaft_tests::tables::{DiscWord, RamCount, RamEvent, RamWord};
-use tabularaft_tests::workload::{Writers, check_all};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually, retry};
 
 #[tokio::test(flavor = "multi_thread")]

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tabularaft_tests::binary::store_admin;
-use tabularaft_tests::reserved_port::ReservedPort;
+use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
 /// How long the blocks of one page may take together on a busy machine.

@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use tabularaft_tests::network::silence::SilentConnections;
 use tabularaft_tests::process::NodeProcess;
-use tabularaft_tests::silence::SilentConnections;
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
 const ANY_PORT: &str = "127.0.0.1:0";

@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use tabularaft_tests::clients::workload::{Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamCount, RamEvent, RamWord};
-use tabularaft_tests::workload::{Writers, check_all};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 const RECORDS: u64 = 200;

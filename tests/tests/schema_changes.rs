@@ -9,8 +9,8 @@ use tabularaft::schema::TableOption;
 use tabularaft::{
     CopyMode, Node, Record, Rejection, Table, TableDef, TableError, TableLimit, TableName, WriteError,
 };
+use tabularaft_tests::clients::workload::{Tally, Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamEvent, RamWord};
-use tabularaft_tests::workload::{Tally, Writers, check_all};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 /// How many writes are acknowledged before and after each change.

@@ -4,8 +4,8 @@
 use std::fs;
 use std::time::Duration;
 
+use tabularaft_tests::network::relay::{Pace, Relay};
 use tabularaft_tests::process::NodeProcess;
-use tabularaft_tests::relay::{Pace, Relay};
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
 /// Heartbeats much shorter than a round trip; elections that a busy machine does not start by itself.

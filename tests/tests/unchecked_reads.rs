@@ -4,8 +4,8 @@
 use tabularaft::simulation::{self, Mutation};
 use tabularaft_tests::TestCluster;
 use tabularaft_tests::checker::check;
+use tabularaft_tests::clients::list_append::Appenders;
 use tabularaft_tests::history::History;
-use tabularaft_tests::list_append_clients::Appenders;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_the_check_of_reads_the_checker_finds_an_anomaly() {

@@ -2,8 +2,8 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
 use tabularaft::{Node, ReadError, Record, Rejection, Sum, Table, WriteError};
+use tabularaft_tests::clients::workload::{Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscWord, RamCount, RamEvent, RamWord};
-use tabularaft_tests::workload::{Writers, check_all};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 fn word(key: &str, word: &str) -> DiscWord {

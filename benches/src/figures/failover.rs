@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use tabularaft_tests::namespaces::Machines;
+use tabularaft_tests::network::namespaces::Machines;
 
 use super::{Scale, pause};
 use crate::Failure;

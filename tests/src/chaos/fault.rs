@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use super::fleet::Fleet;
-use crate::namespaces::Machines;
+use crate::network::namespaces::Machines;
 
 /// A fault that is injected into nodes and undone later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use super::node::{NodeArgs, Weakness};
 use super::process::{Link, Process};
 use super::protocol::{Answer, Ask, Standing};
 use super::seat::Seat;
-use crate::namespaces::Machines;
+use crate::network::namespaces::Machines;
 use crate::skipped_without;
 
 /// How long an operation may take while no fault is active.

@@ -12,13 +12,13 @@ use tokio::sync::mpsc;
 use tracing_subscriber::EnvFilter;
 
 use super::protocol::{Answer, Ask, Request, Response, Standing};
-use crate::list_append_clients::{DiscList, RamList, transact};
-use crate::silence::SilentConnections;
+use crate::clients::list_append::{DiscList, RamList, transact};
+use crate::clients::workload::{Count, Event};
+use crate::in_process::table_contents::contents_of;
+use crate::network::silence::SilentConnections;
 use crate::sim::client_log::{Reply, What};
 use crate::sim::execute::{self, Account};
-use crate::table_contents::contents_of;
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, LargeWord, RamCount, RamEvent, RamWord};
-use crate::workload::{Count, Event};
 
 /// Request lines that may wait to be read.
 const WAITING_MAX: usize = 1_024;

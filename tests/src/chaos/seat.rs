@@ -1,8 +1,8 @@
 //! A node of the fleet, and its address.
 
 use super::process::Process;
-use crate::namespaces::Machines;
-use crate::reserved_port::ReservedPort;
+use crate::network::namespaces::Machines;
+use crate::network::reserved_port::ReservedPort;
 
 /// A node, running or not.
 pub(super) struct Seat {

@@ -12,8 +12,8 @@ use tempfile::TempDir;
 
 use super::child::OwnedChild;
 use crate::binary;
+use crate::network::reserved_port::ReservedPort;
 use crate::process::{expect_done, expect_refused};
-use crate::reserved_port::ReservedPort;
 use crate::wait::PATIENCE;
 
 /// A node with its address, settings and data directory, running or not. Changes apply to the next start.
@@ -26,7 +26,7 @@ pub struct FleetNode {
     pub flags: Vec<String>,
     /// The text of its `--config` file.
     pub config: String,
-    /// What runs a program on its machine; see [`Machines::runner`](crate::namespaces::Machines::runner).
+    /// What runs a program on its machine; see [`Machines::runner`](crate::network::namespaces::Machines::runner).
     pub runner: Vec<String>,
     /// The secret of its cluster.
     pub secret_file: Option<PathBuf>,

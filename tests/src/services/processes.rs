@@ -24,8 +24,8 @@ use super::workload::Failure;
 use crate::binary;
 use crate::fleet::OwnedChild;
 use crate::history::HISTORY_DIR;
-use crate::namespaces::Machines;
-use crate::reserved_port::ReservedPort;
+use crate::network::namespaces::Machines;
+use crate::network::reserved_port::ReservedPort;
 use crate::skipped::skipped_without;
 
 /// Fields are dropped in order: the processes end before their machines and files are removed.

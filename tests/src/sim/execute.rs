@@ -7,8 +7,8 @@ use tabularaft::{Node, Record, Sum, Table, TransactionError, TxError};
 
 use super::client_log::{Reply, What};
 use super::large;
+use crate::clients::workload::{Count, Event};
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, LargeWord, RamCount, RamEvent, RamWord};
-use crate::workload::{Count, Event};
 
 /// How long an operation is waited for.
 const PATIENCE: Duration = Duration::from_millis(3_000);

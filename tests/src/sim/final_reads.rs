@@ -10,8 +10,8 @@ use super::execute::{self, Account, Ticket, Word};
 use super::fleet_state::FleetState;
 use super::large::Tome;
 use super::oracle::Holdings;
+use crate::clients::workload::{Count, Event};
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamCount, RamEvent, RamWord};
-use crate::workload::{Count, Event};
 
 /// How long all nodes may take to read.
 const READING_MS: u64 = 30_000;

@@ -17,8 +17,8 @@ use tabularaft::{
     BackupFailure, BackupOptions, BackupReader, BackupReport, Node, OnExisting, Record, RestoreOptions,
     RestoreReport, Restored, TableName,
 };
+use tabularaft_tests::clients::workload::Writers;
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamCount, RamEvent, RamWord};
-use tabularaft_tests::workload::Writers;
 use tabularaft_tests::{PATIENCE, TestCluster, eventually, wait_for};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;

@@ -7,8 +7,8 @@ use std::process::Command;
 use serde_json::Value;
 use tabularaft::{Membership, Secret};
 use tabularaft_tests::fleet::{FleetNode, OwnedChild, await_one_cluster, create_table, on_loopback, poll};
-use tabularaft_tests::namespaces::Machines;
-use tabularaft_tests::reserved_port::ReservedPort;
+use tabularaft_tests::network::namespaces::Machines;
+use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::{PATIENCE, skipped_without};
 use tempfile::TempDir;
 

@@ -18,7 +18,7 @@ use crate::clients::client::Client;
 use crate::clients::registry::Registry;
 use crate::config::Config;
 use crate::metrics::{Counters, Snapshot};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::routing::forwarder::Forwarder;
 use crate::routing::route_writer::RouteWriter;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};

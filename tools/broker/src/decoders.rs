@@ -15,7 +15,7 @@ use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
 use crate::mqtt::message::{Delivery, Message, Terms, from_field, to_field};
 use crate::mqtt::packet::{Incoming, Outgoing, Version};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::server;
 use crate::status::Status;
 use crate::store::tables::Retained;

@@ -18,7 +18,6 @@ mod listener;
 mod metrics;
 mod mqtt;
 mod publish;
-mod reason;
 mod routing;
 mod server;
 mod status;

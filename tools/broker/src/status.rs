@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use crate::config::PartitionPolicy;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 /// An older observation is not trusted: the process may have been paused, and have missed subscriptions.
 pub(crate) const OBSERVATION_LIFETIME: Duration = Duration::from_secs(1);

@@ -3,8 +3,8 @@
 use tabularaft::NodeConfig;
 use tabularaft::schema::{FieldType, RecordShape};
 
-use crate::ndjson::{Batches, RecordReader};
-use crate::{node_file, text_dump};
+use crate::files::ndjson::{Batches, RecordReader};
+use crate::files::{node_file, text_dump};
 
 /// The settings file of `node run`.
 ///

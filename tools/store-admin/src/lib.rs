@@ -1,7 +1,7 @@
 //! `store-admin`, the operator's command of the Tabularaft table store.
 //!
 //! `args` defines the command line, `commands` runs the commands over the administrative protocol (or runs a
-//! node), `output` shows the result.
+//! node), `files` reads and writes their files, `output` shows the result.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
@@ -11,14 +11,10 @@ mod commands;
 #[doc(hidden)]
 pub mod decoders;
 mod failure;
+mod files;
 mod log_output;
-mod ndjson;
-mod node_file;
 mod output;
-mod output_file;
 mod session;
-mod text_dump;
-mod text_file;
 #[doc(hidden)]
 pub mod toolkit;
 

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 use crate::config::Auth;
 use crate::mqtt::packet::Connect;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::store;
 
 pub(crate) struct Passwords {

@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 
 use crate::config::{Limits, SlowConsumerPolicy};
 use crate::mqtt::message::Delivery;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 /// The room that an empty mailbox keeps.
 const CAPACITY_KEPT: usize = 16;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 
 use super::client::Client;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 #[derive(Default)]
 pub(crate) struct Registry {

@@ -8,9 +8,9 @@ use super::wire::Wire;
 use crate::access::acl::Action;
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
+use crate::mqtt::reason::Reason;
 use crate::mqtt::topic;
 use crate::publish::{Publication, fan_out, retain};
-use crate::reason::Reason;
 use crate::store::messages::Write;
 use crate::store::tables::InFlight;
 

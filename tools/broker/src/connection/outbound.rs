@@ -8,7 +8,7 @@ use crate::access::acl::Action;
 use crate::clock;
 use crate::mqtt::message::{Delivery, from_field, to_field};
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::store::messages::Write;
 use crate::store::tables::InFlight;
 

@@ -14,7 +14,7 @@ use super::wire::{BACKLOG_BYTES, Wire};
 use crate::access::rate::RateLimit;
 use crate::mqtt::message::from_field;
 use crate::mqtt::packet::{Ack, Incoming, Outgoing};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
 

@@ -9,8 +9,8 @@ use super::attachment::Attachment;
 use crate::access::acl::Action;
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
 use crate::mqtt::packet::{SendRetained, SubscribeRequest};
+use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::{self, Filter};
-use crate::reason::Reason;
 use crate::store::messages::{self, Write};
 use crate::store::tables::{Retained, Subscription};
 

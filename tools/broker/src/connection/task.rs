@@ -16,8 +16,8 @@ use crate::clients::client::Client;
 use crate::clock;
 use crate::mqtt::message::to_field;
 use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
+use crate::mqtt::reason::Reason;
 use crate::mqtt::topic;
-use crate::reason::Reason;
 use crate::store::tables::Session;
 use crate::trace::Tap;
 

@@ -13,7 +13,7 @@ use crate::metrics::Counters;
 use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
 use crate::mqtt::packet::{Incoming, Outgoing, Version};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::trace::Tap;
 
 const READ_BYTES: usize = 16 << 10;

@@ -11,8 +11,8 @@ use crate::broker::Broker;
 use crate::clients::registry;
 use crate::clock;
 use crate::connection::session_rules::advance;
+use crate::mqtt::reason::Reason;
 use crate::publish::publish_wills;
-use crate::reason::Reason;
 use crate::routing::service::{Peer, SERVICE};
 use crate::store::tables::{Ban, Retained, Session, User};
 

@@ -16,7 +16,7 @@ use crate::clock;
 use crate::config::PartitionPolicy;
 use crate::listener::Listener;
 use crate::mqtt::message::{Message, from_field};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
 use crate::store::tables::Retained;
 use crate::trace::{Captured, Selector};

@@ -16,7 +16,7 @@ use crate::broker::Broker;
 use crate::config::ListenerSettings;
 use crate::connection::wire::Stream;
 use crate::connection::{self, Arrival};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 /// The file descriptors that clients leave to the store and to the other nodes.
 const DESCRIPTORS_RESERVED: u64 = 512;

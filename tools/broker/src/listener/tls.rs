@@ -16,7 +16,7 @@ use x509_cert::der::Decode;
 
 use crate::config::TlsSettings;
 use crate::connection::wire::Stream;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 pub(super) fn acceptor(settings: &TlsSettings) -> Result<TlsAcceptor, String> {
     let TlsSettings { certificate_file, key_file, client_ca_file, require_client_certificate } = settings;

@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::connection::wire::Stream;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 /// The largest frame that is sent, and how far one that arrives may exceed the largest packet.
 const FRAME_BYTES: usize = 64 << 10;

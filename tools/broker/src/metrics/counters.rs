@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 #[derive(Default)]
 pub(crate) struct Counters {

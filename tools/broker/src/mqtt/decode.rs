@@ -10,7 +10,7 @@ use super::message::{Message, Options, Will};
 use super::packet::{Ack, Connect, Incoming, NEVER, Password, SendRetained, SubscribeRequest, Version};
 use super::topic;
 use crate::clock;
-use crate::reason::Reason::{self, MalformedPacket, ProtocolError};
+use crate::mqtt::reason::Reason::{self, MalformedPacket, ProtocolError};
 
 const CONNECT: u8 = 0x10;
 const TOPIC_ALIAS: u8 = 0x23;

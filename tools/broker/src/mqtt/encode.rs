@@ -10,7 +10,7 @@ use mqtt_protocol_core::mqtt::result_code::{
 use super::message::Delivery;
 use super::packet::{Accept, Ack, Outgoing, Version};
 use crate::clock;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 /// The reason code that each answer of both versions allows.
 const FAILURE: u8 = 0x80;

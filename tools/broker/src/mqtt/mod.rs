@@ -1,4 +1,4 @@
-//! MQTT 3.1.1 and 5 without I/O: packets, messages, and the rules of topics.
+//! MQTT 3.1.1 and 5 without I/O: packets, messages, reason codes, and the rules of topics.
 //!
 //! `decode` and `encode` name the packets of mqtt-protocol-core. All other code sees the one form in `packet`.
 
@@ -6,4 +6,5 @@ pub(crate) mod decode;
 pub(crate) mod encode;
 pub(crate) mod message;
 pub(crate) mod packet;
+pub(crate) mod reason;
 pub(crate) mod topic;

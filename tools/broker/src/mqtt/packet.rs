@@ -1,7 +1,7 @@
 //! The packets of both protocol versions in one form.
 
 use super::message::{Delivery, Message, Options, Will};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Version {

@@ -6,7 +6,7 @@ use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::mqtt::message::{Delivery, Message};
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::routing::service::Recipients;
 
 /// False if a member of a shared subscription is gone, has no room, or may not have the message.

@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use super::service::{Batch, Envelope, Peer, Recipients, SERVICE};
 use crate::chunks::chunk_length;
 use crate::metrics::Counters;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 
 /// What is kept for a broker that does not answer.
 const BACKLOG_BYTES_MAX: usize = 64 << 20;

@@ -9,7 +9,7 @@ use tabularaft::{NodeBuilder, Reason as Change};
 use crate::broker::Broker;
 use crate::clients::registry;
 use crate::config::PartitionPolicy;
-use crate::reason::Reason;
+use crate::mqtt::reason::Reason;
 use crate::status::{Quorum, Status};
 
 /// Below the store's deadline for a hook. What is left then goes with the incarnation.

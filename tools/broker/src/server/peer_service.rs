@@ -9,8 +9,8 @@ use tabularaft::services::{CallContext, Service};
 
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::clients::registry;
+use crate::mqtt::reason::Reason;
 use crate::publish::dispatch;
-use crate::reason::Reason;
 use crate::routing::service::{Batch, Peer};
 use crate::store::tables::Channel;
 

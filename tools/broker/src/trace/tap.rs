@@ -7,8 +7,8 @@ use super::tracer::{Event, Tracer};
 use crate::clock;
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, Connect, Incoming, Outgoing};
+use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::SHARE;
-use crate::reason::Reason;
 
 const PAYLOAD_BYTES_SHOWN: usize = 64;
 const LINE_CHARS_MAX: usize = 1_024;

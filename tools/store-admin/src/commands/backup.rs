@@ -6,8 +6,8 @@ use tabularaft::{BackupOptions, BackupReport};
 
 use crate::args::{BackupArgs, BackupInfoArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
+use crate::files::output_file;
 use crate::output;
-use crate::output_file;
 use crate::session::connect;
 
 use super::with_bar;

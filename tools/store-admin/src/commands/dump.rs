@@ -12,10 +12,10 @@ use super::scan::{for_each_page, whole_table};
 use super::with_bar;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
+use crate::files::output_file::OutputFile;
+use crate::files::text_dump;
 use crate::output::{self, Bar};
-use crate::output_file::OutputFile;
 use crate::session::{OpenTable, connect};
-use crate::text_dump;
 
 pub(super) async fn run(global: &GlobalArgs, args: &DumpArgs) -> Outcome {
     match (&args.all, &args.table) {

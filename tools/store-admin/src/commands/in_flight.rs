@@ -12,7 +12,7 @@ use tabularaft::schema::{TableDef, TableKind};
 use tokio::task::JoinSet;
 
 use crate::failure::Failure;
-use crate::ndjson::Batch;
+use crate::files::ndjson::Batch;
 use crate::output;
 use crate::session::OpenTable;
 

@@ -13,10 +13,10 @@ use super::in_flight::{InFlight, KeyedBatch, Sent, keys};
 use super::restore;
 use crate::args::{GlobalArgs, LoadArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::ndjson::{BadLine, Batches, RecordReader};
+use crate::files::ndjson::{BadLine, Batches, RecordReader};
+use crate::files::text_dump;
 use crate::output::{self, Bar};
 use crate::session::OpenTable;
-use crate::text_dump;
 
 pub(super) async fn run(global: &GlobalArgs, args: &LoadArgs) -> Outcome {
     match (&args.all, &args.table, &args.file) {

@@ -8,8 +8,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::args::{GlobalArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::node_file;
 use crate::log_output::log_to_stderr;
-use crate::node_file;
 use crate::output;
 use crate::session::read_secret;
 

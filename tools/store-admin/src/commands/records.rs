@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::args::{DeleteArgs, GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::ndjson::RecordReader;
+use crate::files::ndjson::RecordReader;
 use crate::output;
 use crate::session::OpenTable;
 

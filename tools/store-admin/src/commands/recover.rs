@@ -8,7 +8,7 @@ use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig};
 
 use crate::args::{GlobalArgs, RecoverArgs};
 use crate::failure::{Failure, Outcome};
-use crate::node_file;
+use crate::files::node_file;
 use crate::output;
 use crate::session::read_secret;
 

@@ -9,9 +9,9 @@ use crate::args::{
     CreateArgs, Definition, FieldArg, GlobalArgs, OrNone, SetArgs, TableCommand, TransformArgs,
 };
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::text_file;
 use crate::output;
 use crate::session::connect;
-use crate::text_file;
 
 use super::with_bar;
 

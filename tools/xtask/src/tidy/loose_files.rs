@@ -1,19 +1,21 @@
-//! At most 8 files stand directly in the `src` of a library, `lib.rs` included. The others belong to a concept, and
+//! At most 8 files stand directly in the `src` of a crate, `lib.rs` included. The others belong to a concept, and
 //! a concept has a folder.
 
+use std::collections::BTreeMap;
+
 use super::Finding;
-use super::tree::{LIBRARIES, Tree};
+use super::tree::Tree;
 
 const FILES_MAX: usize = 8;
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
-    let of_library = |library: &str| {
-        let folders = tree.rust().filter_map(|file| file.path.rsplit_once('/'));
-        let loose = folders.filter(|(folder, _)| *folder == library).count();
-        let message = format!("{loose} files outside of folders, at most {FILES_MAX}: move some");
-        (loose > FILES_MAX).then(|| Finding::new(library, None, message))
-    };
-    LIBRARIES.into_iter().filter_map(of_library).collect()
+    let mut files = BTreeMap::<&str, usize>::new();
+    for (folder, _) in tree.rust().filter_map(|file| file.path.rsplit_once('/')) {
+        *files.entry(folder).or_default() += 1;
+    }
+    files.retain(|folder, count| folder.ends_with("/src") && *count > FILES_MAX);
+    let message = |count| format!("{count} files outside of folders, at most {FILES_MAX}: move some");
+    files.into_iter().map(|(folder, count)| Finding::new(folder, None, message(count))).collect()
 }
 
 #[cfg(test)]
@@ -28,6 +30,7 @@ mod tests {
             findings(&Tree::of(&files)).len()
         };
         assert_eq!(violations("store/src", 9), 1);
+        assert_eq!(violations("tools/xtask/src", 9), 1);
         assert_eq!(violations("store/src", 8), 0);
         assert_eq!(violations("store/src/log", 9), 0);
     }

@@ -3,7 +3,7 @@
 use std::ops::{Deref, DerefMut};
 
 use tabularaft::admin::NodeRole;
-use tabularaft_tests::namespaces::Machines;
+use tabularaft_tests::network::namespaces::Machines;
 
 use super::Broker;
 use super::network::Network;

@@ -3,8 +3,8 @@
 use std::net::Ipv4Addr;
 
 use tabularaft::Secret;
-use tabularaft_tests::namespaces::Machines;
-use tabularaft_tests::reserved_port::ReservedPort;
+use tabularaft_tests::network::namespaces::Machines;
+use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::skipped_without;
 use tempfile::TempDir;
 

@@ -12,7 +12,7 @@ use rustix::process::{
 };
 use tabularaft::Secret;
 use tabularaft::admin::AdminClient;
-use tabularaft_tests::reserved_port::ReservedPort;
+use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::wait_for;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -23,7 +23,7 @@ use tabularaft::{BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWr
 use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};
-use crate::ndjson::{Lines, line_bytes_max, without_line};
+use crate::files::ndjson::{Lines, line_bytes_max, without_line};
 
 const FORMAT: u32 = 1;
 

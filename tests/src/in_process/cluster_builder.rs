@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tabularaft::transport::Links;
 use tabularaft::{NodeBuilder, NodeConfig, NodeName};
 
-use crate::cluster::{Options, TestCluster};
-use crate::log_output;
-use crate::node_dir::NodeDir;
+use crate::in_process::cluster::{Options, TestCluster};
+use crate::in_process::log_output;
+use crate::in_process::node_dir::NodeDir;
 
 /// Describes a test cluster; [`ClusterBuilder::start`] starts it.
 #[must_use]

@@ -9,7 +9,7 @@ use std::path::Path;
 use tabularaft::NodeConfig;
 
 use crate::failure::{Failure, Outcome};
-use crate::text_file;
+use crate::files::text_file;
 
 /// Reads the settings; absent keys have their defaults.
 pub(crate) fn read(path: &Path) -> Outcome<NodeConfig> {

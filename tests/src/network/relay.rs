@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-use crate::reserved_port::ReservedPort;
+use crate::network::reserved_port::ReservedPort;
 
 /// What is carried at once.
 const PACKET_BYTES: usize = 16 * 1024;

@@ -7,10 +7,10 @@ use std::time::Duration;
 use tabularaft::transport::Links;
 use tabularaft::{JoinError, Joined, Node, NodeBuilder, NodeConfig, Record, StartError};
 
-use crate::cluster_builder::ClusterBuilder;
-use crate::node_dir::NodeDir;
-use crate::table_contents::{TableContents, contents_of};
-use crate::test_node::TestNode;
+use crate::in_process::cluster_builder::ClusterBuilder;
+use crate::in_process::node_dir::NodeDir;
+use crate::in_process::table_contents::{TableContents, contents_of};
+use crate::in_process::test_node::TestNode;
 use crate::wait::{PATIENCE, wait_for};
 
 /// Nodes of one cluster. Indexed by number, from 0; node 0 is called `n1@localhost` and founded the cluster.

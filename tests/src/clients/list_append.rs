@@ -9,8 +9,8 @@ use tabularaft::{Node, Record, TransactionError, TransactionOptions, Tx, TxError
 use tokio::task::JoinHandle;
 
 use crate::checker::{Mop, Outcome, Txn};
-use crate::cluster::TestCluster;
 use crate::history::History;
+use crate::in_process::cluster::TestCluster;
 use crate::wait::{PATIENCE, eventually, retry};
 
 /// Few lists, so that clients conflict.

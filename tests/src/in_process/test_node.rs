@@ -8,8 +8,8 @@ use tabularaft::store::os::faulty_disk::FaultyDisk;
 use tabularaft::{Error, Node, NodeBuilder, NodeName};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::node_dir::NodeDir;
-use crate::reserved_port::ReservedPort;
+use crate::in_process::node_dir::NodeDir;
+use crate::network::reserved_port::ReservedPort;
 use crate::wait::{PATIENCE, eventually};
 
 /// How long blocking work of a dead node's runtime may take to end.

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tabularaft::{Node, Record, Sum, Table, WriteError};
 use tokio::task::JoinHandle;
 
-use crate::cluster::TestCluster;
+use crate::in_process::cluster::TestCluster;
 use crate::tables::{DiscCount, DiscEvent, RamCount, RamEvent};
 use crate::wait::{PATIENCE, eventually};
 

@@ -8,7 +8,7 @@ use tabularaft::{Node, TransactionError, WriteError};
 use tokio::task::JoinHandle;
 
 use crate::classics::Caller;
-use crate::cluster::TestCluster;
+use crate::in_process::cluster::TestCluster;
 use crate::wait::{PATIENCE, eventually};
 
 /// How long a caller waits after a transaction that could not be carried out.
