@@ -40,9 +40,9 @@ pub(super) enum Fault {
     /// All links are fast again.
     Widen,
     /// Every disk operation takes this many milliseconds longer.
-    SlowDisc(Host, u64),
+    SlowDisk(Host, u64),
     /// There is no space left.
-    FullDisc(Host),
+    FullDisk(Host),
     /// There is space again.
     Space(Host),
     /// There is no space left on any machine.
@@ -121,9 +121,9 @@ impl Fault {
             Self::Disturb { loses_one_in: 0, .. } => return None,
             Self::Disturb { .. } => "delay and loss",
             Self::Narrow { .. } => "narrow link",
-            Self::SlowDisc(_, 0) => return None,
-            Self::SlowDisc(..) => "slow disk",
-            Self::FullDisc(_) => "full disk",
+            Self::SlowDisk(_, 0) => return None,
+            Self::SlowDisk(..) => "slow disk",
+            Self::FullDisk(_) => "full disk",
             Self::FillAll => "full disks of all",
             Self::FailSync(_) => "failing sync",
             Self::FailDataDir { .. } => "failing data directory",

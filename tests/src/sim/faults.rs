@@ -152,7 +152,7 @@ impl Faults {
             }
             (75..=78, _) => {
                 let slow_ms = self.random.between(5, 200);
-                self.with_end(now_ms, Fault::SlowDisc(any, slow_ms), 500, 4_000, Fault::SlowDisc(any, 0))
+                self.with_end(now_ms, Fault::SlowDisk(any, slow_ms), 500, 4_000, Fault::SlowDisk(any, 0))
             }
             (79..=81, Some(host)) => self.forget(now_ms, any, host),
             (79..=82, _) => vec![Fault::Jump(self.random.below(7_200_000) as i64 - 3_600_000)],
@@ -184,7 +184,7 @@ impl Faults {
             32..=33 => vec![Fault::FailSync(host)],
             34 => self.with_end(now_ms, Fault::LoseIdentity(host), 100, 2_000, Fault::Restart(host)),
             35..=36 => self.fail_to_rejoin(now_ms, host),
-            _ => self.with_end(now_ms, Fault::FullDisc(host), 300, 4_000, Fault::Space(host)),
+            _ => self.with_end(now_ms, Fault::FullDisk(host), 300, 4_000, Fault::Space(host)),
         }
     }
 

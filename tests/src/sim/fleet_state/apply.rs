@@ -56,8 +56,8 @@ impl FleetState {
                 self.world.network.wires().paces.set(*a, *b, Some(pace));
             }
             Fault::Widen => self.world.network.wires().widen(),
-            Fault::SlowDisc(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
-            Fault::FullDisc(host) => self.world.machine(*host).disk.set_full(true),
+            Fault::SlowDisk(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
+            Fault::FullDisk(host) => self.world.machine(*host).disk.set_full(true),
             Fault::Space(host) => self.world.machine(*host).disk.set_full(false),
             Fault::FillAll => self.world.machines().iter().for_each(|machine| machine.disk.set_full(true)),
             Fault::SpaceForAll => {
