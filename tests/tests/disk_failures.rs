@@ -67,6 +67,10 @@ async fn a_leader_whose_disk_is_full_says_so_makes_room_for_another_and_comes_ba
     let put = |tx: &Tx| tx.table::<DiscWord>()?.insert(&word("refused", "never"));
     let transacted = cluster[leader].node().transaction(put).await.unwrap_err().to_string();
     assert!(transacted.contains("no space left"), "{transacted}");
+    let no_wait = cluster[leader].node().table::<DiscWord>().unwrap().no_wait();
+    no_wait.insert(&word("refused", "never")).unwrap();
+    let flushed = no_wait.flush().await.unwrap_err().to_string();
+    assert!(flushed.contains("no space left"), "{flushed}");
     let read = cluster[leader].node().table::<DiscWord>().unwrap().get("before").unwrap();
     assert!(read.is_some(), "local reads continue");
 
