@@ -12,6 +12,8 @@ use crate::mqtt::{Brokers, Client, Contestant};
 use crate::report::{bytes, heading, median, rate, ratio, time};
 
 const CALLERS: usize = 64;
+/// Look-ups wait for memory, whose latency on a shared host changes from second to second. So they get more rounds.
+const LOOKUP_REPEATS: usize = 5;
 
 pub(crate) async fn compare(options: &Options) -> Result<(), Failure> {
     let columns = ["figure", "Tabularaft", "Mnesia", "ratio (rounds)"];
@@ -51,7 +53,7 @@ impl Comparison<'_> {
 
     async fn lookups(&mut self) -> Result<(), Failure> {
         let ([mut ours, mut dirty, mut ets], seconds) = (<[Vec<_>; 3]>::default(), self.options.seconds);
-        for turn in self.options.turns(3) {
+        for turn in (0..LOOKUP_REPEATS).flat_map(|_| self.options.turns(3)) {
             match turn {
                 0 => ours.push(self.ours.lookup("view", seconds).await?),
                 1 => dirty.push(self.mnesia.lookup("dirty", seconds).await?),
