@@ -63,7 +63,7 @@ fn a_node_that_has_just_hung_does_not_delay_the_detection_of_the_next_one() {
 
 #[test]
 fn lost_packets_and_short_pauses_make_nobody_unreachable() {
-    assert!(trials::lossy(1, 60_000).unwrap()["lost packets"] > 10);
+    assert!(trials::lossy(1, 120_000).unwrap()["lost packets"] > 10);
 }
 
 /// EK-56, SB-6
