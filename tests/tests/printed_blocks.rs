@@ -77,12 +77,11 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
         for Block { kind, text } in blocks {
             match kind.as_str() {
                 "rust" => {
-                    // The guide is a folder of the package, which is a link here.
-                    let from_source = match page.strip_prefix("docs/") {
-                        Some(of_guide) => format!("../{of_guide}"),
-                        None => format!("../../{page}"),
+                    // The guide is a folder of the package, which is a link here. The README is the package's own.
+                    let include = match page.as_str() {
+                        "README.md" => r#"include_str!(concat!("../", env!("CARGO_PKG_README")))"#.to_owned(),
+                        page => format!("include_str!(\"../{}\")", page.trim_start_matches("docs/")),
                     };
-                    let include = format!("include_str!(\"{from_source}\")");
                     assert!(
                         included.iter().any(|source| source.contains(&include)),
                         "{page} is not included"
