@@ -35,12 +35,6 @@ fn full_size(is_release: bool) -> Result<(), String> {
 fn tests(is_release: bool) -> Command {
     let mut command = step::cargo(&["test", "--workspace", "--test", "broker"]);
     command.args(is_release.then_some("--release")).args(["--", "--include-ignored", "--nocapture"]);
-    // `cargo run` has set these for this program. Build scripts watch them, and would make cargo build all again.
-    for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
-        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            command.env_remove(name);
-        }
-    }
     command
 }
 

@@ -15,6 +15,12 @@ pub(crate) fn root() -> PathBuf {
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).current_dir(root());
+    // `cargo run` has set these for this program. Build scripts watch them, and would make cargo build all again.
+    for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
+        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(name);
+        }
+    }
     command
 }
 
@@ -42,6 +48,16 @@ mod tests {
     fn the_root_holds_the_workspace() {
         assert!(root().join("Cargo.toml").is_file());
         assert!(root().join("tools/xtask/Cargo.toml").is_file());
+    }
+
+    /// `cargo test` sets the same variables as `cargo run`.
+    #[test]
+    fn cargo_does_not_inherit_the_variables_of_this_package() {
+        let command = cargo(&["build"]);
+        for name in ["CARGO_PKG_NAME", "CARGO_MANIFEST_DIR"] {
+            let is_removed = command.get_envs().any(|(changed, value)| changed == name && value.is_none());
+            assert_eq!(is_removed, env::var_os(name).is_some(), "{name}");
+        }
     }
 
     #[test]
