@@ -11,7 +11,8 @@ use serde::de::DeserializeOwned;
 use tabularaft_store::log::{Durability, LogEntry};
 use tabularaft_store::{Position, batch_needs_sync};
 
-use super::types::{Entry, EntryPayload, Payload, log_id, position};
+use super::types::{Entry, EntryPayload, Payload, Vote, log_id, position};
+use super::wire;
 
 const TAG_BLANK: u8 = 0xF0;
 const TAG_MEMBERSHIP: u8 = 0xF1;
@@ -25,7 +26,8 @@ pub(crate) fn to_log(entry: Entry) -> io::Result<(LogEntry, Durability)> {
         }
         EntryPayload::Blank => (Bytes::from_static(&[TAG_BLANK]), Durability::Synced),
         EntryPayload::Membership(membership) => {
-            let bytes = postcard::to_extend(&membership, vec![TAG_MEMBERSHIP]).map_err(io::Error::other)?;
+            let bytes = postcard::to_extend(&wire::Membership(membership), vec![TAG_MEMBERSHIP])
+                .map_err(io::Error::other)?;
             (Bytes::from(bytes), Durability::Synced)
         }
     };
@@ -35,13 +37,19 @@ pub(crate) fn to_log(entry: Entry) -> io::Result<(LogEntry, Durability)> {
 pub(crate) fn from_log(entry: LogEntry) -> io::Result<Entry> {
     let payload = match entry.payload.split_first() {
         Some((&TAG_BLANK, _)) => EntryPayload::Blank,
-        Some((&TAG_MEMBERSHIP, rest)) => EntryPayload::Membership(
-            decode(rest).map_err(|error| damaged(entry.position, &error.to_string()))?,
-        ),
+        Some((&TAG_MEMBERSHIP, rest)) => match decode(rest) {
+            Ok(wire::Membership(membership)) => EntryPayload::Membership(membership),
+            Err(error) => return Err(damaged(entry.position, &error.to_string())),
+        },
         Some(_) => EntryPayload::Normal(Payload(entry.payload)),
         None => return Err(damaged(entry.position, "it is empty")),
     };
     Ok(Entry { log_id: log_id(entry.position), payload })
+}
+
+/// A vote as the log stores it.
+pub(super) fn encode_vote(vote: Vote) -> io::Result<Bytes> {
+    encode(&wire::Vote::from(vote)).map(Bytes::from)
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {

@@ -5,7 +5,7 @@ use tabularaft_store::Position;
 use tabularaft_store::log::LogEntry;
 
 use super::codec::{self};
-use super::network::{RaftAnswer, RaftMessage};
+use super::message::{RaftAnswer, RaftMessage};
 use super::types::EntryPayload;
 
 /// Reads the bytes as a message and as an answer.

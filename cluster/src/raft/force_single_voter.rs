@@ -5,7 +5,6 @@ use std::io;
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
-use bytes::Bytes;
 use openraft::Membership;
 use tabularaft_schema::NodeId;
 use tabularaft_store::log::{Durability, LogEntry, LogError, OnDone, RaftLog};
@@ -30,7 +29,7 @@ pub(crate) fn force(log: &RaftLog, node: NodeId, peer: Peer, effects: Vec<Effect
     let last = log.bounds().last;
     let known = voted.map_or(0, |vote| vote.leader_id.term).max(last.map_or(0, |last| last.term));
     let term = known + 1;
-    let vote: Bytes = codec::encode(&Vote::new_committed(term, node))?.into();
+    let vote = codec::encode_vote(Vote::new_committed(term, node))?;
     wait_for(|done| log.save_vote(vote, done))?;
 
     let index = last.map_or(0, |last| last.index + 1);

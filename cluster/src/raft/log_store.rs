@@ -9,8 +9,8 @@ use openraft::{OptionalSend, RaftLogReader};
 use tabularaft_store::log::{Durability, LogError, RaftLog};
 use tokio::sync::oneshot;
 
-use super::codec;
 use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
+use super::{codec, wire};
 use crate::simulation::{self, Mutation};
 
 /// What one read for replication returns at most; a follower that is far behind needs several.
@@ -74,8 +74,8 @@ pub(crate) async fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> io::
     if saved_vote(log)?.is_some_and(|vote| vote.leader_id.term >= term) {
         return Ok(());
     }
-    let vote = codec::encode(&Vote::new(term, node))?;
-    written(|done| log.save_vote(vote.into(), done)).await
+    let vote = codec::encode_vote(Vote::new(term, node))?;
+    written(|done| log.save_vote(vote, done)).await
 }
 
 /// Waits for [`RaftLog::sync_every_entry`].
@@ -84,7 +84,7 @@ pub(crate) async fn sync_every_entry(log: &RaftLog) -> io::Result<()> {
 }
 
 pub(super) fn saved_vote(log: &RaftLog) -> io::Result<Option<Vote>> {
-    log.vote().map(|bytes| codec::decode(&bytes)).transpose()
+    log.vote().map(|bytes| codec::decode::<wire::Vote>(&bytes).map(Vote::from)).transpose()
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -97,7 +97,13 @@ impl RaftLogReader<TypeConfig> for LogStore {
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
         let bytes_max = if start == self.read_until { READ_BYTES_MAX } else { PROBE_BYTES_MAX };
-        let entries = self.read(self.range(start..end), bytes_max)?;
+        let read = self.read(self.range(start..end), bytes_max);
+        // openraft may purge under a stream that it has just replaced. Later entries, or an error that would stop
+        // Raft, are both wrong for that stream; with no entries it sends a heartbeat and ends.
+        if self.log.bounds().purged.is_some_and(|purged| purged.index >= start) {
+            return Ok(Vec::new());
+        }
+        let entries = read?;
         self.read_until = start + entries.len() as u64;
         Ok(entries)
     }
@@ -121,11 +127,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let bytes = codec::encode(vote)?;
+        let bytes = codec::encode_vote(*vote)?;
         if simulation::has(Mutation::VoteNotSaved) {
             return Ok(());
         }
-        written(|done| self.log.save_vote(bytes.into(), done)).await
+        written(|done| self.log.save_vote(bytes, done)).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -166,7 +172,6 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 }
 
-#[cfg(debug_assertions)]
 #[cfg(test)]
 mod tests {
     use tabularaft_store::Position;
@@ -175,6 +180,20 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    async fn a_stream_that_reads_from_a_purged_entry_gets_no_later_ones() {
+        let log = RaftLog::in_memory(LogOptions::default());
+        let blank =
+            |index| Entry { log_id: log_id(Position::new(1, index)), payload: openraft::EntryPayload::Blank };
+        let entries = (0..6).map(|index| codec::to_log(blank(index)).unwrap()).collect();
+        written(|done| log.append(entries, done)).await.unwrap();
+        written(|done| log.purge(Position::new(1, 2), done)).await.unwrap();
+        let mut store = LogStore::new(log);
+        assert_eq!(store.limited_get_log_entries(2, 6).await.unwrap().len(), 0);
+        assert_eq!(store.limited_get_log_entries(3, 6).await.unwrap().len(), 3);
+    }
+
+    #[tokio::test]
+    #[cfg(debug_assertions)]
     #[should_panic(expected = "after the end of the log")]
     async fn committing_more_than_the_log_has_is_a_bug() {
         let log = RaftLog::in_memory(LogOptions::default());

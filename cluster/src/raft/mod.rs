@@ -10,6 +10,7 @@ mod hearing;
 mod leadership;
 mod log_filter;
 mod log_store;
+mod message;
 mod network;
 mod offline_apply;
 mod restored_log;
@@ -23,6 +24,7 @@ mod step_down;
 #[cfg(test)]
 mod storage_suite;
 mod types;
+mod wire;
 
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{entry as decode_entry, message as decode_message};

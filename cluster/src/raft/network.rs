@@ -15,13 +15,13 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use serde::{Deserialize, Serialize};
 
 use super::codec;
 use super::hearing::{LeaderReport, MajorityWatch};
+use super::message::{RaftAnswer, RaftMessage};
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
-use super::types::{Peer, TypeConfig, Vote};
+use super::types::{LogId, Peer, TypeConfig, Vote};
 use crate::rpc::client::Peers;
 use crate::rpc::message::GROUP;
 use crate::transport::{Connection, Lane, Order};
@@ -38,27 +38,6 @@ const APPEND_IDLE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(
 
 /// How long a replication stream waits before it tries again to reach its follower.
 const RECONNECT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
-
-/// Wire format: add, never change or reuse a variant.
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
-pub(super) enum RaftMessage {
-    Append { request: AppendEntriesRequest<TypeConfig>, report: LeaderReport },
-    Vote(VoteRequest<TypeConfig>),
-    PreVote(VoteRequest<TypeConfig>),
-    TransferLeader(TransferLeaderRequest<TypeConfig>),
-}
-
-/// Wire format: add, never change or reuse a variant.
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
-pub(super) enum RaftAnswer {
-    Append(AppendEntriesResponse<TypeConfig>),
-    Vote(VoteResponse<TypeConfig>),
-    TransferLeader(TransferLeaderResponse<TypeConfig>),
-    /// This node's Raft is not running.
-    Stopped,
-}
 
 /// Creates a link per peer and purpose.
 #[derive(Clone)]
@@ -138,11 +117,10 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
+        let (previous, last) = span(&rpc);
         let report = self.network.majority.report_for(self.target);
-        match self.call(&RaftMessage::Append { request: rpc, report }, &option).await? {
-            RaftAnswer::Append(answer) => Ok(answer),
-            _ => Err(unexpected()),
-        }
+        let answer = self.call(&RaftMessage::Append { request: rpc.into(), report }, &option).await?;
+        append_response(answer, previous, last)
     }
 
     /// Pipelined: requests leave in order over one connection, and answers arrive in order.
@@ -183,8 +161,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        match self.call(&RaftMessage::Vote(rpc), &option).await? {
-            RaftAnswer::Vote(answer) => Ok(answer),
+        match self.call(&RaftMessage::Vote(rpc.into()), &option).await? {
+            RaftAnswer::Vote(answer) => Ok(answer.into()),
             _ => Err(unexpected()),
         }
     }
@@ -194,8 +172,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        match self.call(&RaftMessage::PreVote(rpc), &option).await? {
-            RaftAnswer::Vote(answer) => Ok(answer),
+        match self.call(&RaftMessage::PreVote(rpc.into()), &option).await? {
+            RaftAnswer::Vote(answer) => Ok(answer.into()),
             _ => Err(unexpected()),
         }
     }
@@ -228,8 +206,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<TransferLeaderResponse<TypeConfig>> {
-        match self.call(&RaftMessage::TransferLeader(request), &option).await? {
-            RaftAnswer::TransferLeader(answer) => Ok(answer),
+        match self.call(&RaftMessage::TransferLeader(request.into()), &option).await? {
+            RaftAnswer::TransferLeader(answer) => Ok(answer.map_err(Into::into)),
             _ => Err(unexpected()),
         }
     }
@@ -245,20 +223,30 @@ async fn append(
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
 ) -> BoxFuture<'static, Rpc<StreamAppendResult<TypeConfig>>> {
-    let first = request.prev_log_id;
-    let last = request.entries.last().map(|entry| entry.log_id).or(first);
-    let sent = match encode(&RaftMessage::Append { request, report }) {
+    let (previous, last) = span(&request);
+    let sent = match encode(&RaftMessage::Append { request: request.into(), report }) {
         Ok(bytes) => connection.start(bytes, Order::Kept).await.map_err(|error| unreachable(&error)),
         Err(error) => Err(error),
     };
     Box::pin(async move {
         let answer =
             connection.reply_of(sent?, APPEND_IDLE_TIMEOUT).await.map_err(|error| unreachable(&error))?;
-        match decode(&answer)? {
-            RaftAnswer::Append(answer) => Ok(answer.into_stream_result(first, last)),
-            _ => Err(unexpected()),
-        }
+        Ok(append_response(decode(&answer)?, previous, last)?.into_stream_result(previous, last))
     })
+}
+
+/// The entry before those of the request, and the last one that the follower has once it has accepted them.
+fn span(request: &AppendEntriesRequest<TypeConfig>) -> (Option<LogId>, Option<LogId>) {
+    (request.prev_log_id, request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id))
+}
+
+fn append_response(
+    answer: RaftAnswer,
+    previous: Option<LogId>,
+    last: Option<LogId>,
+) -> Rpc<AppendEntriesResponse<TypeConfig>> {
+    let RaftAnswer::Append(answer) = answer else { return Err(unexpected()) };
+    answer.response(previous, last).ok_or_else(|| unreachable_because("the answer does not fit the append"))
 }
 
 fn encode(message: &RaftMessage) -> Rpc<Bytes> {

@@ -4,12 +4,14 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use openraft::raft::AppendEntriesResponse;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::sync::mpsc;
 
 use super::codec;
 use super::handle::RaftHandle;
-use super::network::{RaftAnswer, RaftMessage};
+use super::hearing::LeaderReport;
+use super::message::{RaftAnswer, RaftMessage, TransferRefusal};
+use super::types::TypeConfig;
 use crate::rpc::fault_log::PeerFaults;
 use crate::rpc::message::GROUP;
 use crate::runtime;
@@ -85,34 +87,40 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
 }
 
 async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
-    if let RaftMessage::Append { request, report } = &message {
-        handle.check_log(request.vote.leader_id.term, report.acknowledged);
-    }
-    if handle.outdated_in().is_some() {
-        // The node neither votes nor acknowledges until it has rejoined.
-        return reply.send_encoded(&RaftAnswer::Stopped);
-    }
-    let RaftHandle { raft, heard, divergence, .. } = handle;
+    let raft = &handle.raft;
     let answer = match message {
-        RaftMessage::Append { request, report } => {
-            if divergence.contradicts_entries(&request) {
-                return reply.send_encoded(&RaftAnswer::Stopped);
-            }
-            divergence.note_leader(&request.vote);
-            let (vote, at) = (request.vote, runtime::now());
-            let answer = raft.append_entries(request).await;
-            if let Ok(taken) = &answer
-                && !matches!(taken, AppendEntriesResponse::HigherVote(_))
-            {
-                heard.note(&vote, at, report.majority_answers);
-            }
-            answer.map(RaftAnswer::Append)
+        RaftMessage::Append { request, report } => append(&handle, request.into(), report).await,
+        // The node neither votes nor acknowledges until it has rejoined.
+        _ if handle.outdated_in().is_some() => None,
+        RaftMessage::Vote(request) => {
+            raft.vote(request.into()).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
         }
-        RaftMessage::Vote(request) => raft.vote(request).await.map(RaftAnswer::Vote),
-        RaftMessage::PreVote(request) => raft.pre_vote(request).await.map(RaftAnswer::Vote),
+        RaftMessage::PreVote(request) => {
+            raft.pre_vote(request.into()).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
+        }
         RaftMessage::TransferLeader(request) => {
-            raft.handle_transfer_leader(request).await.map(RaftAnswer::TransferLeader).map_err(Into::into)
+            let answer = raft.handle_transfer_leader(request.into()).await;
+            answer.ok().map(|answer| RaftAnswer::TransferLeader(TransferRefusal::of(answer)))
         }
     };
     reply.send_encoded(&answer.unwrap_or(RaftAnswer::Stopped));
+}
+
+/// `None` if this node takes no entries: its Raft has stopped, or its log cannot be trusted.
+async fn append(
+    handle: &RaftHandle,
+    request: AppendEntriesRequest<TypeConfig>,
+    report: LeaderReport,
+) -> Option<RaftAnswer> {
+    handle.check_log(request.vote.leader_id.term, report.acknowledged);
+    if handle.outdated_in().is_some() || handle.divergence.contradicts_entries(&request) {
+        return None;
+    }
+    handle.divergence.note_leader(&request.vote);
+    let (vote, at) = (request.vote, runtime::now());
+    let result = handle.raft.append_entries(request).await.ok()?;
+    if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
+        handle.heard.note(&vote, at, report.majority_answers);
+    }
+    Some(RaftAnswer::Append(result.into()))
 }

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{NetworkError, StreamingError, Unreachable};
 use openraft::raft::SnapshotResponse;
 use openraft::storage::{Snapshot, SnapshotMeta};
@@ -12,7 +11,7 @@ use tabularaft_store::{LogIndex, Position, Store};
 use super::handle::RaftHandle;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
 use super::state_machine::{SnapshotData, SnapshotOf};
-use super::types::{TypeConfig, Vote};
+use super::types::{TypeConfig, Vote, log_id, position};
 use crate::copy::view_leases::ViewLeases;
 use crate::copy::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy};
 use crate::rpc::client::Peers;
@@ -27,7 +26,8 @@ pub(crate) struct Offering {
     pub(crate) address: String,
 }
 
-/// Offers a snapshot and waits until it is installed.
+/// Offers a snapshot and waits until it is installed. That has no deadline: a copy of all tables takes as long as
+/// its bytes need, each of its chunks has a timeout at the follower, and a dead follower breaks the connection.
 pub(super) async fn offer(
     peers: Arc<Peers>,
     offering: Offering,
@@ -44,10 +44,10 @@ pub(super) async fn offer(
     };
     let _held = ViewLease { sources: Arc::clone(&offering.sources), token };
     let offer = SnapshotOffer {
-        vote,
+        vote: vote.into(),
         acknowledged,
-        last_log_id: snapshot.meta.last_log_id,
-        last_membership: snapshot.meta.last_membership,
+        last: snapshot.meta.last_log_id.as_ref().map(position),
+        last_membership: (&snapshot.meta.last_membership).into(),
         address: offering.address,
         token,
         meta: view.snapshot_meta(),
@@ -61,7 +61,7 @@ pub(super) async fn offer(
     };
     match exchange.await {
         Ok(BulkAnswer::Snapshot(answer)) => match *answer {
-            SnapshotAnswer::Answered(vote) => Ok(SnapshotResponse::new(vote)),
+            SnapshotAnswer::Answered(vote) => Ok(SnapshotResponse::new(vote.into())),
             SnapshotAnswer::Failed(why) => Err(failed(&why)),
         },
         Ok(other) => Err(failed(&format!("it answered {other:?}"))),
@@ -94,15 +94,15 @@ impl RaftHandle {
         peers: &Arc<Peers>,
         offer: SnapshotOffer,
     ) -> SnapshotAnswer {
-        let (term, source) = (offer.vote.leader_id.term, offer.address.clone());
+        let (term, source) = (Vote::from(offer.vote).leader_id.term, offer.address.clone());
         let taken = tokio::select! {
             // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
             biased;
-            newer = self.newer_vote(term) => return SnapshotAnswer::Answered(newer),
+            newer = self.newer_vote(term) => return SnapshotAnswer::Answered(newer.into()),
             taken = self.try_take_snapshot(store, peers, offer) => taken,
         };
         match taken {
-            Ok(vote) => SnapshotAnswer::Answered(vote),
+            Ok(vote) => SnapshotAnswer::Answered(vote.into()),
             Err(why) => {
                 if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
                     let peer = peers.name_at(&source);
@@ -115,15 +115,10 @@ impl RaftHandle {
 
     /// The vote of this node once it is of a later term; pending for ever if Raft stops before.
     async fn newer_vote(&self, term: u64) -> Vote {
-        let mut server = self.raft.server_metrics();
-        loop {
-            let vote = server.borrow_and_update().vote;
-            if vote.leader_id.term > term {
-                return vote;
-            }
-            if server.changed().await.is_err() {
-                return std::future::pending().await;
-            }
+        let is_newer = |vote: &Option<Vote>| vote.is_some_and(|vote| vote.leader_id.term > term);
+        match self.raft.watch_vote_progress().wait_until(is_newer).await {
+            Ok(Some(vote)) => vote,
+            _ => std::future::pending().await,
         }
     }
 
@@ -133,25 +128,26 @@ impl RaftHandle {
         peers: &Arc<Peers>,
         offer: SnapshotOffer,
     ) -> Result<Vote, String> {
-        tracing::info!(at = ?offer.last_log_id, "a snapshot is offered");
-        if self.divergence.contradicts_snapshot(offer.vote.leader_id.voted_for, offer.last_log_id.as_ref()) {
+        tracing::info!(at = ?offer.last, "a snapshot is offered");
+        let (vote, last_log_id) = (Vote::from(offer.vote), offer.last.map(log_id));
+        if self.divergence.contradicts_snapshot(vote.leader_id.voted_for, last_log_id.as_ref()) {
             return Err("this node has applied entries that the voters have lost".to_owned());
         }
-        self.check_log(offer.vote.leader_id.term, offer.acknowledged);
+        self.check_log(vote.leader_id.term, offer.acknowledged);
         if self.outdated_in().is_some() {
             return Err("the data directory of this node was restored from an older copy".to_owned());
         }
-        let at = LogIndex(offer.last_log_id.map_or(0, |id| id.index));
+        let at = LogIndex(offer.last.map_or(0, |last| last.index));
         let peers = Arc::clone(peers);
         let SnapshotOffer { address, token, meta, tables, .. } = offer;
         let copy = OpenedCopy { peers, address, token, at, meta, tables };
         let staging = copy.fetch_store(store, &|_, _| {}).await.map_err(|error| error.to_string())?;
         let snapshot = Snapshot {
-            meta: SnapshotMeta { last_log_id: offer.last_log_id, last_membership: offer.last_membership },
+            meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
             snapshot: SnapshotData::Received(Box::new(staging)),
         };
         let response =
-            self.raft.install_full_snapshot(offer.vote, snapshot).await.map_err(|error| error.to_string())?;
+            self.raft.install_full_snapshot(vote, snapshot).await.map_err(|error| error.to_string())?;
         Ok(response.vote)
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_store::Position;
 
-use super::types::{LogId, StoredMembership, Vote};
+use super::wire::{StoredMembership, Vote};
 use crate::copy::OfferedTable;
 
 /// What a leader offers to a follower. Wire format: add at the end only.
@@ -13,7 +13,7 @@ pub(crate) struct SnapshotOffer {
     pub(super) vote: Vote,
     /// The last entry that the follower has acknowledged to this leader.
     pub(super) acknowledged: Option<Position>,
-    pub(super) last_log_id: Option<LogId>,
+    pub(super) last: Option<Position>,
     pub(super) last_membership: StoredMembership,
     /// The leader's address, to copy from, and the token of the view it holds.
     pub(super) address: String,

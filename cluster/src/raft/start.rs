@@ -80,8 +80,6 @@ fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openr
         // one.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // A snapshot is a copy of all tables and may take long; the copy itself watches its progress.
-        install_snapshot_timeout: 3_600_000,
         enable_pre_vote: Some(true),
         // A leader's entries reach its followers before they are in its own log. A leader that was killed in
         // between must not resume its term: it would write other entries at indexes that its followers have

@@ -15,8 +15,8 @@ use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Batch, Staging, Store, StoreError, View};
 use tokio::sync::watch;
 
-use super::codec;
 use super::types::{Applied, Entry, LogId, StoredMembership, TypeConfig, log_id, position};
+use super::{codec, wire};
 use crate::simulation::{self, Mutation};
 
 /// How many entries are applied before the view is published and other tasks may run.
@@ -117,7 +117,7 @@ pub(super) fn apply_entry(
         EntryPayload::Blank => writer.apply_blank(at).map(|_| Applied::Accepted),
         EntryPayload::Membership(membership) => {
             let stored = StoredMembership::new(Some(entry.log_id), membership);
-            let bytes = codec::encode(&stored).map_err(StoreError::from_io)?;
+            let bytes = codec::encode(&wire::StoredMembership::from(&stored)).map_err(StoreError::from_io)?;
             writer.apply_membership(at, bytes.into()).map(|_| Applied::Accepted)
         }
     }
@@ -133,7 +133,7 @@ fn decided_in(term: Option<u64>, payload: Bytes) -> Bytes {
 /// The membership as of a view, and the log id it is applied up to.
 pub(crate) fn applied_state(view: &View) -> io::Result<(Option<LogId>, StoredMembership)> {
     let membership = match view.membership() {
-        Some(bytes) => codec::decode(bytes)?,
+        Some(bytes) => codec::decode::<wire::StoredMembership>(bytes)?.into(),
         None => StoredMembership::default(),
     };
     Ok((view.applied().map(log_id), membership))

@@ -26,11 +26,12 @@ pub(super) type Metrics = openraft::RaftMetrics<TypeConfig>;
 pub(super) type MetricsReceiver = openraft::type_config::alias::WatchReceiverOf<TypeConfig, Metrics>;
 pub(crate) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
 pub(crate) type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
+pub(super) type Membership = openraft::Membership<u64, Peer>;
 pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type EntryPayload = openraft::EntryPayload<Payload, u64, Peer>;
 
 /// One encoded batch of effects; cloning shares the bytes.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Payload(pub(crate) Bytes);
 
 impl fmt::Debug for Payload {
@@ -46,7 +47,7 @@ impl fmt::Display for Payload {
 }
 
 /// The result of applying an entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Applied {
     /// The effects were applied at the entry's index.
     Accepted,
@@ -56,6 +57,8 @@ pub(crate) enum Applied {
 }
 
 /// A member as Raft's membership entries carry it.
+///
+/// Persistent: the order of the fields is the format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Peer {
     pub(crate) name: NodeName,

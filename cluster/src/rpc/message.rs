@@ -326,40 +326,13 @@ pub(crate) enum ReportedState {
 
 #[cfg(test)]
 mod tests {
-    use std::{env, fs};
-
     use super::*;
-
-    /// Each line of a fixture is a message in JSON, a space, and its bytes in hexadecimal.
-    fn check_fixtures<T: Serialize + serde::de::DeserializeOwned>(name: &str) {
-        let files = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/rpc-v1")).unwrap();
-        let mut tags = BTreeSet::new();
-        for file in
-            files.map(Result::unwrap).filter(|file| file.file_name().to_string_lossy().starts_with(name))
-        {
-            let (fixture, mut encoded) = (fs::read_to_string(file.path()).unwrap(), String::new());
-            for json in fixture.lines().map(|line| line.rsplit_once(' ').map_or(line, |(json, _)| json)) {
-                let bytes = postcard::to_stdvec(&serde_json::from_str::<T>(json).expect(json)).unwrap();
-                assert_eq!(serde_json::to_string(&postcard::from_bytes::<T>(&bytes).unwrap()).unwrap(), json);
-                let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-                encoded += &format!("{json} {hex}\n");
-                tags.insert(bytes[0]);
-            }
-            match env::var_os("TABULARAFT_WRITE_FIXTURES") {
-                Some(_) => fs::write(file.path(), encoded).unwrap(),
-                None => encoded.lines().zip(fixture.lines()).for_each(|(now, then)| assert_eq!(now, then)),
-            }
-        }
-        for tag in (0..128).filter(|tag| !tags.contains(tag)) {
-            let is_unknown = matches!(postcard::from_bytes::<T>(&[tag]), Err(postcard::Error::SerdeDeCustom));
-            assert!(is_unknown, "variant {tag} has no line in the fixtures of {name}");
-        }
-    }
+    use crate::rpc::fixtures::check_fixtures;
 
     #[test]
     fn each_call_and_answer_is_encoded_as_in_its_fixture() {
-        check_fixtures::<Call>("calls");
-        check_fixtures::<Answer>("answers");
+        check_fixtures::<Call>("rpc-v1", "calls");
+        check_fixtures::<Answer>("rpc-v1", "answers");
     }
 
     #[test]

@@ -4,6 +4,8 @@ pub(crate) mod client;
 pub(crate) mod confirmed;
 pub(crate) mod error;
 pub(crate) mod fault_log;
+#[cfg(test)]
+pub(crate) mod fixtures;
 pub(crate) mod join_check;
 pub(crate) mod leader;
 pub(crate) mod learned_addresses;
