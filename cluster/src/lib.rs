@@ -59,6 +59,7 @@ mod copy;
 mod downing;
 mod events;
 mod failure_detector;
+mod former_names;
 mod indexes;
 mod members;
 mod membership;
@@ -105,6 +106,9 @@ pub use events::{
 };
 pub use failure_detector::config::{DetectorMethod, FailureDetectorConfig, ZoneDistance};
 pub use failure_detector::reachability::{Reachability, ReachabilityEvent};
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use former_names::{IndexProgress, LeaveError};
 pub use indexes::{IndexInfo, IndexScan};
 pub use members::config::MembershipConfig;
 pub use members::event::{MemberEvent, MemberEventKind};

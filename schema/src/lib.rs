@@ -16,6 +16,7 @@
 
 mod catalog;
 mod error;
+mod former_names;
 mod index;
 mod key;
 mod module;

@@ -16,7 +16,6 @@ use super::protocol::{
 use super::{ClusterStatus, VerifyReport};
 use crate::membership::LocalData;
 use crate::membership::outcome::RemoveOptions;
-use crate::rpc::client::FEATURE_LEVEL;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;
 use crate::text::duration_text;
@@ -385,7 +384,7 @@ fn encode_call(request: &AdminRequest) -> Bytes {
 fn open<'a>(address: &'a str, config: &'a TransportConfig) -> BoxFuture<'a, Result<Connection, AdminError>> {
     Box::pin(async move {
         let hello = Hello {
-            feature_level: FEATURE_LEVEL,
+            feature_level: config.feature_level.into(),
             // An operator's tool belongs to no cluster and talks to any.
             cluster_name: String::new(),
             cluster_id: None,

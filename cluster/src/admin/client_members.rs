@@ -1,13 +1,40 @@
 //! The client's requests about members and discovery.
 
+use tabularaft_store::feature_level;
+
 use super::client::AdminClient;
-use super::error::AdminError;
+use super::details::{NodeDetails, StatusDetails};
+use super::document::ClusterStatus;
+use super::error::{AdminError, AdminErrorKind};
 use super::protocol::{AdminReply, AdminRequest, ControlRequest};
 use crate::discovery::DiscoveryStatus;
 use crate::failure_detector::reachability::Reachability;
 use crate::members::snapshot::Membership;
 
 impl AdminClient {
+    /// As [`AdminClient::status`], with the details that later releases have added.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn detailed_status(&self) -> Result<(ClusterStatus, StatusDetails), AdminError> {
+        match self.ask(&AdminRequest::DetailedStatus).await {
+            Ok(AdminReply::DetailedStatus { status, details }) => {
+                Ok((status, serde_json::from_str(&details).map_err(|error| self.unexpected(&error))?))
+            }
+            Ok(other) => Err(self.unexpected(&other)),
+            // Release 0.1.0 does not know the request. It runs only in clusters of the first level.
+            Err(AdminError { kind: AdminErrorKind::Invalid, .. }) => {
+                let (status, level) = (self.status().await?, Some(feature_level::FIRST.into()));
+                let (name, version) = (status.node.clone(), Some(status.version.clone()));
+                let own = NodeDetails { version, feature_level_max: level, ..NodeDetails::unknown(name) };
+                let feature_level = level.filter(|_| !status.nodes.is_empty());
+                Ok((status, StatusDetails { feature_level, nodes: vec![own] }))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     /// The members, as far as the node has applied the log.
     ///
     /// # Cancel safety

@@ -32,4 +32,6 @@ pub enum ControlRequest {
     Undrain,
     /// Waits at most so long until the node may stop.
     AwaitSafeToStop(Duration),
+    /// Raises the feature level of the cluster.
+    UpgradeCluster,
 }

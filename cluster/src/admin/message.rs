@@ -68,6 +68,7 @@ impl AdminRequest {
             Self::DiscoveryStatus => "discovery-status",
             Self::Control(_) => "control",
             Self::Coordination(_) => "coordination",
+            Self::DetailedStatus => "detailed-status",
         }
     }
 
@@ -79,6 +80,7 @@ impl AdminRequest {
         matches!(
             self,
             Self::Status
+                | Self::DetailedStatus
                 | Self::Membership
                 | Self::Reachability
                 | Self::DiscoveryStatus

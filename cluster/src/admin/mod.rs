@@ -10,6 +10,7 @@ mod client_watch;
 mod control_request;
 mod coordination;
 mod coordination_request;
+mod details;
 mod document;
 mod error;
 mod filter;
@@ -17,7 +18,7 @@ mod indexes;
 mod listings;
 mod members;
 mod message;
-mod operation_status;
+pub(crate) mod operation_status;
 mod operations;
 pub mod protocol;
 mod records;
@@ -32,9 +33,10 @@ mod table_ref;
 mod tests;
 mod verify;
 mod watch;
-mod watch_request;
+pub(crate) mod watch_request;
 
 pub use client::{AdminClient, Written};
+pub use details::{NodeDetails, StatusDetails};
 pub use document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,

@@ -34,6 +34,9 @@ pub use super::watch_request::{
 };
 use crate::discovery::DiscoveryStatus;
 use crate::failure_detector::reachability::Reachability;
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use crate::former_names::{OnLocalData, Progress, WatchPlace};
 use crate::members::snapshot::Membership;
 use crate::membership::LocalData;
 
@@ -281,6 +284,8 @@ pub enum AdminRequest {
     Control(ControlRequest),
     /// About services, needs, locks or singletons.
     Coordination(CoordinationRequest),
+    /// As [`AdminRequest::Status`], answered with [`AdminReply::DetailedStatus`]. Release 0.1.0 refuses it.
+    DetailedStatus,
 }
 
 /// What a node answers.
@@ -351,6 +356,13 @@ pub enum AdminReply {
     DiscoveryStatus(DiscoveryStatus),
     /// Of [`AdminRequest::Coordination`].
     Coordination(CoordinationReply),
+    /// Of [`AdminRequest::DetailedStatus`].
+    DetailedStatus {
+        /// The status.
+        status: ClusterStatus,
+        /// Its [`StatusDetails`](super::StatusDetails) in JSON.
+        details: String,
+    },
 }
 
 pub(super) type AdminResult = Result<AdminReply, AdminError>;

@@ -37,6 +37,7 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
         }
         match request {
             Ask::Status => status::cluster(node).await.map(AdminReply::Status),
+            Ask::DetailedStatus => status::detailed(node).await,
             Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
             Ask::Leave => members::leave(node),
             Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),

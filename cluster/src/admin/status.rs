@@ -7,13 +7,16 @@ use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
 
 use super::AdminError;
+use super::details::StatusDetails;
 use super::document::{
     ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
     TableInfo, TableSummary,
 };
 use super::listings::missing_needs;
+use super::protocol::{AdminReply, AdminResult};
 use super::response::{no_table, replica};
 use crate::events::ClusterPosition;
+use crate::members::details;
 use crate::membership::{Candidate, why_no_vote};
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
@@ -98,6 +101,21 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         recoveries: recoveries(system),
         warnings: [warnings(node), needs].concat(),
     })
+}
+
+pub(super) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
+    let of_members = async {
+        let replica = node.replica()?;
+        let members = details::of_all(node, &replica, DESCRIBE_MS).await;
+        let feature_level = Some(replica.store.view().system().feature_level().into());
+        Some(StatusDetails {
+            feature_level,
+            nodes: members.into_iter().map(|member| member.details).collect(),
+        })
+    };
+    let (status, details) = futures::join!(cluster(node), of_members);
+    let details = serde_json::to_string(&details.unwrap_or_default()).map_err(AdminError::internal)?;
+    Ok(AdminReply::DetailedStatus { status: status?, details })
 }
 
 fn warnings(node: &NodeShared) -> Vec<String> {

@@ -10,7 +10,6 @@ use tokio::sync::watch;
 
 use super::book::AddressBook;
 use crate::mutex::Mutex;
-use crate::rpc::client::FEATURE_LEVEL;
 use crate::runtime;
 use crate::transport::{
     ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,
@@ -73,8 +72,9 @@ pub enum PeerState {
 impl ServiceConnections {
     pub(crate) fn new(name: Option<NodeName>, config: TransportConfig) -> Self {
         let from = PeerIdentity { name, ..PeerIdentity::client() };
+        let feature_level = config.feature_level.into();
         let greeting: Greeting = Arc::new(move |lane, wants| Hello {
-            feature_level: FEATURE_LEVEL,
+            feature_level,
             cluster_name: String::new(),
             cluster_id: None,
             from: from.clone(),

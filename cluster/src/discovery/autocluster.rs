@@ -114,7 +114,7 @@ pub(super) fn form(
         if !node.config.voter {
             return Err("this node has voter = false, and a founder must vote".to_owned());
         }
-        if !membership::bootstrap_with_retries(&node, false).await {
+        if !membership::bootstrap_with_retries(&node, None).await {
             return Err("this node was stopped".to_owned());
         }
         node.formation.wake.notify_one();

@@ -9,7 +9,7 @@ use super::message::{NodeProbe, ProbedState};
 use super::state::KNOWN_MAX;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
-use crate::rpc::client::{FEATURE_LEVEL, Peers};
+use crate::rpc::client::Peers;
 use crate::rpc::learned_addresses::NodeAddress;
 use crate::rpc::message::{Answer, Call};
 use crate::runtime;
@@ -98,7 +98,7 @@ fn describe(node: &NodeShared) -> NodeProbe {
         _ => node.formation.known.lock().nodes.clone(),
     };
     let (name, address, instance) = (node.name.clone(), node.advertise(), node.formation.instance);
-    NodeProbe { name, address, instance, feature_level: FEATURE_LEVEL, state, peers }
+    NodeProbe { name, address, instance, feature_level: node.transport.feature_level.into(), state, peers }
 }
 
 fn state(node: &NodeShared) -> ProbedState {

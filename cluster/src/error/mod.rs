@@ -11,3 +11,7 @@ pub use call::CallError;
 pub use node::{JoinError, MembershipError, Mismatch, NotReady, StartError};
 pub use register::{LockError, RegisterError};
 pub use table::{FailedWrite, FlushError, ReadError, TableError, TooLarge, WriteError};
+
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use crate::former_names::LeaveError;

@@ -3,9 +3,11 @@
 mod api;
 pub(crate) mod autopilot;
 pub(crate) mod config;
+pub(crate) mod details;
 pub(crate) mod event;
 pub(crate) mod leadership;
 pub(crate) mod own_status;
 pub(crate) mod ring;
 pub(crate) mod snapshot;
 pub(crate) mod subscription;
+pub(crate) mod upgrade;

@@ -32,10 +32,11 @@ impl Reconcile for AddressExchange {
             return next_look(replica);
         };
         node.formation.look_for_members();
-        let hint = node.hint.clone();
+        let stored = node.storage.identity().into_iter().flat_map(|identity| identity.peers);
+        let hints: Vec<String> = stored.flat_map(|peer| peer.addresses).chain(node.hint.clone()).collect();
         drop(node);
         // A newly learned node may know further nodes.
-        while !is_connected(replica) && ask(replica, hint.as_ref()).await {}
+        while !is_connected(replica) && ask(replica, &hints).await {}
         next_look(replica)
     }
 }
@@ -56,10 +57,10 @@ pub(crate) fn is_connected(replica: &Replica) -> bool {
 }
 
 /// Exchanges addresses with all nodes that this one knows. Returns whether it has learned any.
-async fn ask(replica: &Replica, hint: Option<&String>) -> bool {
+async fn ask(replica: &Replica, hints: &[String]) -> bool {
     let known = replica.peers.addresses();
     let mut to_ask: BTreeSet<String> = known.iter().map(|known| known.address.clone()).collect();
-    to_ask.extend(hint.cloned());
+    to_ask.extend(hints.iter().cloned());
     to_ask.remove(&replica.advertise);
     let mut reported = known.clone();
     reported.push(replica.own_address());

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tabularaft_schema::Fingerprint;
 
 use crate::error::Mismatch;
+use crate::membership::join_checks::{FEATURE_LEVEL, reaches_level};
 use crate::membership::presence::{is_alive, reach};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
@@ -47,7 +48,12 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
         replica.crash_state.gone.lock().insert(lost);
     }
     let ours = Fingerprint::of_tables(view.schema().tables().map(|table| table.def.as_ref()));
-    let differences = mismatches(ours.pairs().collect(), &request.tables);
+    let mut differences = mismatches(ours.pairs().collect(), &request.tables);
+    let understood = request.settings.get(FEATURE_LEVEL);
+    if !reaches_level(understood.map(String::as_str), system.feature_level()) {
+        let theirs = Some(format!("{} (upgrade the joining node)", system.feature_level()));
+        differences.push(Mismatch { key: FEATURE_LEVEL.to_owned(), ours: understood.cloned(), theirs });
+    }
     if !differences.is_empty() {
         return CheckReply::Incompatible(differences);
     }

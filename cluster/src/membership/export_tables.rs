@@ -12,7 +12,7 @@ use tabularaft_store::{TableView, View};
 /// What happens to records that a node has when it joins a cluster.
 ///
 /// Persistent: add, never change or reuse.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LocalData {
     /// The join is refused and names the tables with their counts.

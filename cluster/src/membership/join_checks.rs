@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tabularaft_store::feature_level;
+
 use crate::error::Mismatch;
 use crate::node::config::NodeConfig;
-use crate::rpc::client::FEATURE_LEVEL;
-use crate::transport::{Secret, derived_key};
+use crate::transport::{TransportConfig, derived_key};
 
 const CHECKS_MAX: usize = 256;
 const TEXT_BYTES_MAX: usize = 1_024;
 
-/// The lowest feature level that this build works with.
-const FEATURE_LEVEL_MIN: u32 = 1;
+/// The key of the newest feature level that a node understands.
+pub(super) const FEATURE_LEVEL: &str = "feature_level";
 
 type Checker = Arc<dyn Fn(Option<&str>) -> bool + Send + Sync>;
 
@@ -64,17 +65,22 @@ pub(crate) struct JoinChecks(BTreeMap<String, JoinCheck>);
 impl JoinChecks {
     pub(crate) fn new(
         config: &NodeConfig,
-        secret: Option<&Secret>,
+        transport: &TransportConfig,
         added: &[JoinCheck],
     ) -> Result<Self, String> {
         if added.len() > CHECKS_MAX {
             return Err(format!("there are {} join checks, a node has at most {CHECKS_MAX}", added.len()));
         }
-        let mut checks: BTreeMap<_, _> =
-            built_in(config).into_iter().map(|check| (check.key.clone(), check)).collect();
+        let mut checks: BTreeMap<_, _> = built_in(config, transport.feature_level)
+            .into_iter()
+            .map(|check| (check.key.clone(), check))
+            .collect();
         for mut check in added.iter().cloned() {
             if check.is_sensitive {
-                let hash = derived_key(secret, &format!("join check {}={}", check.key, check.value));
+                let hash = derived_key(
+                    transport.secret.as_deref(),
+                    &format!("join check {}={}", check.key, check.value),
+                );
                 check.value = format!(
                     "hash {}",
                     crate::text::joined(hash.iter().take(16).map(|byte| format!("{byte:02x}")), "")
@@ -121,12 +127,10 @@ impl JoinChecks {
     }
 }
 
-fn built_in(config: &NodeConfig) -> Vec<JoinCheck> {
+fn built_in(config: &NodeConfig, understood_level: u8) -> Vec<JoinCheck> {
     let optional = |key, value: &Option<String>| JoinCheck::equal(key, value.as_deref().unwrap_or("not set"));
     let modules: BTreeSet<&str> =
         tabularaft_schema::registered_modules().into_iter().map(|module| module.name()).collect();
-    let is_known_level =
-        |level: Option<&str>| level.and_then(|level| level.parse().ok()) >= Some(FEATURE_LEVEL_MIN);
     vec![
         JoinCheck::equal("record_bytes_max", config.record_bytes_max),
         JoinCheck::equal("voters_max", config.voters_max),
@@ -134,9 +138,16 @@ fn built_in(config: &NodeConfig) -> Vec<JoinCheck> {
         optional("downing.role", &config.downing.role),
         optional("membership.leader_zone", &config.membership.leader_zone),
         optional("membership.leader_role", &config.membership.leader_role),
-        JoinCheck::with("feature_level", FEATURE_LEVEL, is_known_level),
+        JoinCheck::with(FEATURE_LEVEL, understood_level, |theirs| {
+            reaches_level(theirs, feature_level::FIRST)
+        }),
         modules_check(crate::text::joined(modules, ", ")),
     ]
+}
+
+/// Whether a node with this value of [`FEATURE_LEVEL`] understands the level.
+pub(super) fn reaches_level(value: Option<&str>, level: u8) -> bool {
+    value.and_then(|value| value.parse::<u32>().ok()) >= Some(level.into())
 }
 
 /// Other modules are only logged: nodes of different roles link different ones. Their tables are compared.
@@ -152,9 +163,14 @@ fn modules_check(ours: String) -> JoinCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::transport::Secret;
 
-    fn checks(secret: Option<&Secret>, added: &[JoinCheck]) -> Result<JoinChecks, String> {
-        JoinChecks::new(&NodeConfig::default(), secret, added)
+    fn checks(secret: Option<Arc<Secret>>, added: &[JoinCheck]) -> Result<JoinChecks, String> {
+        JoinChecks::new(
+            &NodeConfig::default(),
+            &TransportConfig { secret, ..TransportConfig::default() },
+            added,
+        )
     }
 
     #[test]
@@ -179,9 +195,9 @@ mod tests {
         let sent = |secret, value| {
             checks(secret, &[JoinCheck::sensitive("k", value)]).unwrap().values()["k"].clone()
         };
-        let secret = Secret::generate().unwrap();
-        assert!(!sent(Some(&secret), "hunter").contains("hunter"));
-        assert_ne!(sent(Some(&secret), "hunter"), sent(None, "hunter"));
+        let secret = Arc::new(Secret::generate().unwrap());
+        assert!(!sent(Some(Arc::clone(&secret)), "hunter").contains("hunter"));
+        assert_ne!(sent(Some(Arc::clone(&secret)), "hunter"), sent(None, "hunter"));
         assert_ne!(sent(None, "hunter"), sent(None, "hunted"));
     }
 

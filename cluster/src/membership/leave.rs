@@ -50,6 +50,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
         node.lifecycle.rebooted(Reason::Leave).await;
         return Err(error);
     }
+    let level = replica.store.view().system().feature_level();
     drop(replica);
     let mut former = Former::stop(node).await;
     let retired = former.retire(node, Reason::Leave).await;
@@ -71,7 +72,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
         );
         return Err(MembershipError::NotDone(why));
     }
-    let founded = bootstrap_with_retries(node, true).await;
+    let founded = bootstrap_with_retries(node, Some(level)).await;
     node.formation.note_membership_change();
     node.lifecycle.rebooted(Reason::Leave).await;
     if founded { Ok(()) } else { Err(MembershipError::NotDone("the node was stopped meanwhile".to_owned())) }
@@ -101,7 +102,7 @@ pub(crate) async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(
 }
 
 /// See [`NodeShared::bootstrap`]. False: the node was stopped before it succeeded.
-pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, left: bool) -> bool {
+pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, left_at: Option<u8>) -> bool {
     let bootstrap = || -> BoxFuture<'_, _> {
         Box::pin(async {
             if node.replica().is_some() {
@@ -113,7 +114,7 @@ pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, left: bool) -
                 })
                 .await?;
             }
-            node.bootstrap(left).await
+            node.bootstrap(left_at).await
         })
     };
     node.persist("founding a cluster of its own", bootstrap).await

@@ -14,6 +14,7 @@ use crate::indexes::IndexCompletion;
 use crate::locks::expiry::{LockSweep, SessionExpiry};
 use crate::members::autopilot::Autopilot;
 use crate::members::own_status::OwnStatus;
+use crate::members::upgrade::LevelOnDisk;
 use crate::membership::address_exchange::AddressExchange;
 use crate::membership::admissions::Admissions;
 use crate::membership::diverged_copy;
@@ -48,7 +49,7 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 23] = [
+const TASKS: [(&str, When, Run); 24] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge, replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
@@ -62,6 +63,7 @@ const TASKS: [(&str, When, Run); 23] = [
     ("index completion", When::Leading, |_, replica| run(IndexCompletion::default(), replica)),
     ("migrations", When::Leading, |_, replica| run(Migrations, replica)),
     ("admissions", When::Raft, |node, replica| run(Admissions::new(node), replica)),
+    ("feature level", When::Raft, |node, replica| run(LevelOnDisk(node), replica)),
     ("removal", When::Member, |node, replica| run(RemovalWatch::new(node), replica)),
     ("incarnation check", When::Member, |node, replica| run(IncarnationCheck::of_member(node), replica)),
     ("incarnation check", When::HeldBack, |node, replica| run(IncarnationCheck::of_held_back(node), replica)),

@@ -292,12 +292,12 @@ impl NodeBuilder {
             )),
             (None, None) => {
                 inner.storage.check_nothing_retired()?;
-                inner.bootstrap(false).await
+                inner.bootstrap(None).await
             }
             (None, Some(peer)) => self.join_now(inner, peer).await,
             // The process ended while it founded its cluster.
             (Some(identity), join) if identity.founding && !simulation::has(Mutation::FoundingGivenUp) => {
-                inner.bootstrap(false).await?;
+                inner.bootstrap(None).await?;
                 match join {
                     Some(peer) => self.join_now(inner, peer).await,
                     None => Ok(()),

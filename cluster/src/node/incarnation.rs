@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
-use tabularaft_store::MemberChange;
+use tabularaft_store::{MemberChange, feature_level};
 
 use crate::error::StartError;
 use crate::membership::former_state::on_disk;
@@ -103,9 +103,14 @@ impl NodeShared {
     }
 
     /// Founds a cluster of one, with the tables of the modules' boot hooks. An interrupted founding is completed:
-    /// each step may be repeated. `left`: the node has just left another cluster.
-    pub(crate) async fn bootstrap(self: &Arc<Self>, left: bool) -> Result<(), StartError> {
-        let cluster_id = self.storage.begin_founding(FIRST_NODE, self.advertise(), left)?;
+    /// each step may be repeated.
+    ///
+    /// `left_at` is the feature level of the cluster that the node has just left. It keeps that level, so that the
+    /// release which ran there can still open its data.
+    pub(crate) async fn bootstrap(self: &Arc<Self>, left_at: Option<u8>) -> Result<(), StartError> {
+        let level = left_at.unwrap_or(self.transport.feature_level);
+        let cluster_id =
+            self.storage.begin_founding(FIRST_NODE, self.advertise(), left_at.is_some(), level)?;
         let replica = self.start_replica(None).await?;
         let failed =
             |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
@@ -114,6 +119,8 @@ impl NodeShared {
             let peer = Peer { name: self.name.clone(), address: self.advertise() };
             raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
         }
+        let level = self.storage.feature_level();
+        let raise = MemberChange::RaiseLevel { level, understood_by: Vec::new() };
         let founding = [
             MemberChange::Bootstrap {
                 cluster_id,
@@ -127,7 +134,7 @@ impl NodeShared {
                 may_vote: true,
             },
         ];
-        for change in founding {
+        for change in (level > feature_level::FIRST).then_some(raise).into_iter().chain(founding) {
             self.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
         }
         self.storage.end_founding()?;

@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeName;
+use tabularaft_store::feature_level;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::coordination::Coordination;
@@ -21,7 +22,7 @@ use crate::node::builder::NodeBuilder;
 use crate::node::shared::NodeShared;
 use crate::node::storage::NodeStorage;
 use crate::raft::RaftSession;
-use crate::rpc::client::{self, FEATURE_LEVEL};
+use crate::rpc::client;
 use crate::rpc::fault_log::{FaultLog, PeerFaults};
 use crate::rpc::server::CallsSession;
 use crate::services::server::ServicesSession;
@@ -41,8 +42,8 @@ impl NodeShared {
         let NodeBuilder { config, discovery, join, transport, .. } = builder;
         let formation = Formation::new(&name, config, discovery.clone(), join.is_some())
             .map_err(StartError::Configuration)?;
-        let join_checks = JoinChecks::new(config, transport.secret.as_deref(), &builder.join_checks)
-            .map_err(StartError::Configuration)?;
+        let join_checks =
+            JoinChecks::new(config, transport, &builder.join_checks).map_err(StartError::Configuration)?;
         let admission = Arc::new(PeerAdmission::default());
         let transport = transport.clone();
         let listener =
@@ -122,7 +123,7 @@ impl Admission for PeerAdmission {
     }
 
     fn feature_level(&self) -> u32 {
-        FEATURE_LEVEL
+        self.node().map_or(feature_level::NEWEST, |node| node.transport.feature_level).into()
     }
 
     fn admit(&self, hello: &Hello) -> Result<(), Refusal> {
@@ -148,6 +149,10 @@ impl Admission for PeerAdmission {
             && !(system.was(theirs) && (hello.from.node_id == 0 || system.removal(hello.from.node_id).is_some()))
         {
             return Err(Refusal::ClusterId { ours: ours.id, theirs });
+        }
+        // A node that names no cluster only asks: its join is refused by the first step.
+        if hello.cluster_id.is_some() {
+            client::check_level(system, &hello.from, hello.feature_level)?;
         }
         let id = hello.from.node_id;
         let Some(at) = system.removal(id) else {

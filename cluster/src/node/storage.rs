@@ -10,7 +10,7 @@ use tabularaft_store::os::files::{FileSystem, Opening, OsFiles};
 use tabularaft_store::os::threads::{OsThreads, Threads};
 use tabularaft_store::{
     DataDir, DataDirError, Identity, IdentityError, Incarnation, LogIndex, Removal, RetainedTables, Retired,
-    Store, StoreOptions,
+    Store, StoreOptions, feature_level,
 };
 use tokio::sync::watch;
 
@@ -158,17 +158,30 @@ impl NodeStorage {
         node: NodeId,
         advertise: String,
         left: bool,
+        feature_level: u8,
     ) -> Result<u128, StartError> {
         if let Some(begun) = self.identity().filter(|identity| identity.founding) {
             return Ok(begun.cluster_id);
         }
         let cluster_id = runtime::random_u128();
-        self.assign_identity(Identity {
-            founding: true,
-            left,
-            ..self.new_identity(cluster_id, node, advertise)
-        })?;
+        let identity = self.new_identity(cluster_id, node, advertise);
+        self.assign_identity(Identity { founding: true, left, feature_level, ..identity })?;
         Ok(cluster_id)
+    }
+
+    /// The feature level that the identity records.
+    pub(crate) fn feature_level(&self) -> u8 {
+        self.identity.lock().as_ref().map_or(feature_level::FIRST, |identity| identity.feature_level)
+    }
+
+    /// Notes the level of the cluster of this incarnation, unless the node has begun another one.
+    pub(crate) fn note_level(&self, of: Incarnation, level: u8) -> Result<(), StartError> {
+        let noted = self.try_change(|identity| {
+            if identity.incarnation() == of {
+                identity.feature_level = level;
+            }
+        });
+        Ok(noted?)
     }
 
     /// Notes that the cluster is founded. Nothing was acknowledged before, so a crash meanwhile has lost nothing.

@@ -6,8 +6,9 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::log::SyncedMark;
 use tabularaft_store::os::files::FileSystem;
 use tabularaft_store::os::threads::Threads;
-use tabularaft_store::{Store, View, batch_needs_sync};
+use tabularaft_store::{MemberChange, Store, View, batch_needs_sync, feature_level};
 
+use crate::error::MembershipError;
 use crate::node::builder::NodeBuilder;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -94,6 +95,13 @@ impl NodeBuilder {
         self
     }
 
+    /// The node understands the feature level that exists only for tests, as a later release would. For a process,
+    /// set `TABULARAFT_TRIAL_LEVEL`.
+    pub fn understands_trial_level(mut self) -> Self {
+        self.transport.feature_level = feature_level::TRIAL;
+        self
+    }
+
     /// Switches off the rule that a crashed machine's node must not vote; a test shows the loss that follows.
     pub fn forget_crashes(mut self) -> Self {
         self.seams.forget_crashes = true;
@@ -115,6 +123,18 @@ impl Node {
         });
         let store = replica.map(|replica| Arc::downgrade(&replica.store));
         Remains { node: Arc::clone(&self.inner), store, synced }
+    }
+
+    /// Writes an entry that only nodes with the trial level can read, as a feature of a later release would.
+    ///
+    /// # Cancel safety
+    ///
+    /// The entry may be written all the same.
+    pub async fn use_trial_feature(&self) -> Result<(), MembershipError> {
+        let (replica, level) = (self.inner.member_replica()?, feature_level::TRIAL);
+        let allowed = replica.store.view().system().require_level(level, "the trial feature");
+        allowed.map_err(|why| MembershipError::Refused(why.to_string()))?;
+        replica.change_members(vec![MemberChange::RaiseLevel { level, understood_by: Vec::new() }]).await
     }
 
     /// Everything that this node holds at this moment; `None` while it restarts.

@@ -20,3 +20,7 @@ pub use damaged::{DamagedNode, RetiredData};
 pub use error::RecoverError;
 pub use plan::{LostMember, Plan};
 pub use survivor::Survivor;
+
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use crate::former_names::Aside;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tabularaft_schema::NodeId;
 use tabularaft_schema::NodeName;
-use tabularaft_store::{Incarnation, Store, View};
+use tabularaft_store::{Incarnation, Store, SystemState, View};
 use tokio::sync::watch;
 
 use crate::rpc::error::PeerError;
@@ -23,8 +23,6 @@ use crate::transport::{
 /// How long to wait for the answer to a call without a deadline, unless a large message is still being
 /// transferred.
 const CALL_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The feature level of this build; peers use the lower of both levels.
-pub(crate) const FEATURE_LEVEL: u32 = 1;
 
 /// Connections to the peers, by address, and the addresses by node id.
 pub(crate) struct Peers {
@@ -71,8 +69,9 @@ impl Peers {
         store: Option<Arc<Store>>,
     ) -> Self {
         let (known, introduced) = (store.clone(), introduction.clone());
+        let feature_level = config.feature_level.into();
         let greeting: Greeting = Arc::new(move |lane, wants| Hello {
-            feature_level: FEATURE_LEVEL,
+            feature_level,
             cluster_name: introduced.cluster_name.clone(),
             cluster_id: cluster_id(known.as_deref()).or(introduced.cluster_id),
             from: introduced.identity.clone(),
@@ -214,8 +213,13 @@ impl Peers {
         {
             self.book.forget(wanted, address);
         }
-        self.learn_from(connected.as_ref().map_err(Clone::clone)?.peer());
-        connected
+        let connection = connected?;
+        if let Some(store) = &self.store {
+            check_level(store.read().system(), connection.peer(), connection.peer_level())
+                .map_err(|refusal| ConnectError::Refused { addr: address.to_owned(), refusal })?;
+        }
+        self.learn_from(connection.peer());
+        Ok(connection)
     }
 
     pub(crate) async fn call(&self, address: &str, call: &Call) -> Result<Answer, PeerError> {
@@ -284,6 +288,20 @@ pub(crate) fn is_current(view: &View, peer: &PeerIdentity) -> bool {
     let newest = view.system().members.get(&peer.node_id).map(|member| member.start);
     newest.is_none_or(|newest| peer.incarnation.is_current(newest))
         || simulation::has(Mutation::CopiesTrusted)
+}
+
+/// Refuses a node that does not understand the cluster's feature level, whichever side has dialed: release 0.1.0
+/// compares no levels itself. The refusal is text, which every release can show.
+pub(crate) fn check_level(system: &SystemState, peer: &PeerIdentity, understood: u32) -> Result<(), Refusal> {
+    let level = system.feature_level();
+    if understood >= level.into() {
+        return Ok(());
+    }
+    let name = peer.name.as_ref().map_or("the other node", NodeName::as_str);
+    Err(Refusal::Other(format!(
+        "the cluster is at feature level {level}, and {name} runs a release that understands only level {understood}: \
+         upgrade that node"
+    )))
 }
 
 fn cluster_id(store: Option<&Store>) -> Option<u128> {

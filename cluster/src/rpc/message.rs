@@ -81,6 +81,8 @@ pub(crate) enum Call {
     TransferLeader { term: u64, to: Option<NodeId> },
     /// Whether the node of this name answers at this address.
     Reach { name: NodeName, address: String },
+    /// What this node reports beyond [`Call::Describe`]. Release 0.1.0 answers [`Answer::Failed`].
+    Details,
 }
 
 /// Version of the bytes of a call.
@@ -148,6 +150,12 @@ pub(crate) enum Answer {
     Incarnation(IncarnationStatus),
     FindCluster(Box<NodeProbe>),
     Probe(Matrix),
+    /// The node's [`NodeDetails`](crate::admin::NodeDetails) in JSON, so that fields can be added. A node that is
+    /// between two incarnations has none.
+    Details {
+        of: Option<Incarnation>,
+        json: String,
+    },
 }
 
 /// Requests of one incarnation, in order.

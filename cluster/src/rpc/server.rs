@@ -7,6 +7,7 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::members::details;
 use crate::membership::leader_answer::answer_of;
 use crate::membership::removal_watch::{accept_removal, other_members};
 use crate::membership::{self, incarnation_check};
@@ -119,6 +120,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
             as_leader(membership::remove(&replica, node, options, reason).await)
         }
         Call::Presence => Answer::Presence(presence(node, &replica).await),
+        Call::Details => details::answer(node, Some(&replica)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::tables::compare::own_digests(&replica, token, of).await,
         Call::PreferSource { table, from } => {
@@ -155,6 +157,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
 fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
     match call {
         Call::FindCluster(theirs) => crate::discovery::probe::answer(node, theirs),
+        Call::Details => details::answer(node, None),
         // These calls are for the leader: the caller continues with the next node.
         Call::JoinAdmit { .. }
         | Call::JoinFinish { .. }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 #[cfg(any(test, feature = "test-hooks"))]
@@ -22,6 +23,8 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
 pub(crate) struct TransportConfig {
     /// The cluster's secret. Without one, only loopback addresses may be listened on or dialed. Default: none.
     pub(crate) secret: Option<Arc<Secret>>,
+    /// The newest feature level that this side understands. Default: that of this build.
+    pub(crate) feature_level: u8,
     /// The largest request or reply in bytes; both sides must agree on it. Default: [`MESSAGE_BYTES_MAX`].
     pub(crate) message_bytes_max: usize,
     /// How many bytes may wait to be written on one connection before new requests (or, on a server, the reading of
@@ -72,10 +75,19 @@ impl TransportConfig {
     }
 }
 
+fn understood_level() -> u8 {
+    #[cfg(feature = "test-hooks")]
+    if std::env::var_os("TABULARAFT_TRIAL_LEVEL").is_some() {
+        return feature_level::TRIAL;
+    }
+    feature_level::NEWEST
+}
+
 impl Default for TransportConfig {
     fn default() -> Self {
         Self {
             secret: None,
+            feature_level: understood_level(),
             message_bytes_max: MESSAGE_BYTES_MAX,
             queue_bytes: 4 << 20,
             unanswered_bytes: 64 << 20,

@@ -239,6 +239,11 @@ impl Connection {
         &self.link.peer.identity
     }
 
+    /// The newest feature level that the node at the other end understands.
+    pub(crate) fn peer_level(&self) -> u32 {
+        self.link.peer.feature_level
+    }
+
     /// The address that was dialed.
     pub(crate) fn addr(&self) -> &str {
         self.link.calls.addr()

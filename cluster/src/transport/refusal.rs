@@ -24,8 +24,11 @@ pub enum Refusal {
     /// What arrived is not this protocol at all.
     #[error("what arrived is not the Tabularaft protocol")]
     NotOurProtocol,
-    /// Both sides have a secret, and they differ.
-    #[error("the cluster secrets of the two sides differ; give both the same secret file")]
+    /// Both sides have a secret, and they differ. A build before release 0.1.0 has another cipher, which looks the same.
+    #[error(
+        "the cluster secrets of the two sides differ, or one side is a build before release 0.1.0; give both the same \
+         secret file, or convert the older side's data with `store-admin migrate`"
+    )]
     WrongSecret,
     /// The listening node has a secret, the dialing side has none.
     #[error(

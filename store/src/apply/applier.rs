@@ -14,7 +14,7 @@ use crate::entry::position::{LogIndex, Position};
 use crate::entry::request::Decided;
 use crate::error::StoreError;
 use crate::indexes;
-use crate::replicated::membership::MemberChange;
+use crate::replicated::member_change::MemberChange;
 use crate::store_shared::Shared;
 use crate::table::migrated_record::in_present_form;
 use crate::table::record_change::RecordChange;

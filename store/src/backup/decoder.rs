@@ -188,7 +188,9 @@ impl BackupDecoder {
     }
 
     fn header(&mut self, end: usize) -> Result<BackupItem, BackupError> {
-        let HeaderForm::V1 { header, tables } = self.payload(end)?;
+        // Its checksum matches. Those builds wrote a shorter header under the same format version.
+        let is_older = |_| BackupError::OlderLayout { file: self.name.clone() };
+        let HeaderForm::V1 { header, tables } = self.payload(end).map_err(is_older)?;
         self.definitions = tables;
         self.stage = if tables == 0 { Stage::Records(0) } else { Stage::Tables };
         Ok(BackupItem::Header(header))

@@ -40,6 +40,15 @@ pub enum BackupError {
         /// The newest version that this build reads.
         newest: u32,
     },
+    /// It is intact, and was written by a build before the first release.
+    #[error(
+        "{file} is a backup of a build before release 0.1.0, whose layout this build does not read: \
+         `store-admin migrate` converts it"
+    )]
+    OlderLayout {
+        /// The file, or where the stream comes from.
+        file: String,
+    },
     /// It ends early.
     #[error(
         "{file} was cut short: it ends at byte {offset}, before the end of the backup; take the file from its source again"

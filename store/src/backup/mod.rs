@@ -14,6 +14,7 @@ mod decoder;
 mod error;
 mod file;
 mod form;
+mod former_names;
 mod item;
 mod reader;
 mod source;

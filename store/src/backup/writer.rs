@@ -34,6 +34,8 @@ pub struct BackupWriter<W> {
     chunk: Vec<u8>,
     chunk_records: u32,
     summary: TableSummary,
+    /// Those of the tables that are complete.
+    pub(super) summaries: Vec<TableSummary>,
     total: BackupSummary,
 }
 
@@ -57,6 +59,7 @@ impl<W: Write> BackupWriter<W> {
             chunk: Vec::new(),
             chunk_records: 0,
             summary: TableSummary::default(),
+            summaries: Vec::new(),
             total: BackupSummary::default(),
         };
         let mut preamble = [0; Header::BYTES];
@@ -144,6 +147,7 @@ impl<W: Write> BackupWriter<W> {
             self.frame(FrameKind::TableEnd, &encode(&form))?;
         }
         self.total.records += summary.content.records;
+        self.summaries.push(summary);
         self.at += 1;
         Ok(())
     }

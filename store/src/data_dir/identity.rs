@@ -10,10 +10,11 @@ use crate::data_dir::incarnation::Incarnation;
 use crate::data_dir::{self, DataDir, IDENTITY};
 use crate::os::atomic_file::{SmallFile, SmallFileError};
 use crate::os::files::{FileSystem, OsFiles};
+use crate::replicated::feature_level;
 
 const FILE: SmallFile = SmallFile {
     kind: "identity",
-    version: 1,
+    version: feature_level::NEWEST as u32,
     way_out: "`store-admin recover --from-cluster` rebuilds this node from its peers",
 };
 const UNKNOWN_BOOT_ID: &str = "unknown";
@@ -56,8 +57,20 @@ pub struct Identity {
     pub removed: Option<Removal>,
     /// The address that this node advertises to other nodes, if it was given one.
     pub advertise: Option<String>,
-    /// The other nodes last known, to find the cluster again.
+    /// Other nodes at addresses that the log may not have, to find the cluster again.
     pub peers: Vec<KnownPeer>,
+    /// The feature level of the cluster. It is the file's format version, so a release that does not understand the
+    /// level refuses the directory before it changes anything.
+    #[serde(default = "first_level", skip_serializing_if = "is_first_level")]
+    pub feature_level: u8,
+}
+
+fn first_level() -> u8 {
+    feature_level::FIRST
+}
+
+fn is_first_level(level: &u8) -> bool {
+    *level == feature_level::FIRST
 }
 
 /// When and why a node was removed from its cluster.
@@ -140,6 +153,7 @@ impl Identity {
             removed: None,
             advertise: None,
             peers: Vec::new(),
+            feature_level: feature_level::FIRST,
         }
     }
 
@@ -195,7 +209,8 @@ impl Identity {
     /// # Durability
     /// Durable when it returns.
     pub fn save(&self, data_dir: &DataDir) -> Result<(), IdentityError> {
-        Ok(FILE.write(&data_dir.identity_file(), self, data_dir.files().as_ref())?)
+        let file = SmallFile { version: self.feature_level.into(), ..FILE };
+        Ok(file.write(&data_dir.identity_file(), self, data_dir.files().as_ref())?)
     }
 
     /// Whether the machine, and not only the process, crashed in an incarnation from which the node has not

@@ -4,7 +4,7 @@
 //!
 //! | bytes | hold |
 //! |---|---|
-//! | 0 | the format version: 1 |
+//! | 0 | the format version: the lowest [feature level](feature_level) that has all its effects |
 //! | 1 | flags; bit 0: the batch touches a disc copy, so the log must be synced before it is acknowledged |
 //! | 2.. | postcard of the wire form below |
 
@@ -15,8 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::entry::effect::Effect;
 use crate::entry::request::{Decided, OpResult};
+use crate::replicated::feature_level;
+use crate::replicated::member_change::MemberChange;
 
-const FORMAT_VERSION: u8 = 1;
 const FLAG_NEEDS_SYNC: u8 = 1;
 const HEADER_BYTES: usize = 2;
 
@@ -52,7 +53,8 @@ pub struct Link {
 pub enum BatchError {
     /// A newer build wrote it.
     #[error(
-        "the batch has format version {found}, this build reads up to {FORMAT_VERSION}: upgrade this node"
+        "the batch has format version {found}, this build reads up to {}: upgrade this node",
+        feature_level::NEWEST
     )]
     NewerFormat {
         /// The version found.
@@ -81,7 +83,8 @@ impl Batch {
         };
         let mut bytes = Vec::with_capacity(self.bytes_max());
         let encodes = "the wire form has only types that postcard encodes";
-        bytes.extend_from_slice(&[FORMAT_VERSION, flags]);
+        let level = self.effects.iter().map(Effect::feature_level).max().unwrap_or(feature_level::FIRST);
+        bytes.extend_from_slice(&[level, flags]);
         postcard::to_extend(&wire, bytes).expect(encodes).into()
     }
 
@@ -89,7 +92,7 @@ impl Batch {
     pub fn decode(payload: &Bytes) -> Result<Batch, BatchError> {
         let damaged = |why: &str| BatchError::Damaged { bytes: payload.len(), why: why.to_owned() };
         match payload.first() {
-            Some(&FORMAT_VERSION) => {}
+            Some(&level) if feature_level::is_known(level) => {}
             Some(0) => return Err(damaged("its format version is 0")),
             Some(&found) => return Err(BatchError::NewerFormat { found }),
             None => return Err(damaged("it is empty")),
@@ -119,6 +122,14 @@ const INTEGER_BYTES_MAX: usize = 10;
 const LENGTH_BYTES_MAX: usize = 5;
 
 impl Effect {
+    /// The lowest feature level that has this effect.
+    fn feature_level(&self) -> u8 {
+        match self {
+            Effect::Member(MemberChange::RaiseLevel { level, .. }) => *level,
+            _ => feature_level::FIRST,
+        }
+    }
+
     /// The most bytes that this effect adds to a batch.
     pub fn bytes_max(&self) -> usize {
         let of_place = 1 + 2 * INTEGER_BYTES_MAX;
@@ -153,7 +164,7 @@ impl Decided {
 /// for bytes that are no batch of a known format, which is always safe.
 pub fn batch_needs_sync(payload: &[u8]) -> bool {
     match payload {
-        [FORMAT_VERSION, flags, ..] => flags & FLAG_NEEDS_SYNC != 0,
+        [level, flags, ..] if feature_level::is_known(*level) => flags & FLAG_NEEDS_SYNC != 0,
         _ => true,
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{SchemaChange, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
-use crate::replicated::membership::MemberChange;
+use crate::replicated::member_change::MemberChange;
 
 /// One decided change. Applying it needs no clock, no randomness and no look at other records.
 ///

@@ -8,7 +8,7 @@ use tabularaft_schema::{TableDef, TableId};
 use crate::data_dir::incarnation::Incarnation;
 use crate::entry::position::Position;
 use crate::replicated::member::{Member, MemberStatus};
-use crate::replicated::membership::MemberChange;
+use crate::replicated::member_change::MemberChange;
 use crate::table::bag_key::key_of_storage_key;
 use crate::table::row::Row;
 

@@ -9,7 +9,8 @@ use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 use crate::entry::effect::Effect;
 use crate::entry::position::Position;
 use crate::replicated::member::{Member, MemberStatus};
-use crate::replicated::membership::{MemberChange, SystemState};
+use crate::replicated::member_change::MemberChange;
+use crate::replicated::membership::SystemState;
 use crate::table::row::Row;
 
 /// Gathers the changes of the entries that are applied but not published yet.
@@ -68,7 +69,7 @@ impl Recorder {
 
     /// The members have changed from those of `before` to those of `after`.
     pub(crate) fn member(&mut self, change: &MemberChange, before: &SystemState, after: &SystemState) {
-        if !self.on || before == after {
+        if !self.on || before == after || matches!(change, MemberChange::RaiseLevel { .. }) {
             return;
         }
         let member_in = |system: &SystemState| system.members.get(&change.member()?).cloned();

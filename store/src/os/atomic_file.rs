@@ -15,13 +15,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::os::files::{FileSystem, Opening};
+use crate::replicated::feature_level;
 
 /// What kind of file it is.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SmallFile {
     /// Part of the first line. Persistent: add, never change or reuse.
     pub(crate) kind: &'static str,
-    /// The version written, and the newest one read.
+    /// The version written. Files of this version and of every known feature level are read.
     pub(crate) version: u32,
     /// What to do about a damaged one.
     pub(crate) way_out: &'static str,
@@ -53,6 +54,16 @@ pub enum SmallFileError {
         /// What to do about it.
         way_out: &'static str,
     },
+    /// The file is intact, and was written by a build before the first release.
+    #[error(
+        "{} was written by a build before release 0.1.0, whose layout this build does not open. Nothing was changed: \
+         `store-admin migrate` converts the data directory",
+        path.display()
+    )]
+    OlderLayout {
+        /// The file.
+        path: PathBuf,
+    },
     /// The file was written by a newer release.
     #[error("{} has format {found}, this build reads up to {newest}: start the newer release again", path.display())]
     NewerFormat {
@@ -83,11 +94,16 @@ impl SmallFile {
         let (version, body) = self
             .body(&bytes)
             .ok_or_else(|| damaged(format!("it is no {} file, or its checksum does not match", self.kind)))?;
-        if version > self.version {
+        if version > self.version && !u8::try_from(version).is_ok_and(feature_level::is_known) {
             let (path, newest) = (path.to_owned(), self.version);
             return Err(SmallFileError::NewerFormat { path, found: version, newest });
         }
-        serde_json::from_str(body).map(Some).map_err(|error| damaged(error.to_string()))
+        // Those builds wrote other fields under the same format version.
+        let is_older = |error: &serde_json::Error| error.is_data() && version == 1;
+        serde_json::from_str(body).map(Some).map_err(|error| match is_older(&error) {
+            true => SmallFileError::OlderLayout { path: path.to_owned() },
+            false => damaged(error.to_string()),
+        })
     }
 
     /// The version and what follows the first line; `None` if that is not what was written.

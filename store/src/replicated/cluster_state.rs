@@ -10,6 +10,7 @@ use crate::entry::position::{LogIndex, Position};
 use crate::entry::request::{Decided, RequestId, Seen};
 use crate::os::checksummed::{self, SealError};
 use crate::replicated::dedup_window::Windows;
+use crate::replicated::feature_level;
 use crate::replicated::membership::SystemState;
 use crate::replicated::version_clock::VersionClock;
 
@@ -87,24 +88,24 @@ impl ClusterState {
         if of_term == term { number } else { 0 }
     }
 
-    /// The bytes of this state, sealed.
+    /// The bytes of this state, sealed with its feature level as the format version.
     pub(crate) fn seal(&self) -> Vec<u8> {
-        checksummed::seal(FORMAT, self)
+        checksummed::seal(self.system.feature_level(), self)
     }
 
     pub(crate) fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
-        checksummed::unseal(FORMAT, bytes)
+        let known = bytes.first().copied().filter(|level| feature_level::is_known(*level));
+        let mut state: Self = checksummed::unseal(known.unwrap_or(feature_level::NEWEST), bytes)?;
+        Arc::make_mut(&mut state.system).raised_to = known.filter(|level| *level > feature_level::FIRST);
+        Ok(state)
     }
 }
-
-// Persistent: the version that the seal carries.
-const FORMAT: u8 = 1;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::data_dir::incarnation::Incarnation;
-    use crate::replicated::membership::MemberChange;
+    use crate::replicated::member_change::MemberChange;
 
     #[test]
     fn what_the_cluster_went_through_comes_back() {
@@ -207,6 +208,30 @@ mod tests {
     fn a_batch_of_another_term_is_none_of_this_term() {
         let state = ClusterState { last_batch: (3, 8), ..ClusterState::default() };
         assert_eq!((state.last_batch(3), state.last_batch(4)), (8, 0));
+    }
+
+    #[test]
+    fn a_level_rises_only_if_each_member_understands_it_and_is_the_format_of_the_state() {
+        let mut state = ClusterState::default();
+        let admit = MemberChange::Admit {
+            node: 1,
+            name: "a@h".parse().unwrap(),
+            address: String::new(),
+            may_vote: true,
+        };
+        let system = state.system.apply(&admit, LogIndex(1)).unwrap();
+        let raise = |level, start| MemberChange::RaiseLevel {
+            level,
+            understood_by: vec![Incarnation { node: 1, start }],
+        };
+        let refused = system.apply(&raise(feature_level::TRIAL, 7), LogIndex(2)).unwrap_err();
+        assert!(refused.to_string().contains("a@h"), "{refused}");
+        assert_eq!(state.seal()[0], feature_level::FIRST);
+
+        let raised = system.apply(&raise(feature_level::TRIAL, 0), LogIndex(2)).unwrap();
+        state.system = Arc::new(raised.apply(&raise(feature_level::FIRST, 0), LogIndex(3)).unwrap());
+        assert_eq!(state.seal()[0], feature_level::TRIAL);
+        assert_eq!(ClusterState::unseal(&state.seal()).unwrap().system.feature_level(), feature_level::TRIAL);
     }
 
     #[test]

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 
+use super::feature_level::{self, LevelTooLow};
 use super::member::{LabelOverride, Labels, Member, MemberStatus, RemovalReason};
+use super::member_change::MemberChange;
 use crate::data_dir::incarnation::{Incarnation, starts};
 use crate::entry::position::LogIndex;
 use crate::replicated::quorum_recovery::Recovery;
@@ -13,114 +15,6 @@ use crate::replicated::quorum_recovery::Recovery;
 /// How many removed members are kept by name. Their ids need not be stored: they are those that were given and that
 /// no member has.
 const REMOVED_KEPT: usize = 25;
-
-/// One decided change of the cluster's members.
-///
-/// Persistent: add at the end, never change or reuse a variant.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum MemberChange {
-    /// The cluster is created; the first entry of its log.
-    Bootstrap {
-        /// Drawn at random, to distinguish two clusters of one name.
-        cluster_id: u128,
-        /// What the operator calls the cluster.
-        cluster_name: String,
-        /// When, in milliseconds since 1970.
-        formed_at_unix_ms: u64,
-    },
-    /// A node becomes a member of the cluster.
-    Admit {
-        /// Its id, greater than every id given before.
-        node: NodeId,
-        /// Its name, which no other present member has.
-        name: NodeName,
-        /// Where its peers reach it.
-        address: String,
-        /// Whether it may become a voter.
-        may_vote: bool,
-    },
-    /// A node began a new incarnation.
-    Started {
-        /// Which node.
-        node: NodeId,
-        /// See [`Incarnation::start`]: it began later than every incarnation of this node that was announced before.
-        start: u64,
-        /// Where its peers reach it from now on.
-        address: String,
-        /// Its configured labels.
-        labels: Box<Labels>,
-    },
-    /// A node was removed. Its id is never used again.
-    Remove {
-        /// Which node.
-        node: NodeId,
-        /// Why.
-        reason: RemovalReason,
-    },
-    /// The majority is lost for good, and the cluster continues with one member, under another id: see
-    /// [`Recovery`].
-    Recover {
-        /// The member that is left.
-        node: NodeId,
-        /// Drawn at random: the cluster's id from now on.
-        cluster_id: u128,
-        /// When, in milliseconds since 1970.
-        at_unix_ms: u64,
-    },
-    /// An operator decides whether a member may be a voter.
-    MayVote {
-        /// Which node.
-        node: NodeId,
-        /// Whether it may.
-        may_vote: bool,
-    },
-    /// The leader has had no contact with a member for long, and deletes in the same entry the records that the
-    /// member's present incarnation owns. If that is still running, it finds the deletions there.
-    Purged {
-        /// Which node.
-        node: NodeId,
-        /// The number of its incarnation.
-        start: u64,
-    },
-    /// The status of an incarnation changes, as [`MemberStatus::can_become`] allows.
-    Status {
-        /// The newest incarnation of a member.
-        of: Incarnation,
-        /// Its status from now on.
-        status: MemberStatus,
-    },
-    /// An incarnation begins or ends to drain.
-    Draining {
-        /// The newest incarnation of a member.
-        of: Incarnation,
-        /// Whether it drains from now on.
-        draining: bool,
-    },
-    /// An operator sets a label.
-    Override {
-        /// Which node.
-        node: NodeId,
-        /// The label.
-        label: LabelOverride,
-    },
-}
-
-impl MemberChange {
-    /// The one member that it changes; `None` if it is about the whole cluster.
-    pub fn member(&self) -> Option<NodeId> {
-        match self {
-            Self::Bootstrap { .. } | Self::Recover { .. } => None,
-            Self::Status { of, .. } | Self::Draining { of, .. } => Some(of.node),
-            Self::Admit { node, .. }
-            | Self::Started { node, .. }
-            | Self::Remove { node, .. }
-            | Self::MayVote { node, .. }
-            | Self::Purged { node, .. }
-            | Self::Override { node, .. } => Some(*node),
-        }
-    }
-}
 
 /// The identity of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,6 +53,9 @@ pub struct SystemState {
     pub next_node_id: NodeId,
     /// Every recovery of the cluster from the loss of its majority, oldest first.
     pub recoveries: Vec<Recovery>,
+    /// The feature level, if it has risen. It is stored as the format version of the state.
+    #[serde(skip)]
+    pub(super) raised_to: Option<u8>,
 }
 
 /// Why a change of members does not apply. The state is unchanged then, on every node.
@@ -224,6 +121,12 @@ pub enum MemberError {
         /// The status that was asked for.
         to: MemberStatus,
     },
+    /// A member has started or joined since its feature level was asked for.
+    #[error("member {name} has started while the feature levels were compared; try again")]
+    LevelUnchecked {
+        /// Its name.
+        name: NodeName,
+    },
 }
 
 impl SystemState {
@@ -252,8 +155,37 @@ impl SystemState {
             }
             MemberChange::MayVote { node, may_vote } => next.member_mut(*node)?.may_vote = *may_vote,
             MemberChange::Purged { node, .. } => next.member_mut(*node)?.purged_at = Some(at),
+            MemberChange::RaiseLevel { level, understood_by } => next.raise_level(*level, understood_by)?,
         }
         Ok(next)
+    }
+
+    /// The cluster's [feature level](feature_level).
+    pub fn feature_level(&self) -> u8 {
+        self.raised_to.unwrap_or(feature_level::FIRST)
+    }
+
+    /// Refuses `what` below the level that it needs. A level never falls, so any node's view can decide this.
+    ///
+    /// # Errors
+    /// The message names the command that raises the level.
+    pub fn require_level(&self, needed: u8, what: &str) -> Result<(), LevelTooLow> {
+        let level = self.feature_level();
+        if level >= needed { Ok(()) } else { Err(LevelTooLow { what: what.to_owned(), needed, level }) }
+    }
+
+    fn raise_level(&mut self, level: u8, understood_by: &[Incarnation]) -> Result<(), MemberError> {
+        if level <= self.feature_level() {
+            return Ok(());
+        }
+        let is_unchecked = |(node, member): &(&NodeId, &Member)| {
+            !understood_by.contains(&Incarnation { node: **node, start: member.start })
+        };
+        if let Some((_, member)) = self.members.iter().find(is_unchecked) {
+            return Err(MemberError::LevelUnchecked { name: member.name.clone() });
+        }
+        self.raised_to = Some(level);
+        Ok(())
     }
 
     /// The member with this name.

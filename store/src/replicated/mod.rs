@@ -2,7 +2,9 @@
 
 pub(crate) mod cluster_state;
 pub(crate) mod dedup_window;
+pub mod feature_level;
 pub(crate) mod member;
+pub(crate) mod member_change;
 pub(crate) mod membership;
 pub(crate) mod quorum_recovery;
 pub(crate) mod version_clock;

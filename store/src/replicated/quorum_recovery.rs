@@ -74,7 +74,7 @@ impl SystemState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replicated::membership::MemberChange;
+    use crate::replicated::member_change::MemberChange;
 
     fn name(name: &str) -> NodeName {
         name.parse().unwrap()

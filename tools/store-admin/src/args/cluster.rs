@@ -44,6 +44,8 @@ pub enum ClusterCommand {
     },
     /// Prepares the stop of all nodes; afterwards any majority starts at once, even after a loss of power
     PrepareShutdown,
+    /// Raises the feature level, once all members run the new release; afterwards there is no way back to the old one
+    Upgrade,
 }
 
 #[derive(Debug, Args)]

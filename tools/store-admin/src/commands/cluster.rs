@@ -45,6 +45,7 @@ pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
                 leader.as_ref().map_or("another node", |name| name.as_str())
             ))
         }
+        ClusterCommand::Upgrade => upgrade(global).await,
         ClusterCommand::PrepareShutdown => {
             control(global, ControlRequest::PrepareShutdown, "and all other members may stop, in any order")
                 .await
@@ -54,14 +55,31 @@ pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
 
 async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
     let client = connect(global).await?;
-    let status = client.status().await?;
-    if args.json { output::print_json(&status) } else { output::print(&output::status_text(&status)) }?;
+    let (status, details) = client.detailed_status().await?;
+    match args.json {
+        true => output::print_json(&output::status_json(&status, &details)?)?,
+        false => output::print(&output::status_text(&status, &details))?,
+    }
     match output::reason_not_ready(&status) {
         Some(reason) if args.require_ready => {
             Err(Failure::new(format_args!("the node at {} is not ready: {reason}", global.node)))
         }
         _ => Ok(()),
     }
+}
+
+async fn upgrade(global: &GlobalArgs) -> Outcome {
+    let client = connect(global).await?;
+    let (status, before) = client.detailed_status().await?;
+    let understood = before.node(&status.node).and_then(|node| node.feature_level_max);
+    if let Some(level) = before.feature_level.filter(|level| Some(*level) >= understood) {
+        let (node, version) = (&status.node, &status.version);
+        return output::print(&format!(
+            "the cluster is at feature level {level}, the newest that {node} understands (version {version})\n"
+        ));
+    }
+    client.control(ControlRequest::UpgradeCluster).await?;
+    output::print(&format!("raised the cluster to feature level {}\n", understood.unwrap_or_default()))
 }
 
 async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {

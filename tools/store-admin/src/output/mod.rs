@@ -25,8 +25,8 @@ pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
 pub use size::duration;
 pub(crate) use size::{bytes, count, records, tables};
-pub(crate) use status::status_text;
 pub use status::{reason_not_ready, word};
+pub(crate) use status::{status_json, status_text};
 pub(crate) use tables::{TableDocument, index_text, info_text, list_text};
 pub(crate) use verdict::verdict_text;
 

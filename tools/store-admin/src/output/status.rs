@@ -1,20 +1,40 @@
-//! `cluster status` as text.
+//! `cluster status` as text and as JSON.
 
 use std::fmt::Display;
 
 use serde::Serialize;
-use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus};
+use serde_json::Value;
+use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus, StatusDetails};
 
 use super::{Columns, bytes, count};
+use crate::failure::{Failure, Outcome};
+
+/// One document: the fields of the details follow those of the status, and so do those of each member.
+pub(crate) fn status_json(status: &ClusterStatus, details: &StatusDetails) -> Outcome<Value> {
+    let mut document = merged(status, details)?;
+    let nodes = status.nodes.iter().map(|node| merged(node, &details.node(&node.name)));
+    document.insert("nodes".to_owned(), nodes.map(|node| node.map(Value::Object)).collect::<Outcome<_>>()?);
+    Ok(Value::Object(document))
+}
+
+fn merged(first: &impl Serialize, second: &impl Serialize) -> Outcome<serde_json::Map<String, Value>> {
+    let mut fields = serde_json::Map::new();
+    for part in [serde_json::to_value(first), serde_json::to_value(second)] {
+        if let Value::Object(more) = part.map_err(Failure::new)? {
+            fields.extend(more);
+        }
+    }
+    Ok(fields)
+}
 
 /// The status as lines and aligned columns.
-pub(crate) fn status_text(status: &ClusterStatus) -> String {
-    let mut text = head(status);
+pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> String {
+    let mut text = head(status, details);
     if status.nodes.is_empty() {
         return text;
     }
     text.push('\n');
-    text.push_str(&nodes(status).text());
+    text.push_str(&nodes(status, details).text());
     for node in &status.nodes {
         if let Some(note) = &node.note {
             text.push_str(&format!("note: {}: {note}\n", node.name));
@@ -28,7 +48,7 @@ pub(crate) fn status_text(status: &ClusterStatus) -> String {
     text
 }
 
-fn head(status: &ClusterStatus) -> String {
+fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
     let leader = match &status.leader {
         Some(leader) => format!("{leader}, term {}, committed {}", status.term, status.committed),
         None => format!("none known, term {}, committed {}", status.term, status.committed),
@@ -45,6 +65,9 @@ fn head(status: &ClusterStatus) -> String {
     let votes = status.nodes.iter().filter(|node| node.role == NodeRole::Voter).count();
     if status.nodes.iter().any(|node| node.name == status.node) {
         lines.row(["voters".into(), voters(votes, status.may_fail)]);
+    }
+    if let Some(level) = details.feature_level {
+        lines.row(["level".into(), feature_level(level, details)]);
     }
     for warning in &status.warnings {
         lines.row(["warning".into(), warning.clone()]);
@@ -66,6 +89,15 @@ pub fn reason_not_ready(status: &ClusterStatus) -> Option<String> {
         None if status.ready => None,
         None => Some("it does not say why".into()),
         Some(reason) => Some(not_ready(reason)),
+    }
+}
+
+fn feature_level(level: u32, details: &StatusDetails) -> String {
+    match details.nodes.iter().map(|node| node.feature_level_max).min().flatten() {
+        Some(of_all) if of_all > level => {
+            format!("{level}; `store-admin cluster upgrade` raises it to {of_all}")
+        }
+        _ => level.to_string(),
     }
 }
 
@@ -91,8 +123,8 @@ fn not_ready(reason: &NotReadyStatus) -> String {
     text
 }
 
-fn nodes(status: &ClusterStatus) -> Columns {
-    let heading = ["NODE", "ROLE", "STATE", "ID", "INCARNATION", "APPLIED", "LAG", "ADDRESS"];
+fn nodes(status: &ClusterStatus, details: &StatusDetails) -> Columns {
+    let heading = ["NODE", "ROLE", "STATE", "ID", "INCARNATION", "APPLIED", "LAG", "ADDRESS", "VERSION"];
     let mut columns = Columns::new(heading).right(&[3, 4, 5, 6]);
     for node in &status.nodes {
         columns.row([
@@ -104,6 +136,7 @@ fn nodes(status: &ClusterStatus) -> Columns {
             option(node.applied),
             node.lag.map_or_else(|| unknown_lag(node), |lag| lag.to_string()),
             node.address.clone(),
+            details.node(&node.name).and_then(|node| node.version.clone()).unwrap_or_else(|| "-".into()),
         ]);
     }
     columns
@@ -199,6 +232,11 @@ mod tests {
         }
     }
 
+    fn details() -> StatusDetails {
+        let nodes = r#"[{"name":"n1@h","version":"0.1.0","feature_level_max":1},{"name":"n2@h"}]"#;
+        serde_json::from_str(&format!(r#"{{"feature_level":1,"nodes":{nodes}}}"#)).unwrap()
+    }
+
     #[test]
     fn members_and_copies_are_listed_and_what_is_unknown_is_a_dash() {
         let mut status = status();
@@ -216,15 +254,16 @@ node     n1@h, version 0.1.0
 leader   n1@h, term 3, committed 42
 ready    yes
 voters   2, none may fail: writes would stop
+level    1
 
-NODE    ROLE   STATE    ID  INCARNATION  APPLIED  LAG  ADDRESS
-n1@h *  voter  running   1            1       42    0  127.0.0.1:7100
-n2@h    voter  stopped   1            -        -    -  127.0.0.1:7100
+NODE    ROLE   STATE    ID  INCARNATION  APPLIED  LAG  ADDRESS         VERSION
+n1@h *  voter  running   1            1       42    0  127.0.0.1:7100  0.1.0
+n2@h    voter  stopped   1            -        -    -  127.0.0.1:7100  -
 
 TABLE  NODE  COPY  STATE  RECORDS    BYTES
 route  n1@h  ram   ready    1,200  2.0 KiB
 ";
-        assert_eq!(status_text(&status), wanted);
+        assert_eq!(status_text(&status, &details()), wanted);
     }
 
     #[test]
@@ -238,7 +277,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             missing: vec!["n2@h".parse().unwrap(), "n3@h".parse().unwrap()],
             tables: vec!["route".parse().unwrap()],
         });
-        let text = status_text(&status);
+        let text = status_text(&status, &details());
         let wanted = "ready    no: no majority; 1 of the 2 voters needed are here; waiting for n2@h, n3@h; not served: route\n";
         assert!(text.contains(wanted), "{text}");
         assert!(text.contains("leader   none known, term 3"), "{text}");
@@ -254,13 +293,13 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             by: "n1@h".parse().unwrap(),
             without: vec!["n2@h".parse().unwrap(), "n3@h".parse().unwrap()],
         };
-        let text = status_text(&ClusterStatus { recoveries: vec![recovery], ..status() });
+        let text = status_text(&ClusterStatus { recoveries: vec![recovery], ..status() }, &details());
         assert!(text.contains("recovered  by n1@h at log index 120, without n2@h, n3@h\n"), "{text}");
     }
 
     #[test]
     fn the_json_document_has_stable_field_names() {
-        let json = serde_json::to_value(status()).unwrap();
+        let json = status_json(&status(), &details()).unwrap();
         let names: Vec<&String> = json.as_object().unwrap().keys().collect();
         let wanted = [
             "cluster",
@@ -278,8 +317,10 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             "may_fail",
             "recoveries",
             "warnings",
+            "feature_level",
         ];
         assert_eq!(names, wanted);
+        assert_eq!(json["nodes"][0]["version"], "0.1.0");
         assert_eq!(json["nodes"][1]["state"], "stopped");
         assert_eq!(json["nodes"][1]["applied"], serde_json::Value::Null);
     }

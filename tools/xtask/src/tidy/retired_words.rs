@@ -36,9 +36,11 @@ pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     tree.files().filter(|file| !is_exempt(file)).flat_map(of_file).collect()
 }
 
-/// The changelog may quote former names, and fixtures are bytes.
+/// Former names are kept as aliases, and fixtures are bytes.
 fn is_exempt(file: &SourceFile) -> bool {
-    file.is_rule() || file.is_fixture() || file.path == "CHANGELOG.md" || file.path.ends_with("Cargo.lock")
+    let has_former_names =
+        file.path.contains("former_names") || file.path == "docs/reference/compatibility.md";
+    file.is_rule() || file.is_fixture() || has_former_names || file.path.ends_with("Cargo.lock")
 }
 
 fn of_file(file: &SourceFile) -> Vec<Finding> {

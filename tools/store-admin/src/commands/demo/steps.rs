@@ -38,9 +38,10 @@ async fn form_cluster(nodes: &mut Nodes, steps: &mut Steps) -> Outcome {
         let seen = nodes.start(place, (place > 0).then_some(0)).await?;
         steps.saw(&seen)?;
     }
-    let status = all_running(nodes, nodes.count() - 1).await?;
+    all_running(nodes, nodes.count() - 1).await?;
+    let (status, details) = nodes.client(nodes.count() - 1).await?.detailed_status().await?;
     let from = status.node.clone();
-    let text = output::status_text(&status);
+    let text = output::status_text(&status, &details);
     steps.saw(&format!("seen from {from}:\n\n{text}"))
 }
 

@@ -1,0 +1,37 @@
+//! Feature levels: which kinds of log entries and stored data a cluster may use.
+//!
+//! A level is also a format version. A log entry carries the lowest level that can read it; the replicated state and
+//! the identity file carry the level of their cluster. So a build refuses by name what it does not understand.
+//!
+//! Persistent: add, never change or reuse a level. Levels stay below the tags of Raft's own entries, `0xF0`.
+
+/// The level of release 0.1.0.
+pub const FIRST: u8 = 1;
+
+/// The newest level that this build understands. New clusters start at it.
+pub const NEWEST: u8 = FIRST;
+
+/// A level that no release has, with which tests raise the level of a cluster.
+#[cfg(feature = "test-hooks")]
+pub const TRIAL: u8 = 200;
+
+/// Whether this build reads data of this level.
+pub(crate) fn is_known(level: u8) -> bool {
+    #[cfg(feature = "test-hooks")]
+    if level == TRIAL {
+        return true;
+    }
+    (FIRST..=NEWEST).contains(&level)
+}
+
+/// Something needs a higher feature level than the cluster has.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{what} needs feature level {needed}, and the cluster is at level {level}: upgrade all members, then run \
+     `store-admin cluster upgrade`"
+)]
+pub struct LevelTooLow {
+    pub(super) what: String,
+    pub(super) needed: u8,
+    pub(super) level: u8,
+}
