@@ -8,6 +8,7 @@ mod discovery;
 mod index;
 mod listing;
 mod locks;
+mod migrate;
 mod node;
 mod records;
 mod recover;
@@ -32,6 +33,7 @@ pub use discovery::DiscoveryCommand;
 pub(crate) use index::{AddIndexArgs, IndexCommand};
 pub(crate) use listing::ListingArgs;
 pub(crate) use locks::{BreakArgs, LocksCommand};
+pub(crate) use migrate::MigrateArgs;
 pub(crate) use node::{NodeCommand, RunArgs};
 pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, LoadArgs, PutArgs, ScanArgs};
 pub(crate) use recover::RecoverArgs;
@@ -148,6 +150,8 @@ pub(crate) enum Command {
     /// Continues after the majority is lost for good, or rebuilds a node with damaged data from its peers; the node must be
     /// stopped
     Recover(RecoverArgs),
+    /// Converts data directories or a backup of a build before release 0.1.0; the originals stay as they are
+    Migrate(MigrateArgs),
 }
 
 /// The flag of commands that print a document.
@@ -253,6 +257,8 @@ mod tests {
         "backup f",
         "backup f --table a --table b --read local --json --progress",
         "backup-info f --json",
+        "migrate d1 d2 --old-program old/store-admin --into new",
+        "cluster upgrade",
         "restore f",
         "restore f --table a --into a=b --into c=d --replace --json",
         "restore f --merge --dry-run",

@@ -41,7 +41,7 @@ async fn all(global: &GlobalArgs, file: &Path, args: &LoadArgs) -> Outcome {
 }
 
 /// Writes the records of a file in batches. Each batch is atomic.
-async fn one(global: &GlobalArgs, name: &TableName, file: &Path) -> Outcome {
+pub(super) async fn one(global: &GlobalArgs, name: &TableName, file: &Path) -> Outcome {
     let input = Input::open(file)?;
     let table = OpenTable::open_to_write(global, name).await?;
     let mut bar = Bar::new(&format!("load {name}"), global.progress);

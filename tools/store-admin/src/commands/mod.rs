@@ -9,6 +9,7 @@ mod in_flight;
 mod index;
 mod load;
 mod locks;
+mod migrate;
 pub(crate) mod node;
 mod node_run;
 mod records;
@@ -47,6 +48,7 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::MoveCopy(args) => copy_table::move_copy(&global, &args).await,
         Command::DelCopy(args) => copy_table::delete(&global, &args).await,
         Command::Recover(args) => recover::run(&global, args).await,
+        Command::Migrate(args) => unless_interrupted(migrate::run(&args)).await,
         Command::Put(args) => records::put(&global, &args).await,
         Command::Get(args) => records::get(&global, &args).await,
         Command::Delete(args) => records::delete(&global, &args).await,
