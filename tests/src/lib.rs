@@ -17,6 +17,7 @@ pub mod history;
 mod in_process;
 pub mod network;
 pub mod process;
+pub mod releases;
 pub mod services;
 pub mod sim;
 mod skipped;

@@ -41,6 +41,13 @@ impl OwnedChild {
         kill_process(self.pid(), signal).expect("the process has not been waited for");
     }
 
+    /// SIGTERM; returns its output once it has ended with exit code 0.
+    pub fn stop(mut self) -> String {
+        self.signal(Signal::TERM);
+        assert_eq!(self.await_exit(), Some(0), "the exit code of {}", self.command);
+        self.output()
+    }
+
     /// What it has written to stdout and stderr so far.
     pub fn output(&self) -> String {
         String::from_utf8_lossy(&fs::read(&self.output).expect("the file exists")).into_owned()

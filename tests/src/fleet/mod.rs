@@ -25,4 +25,4 @@ pub use child::OwnedChild;
 pub use cluster::{await_one_cluster, leader_of, on_loopback, start_cluster, static_seeds};
 pub use command::command;
 pub use node::{FleetNode, poll};
-pub use writer::create_table;
+pub use writer::{Writer, Writes, create_table, longest_gap};

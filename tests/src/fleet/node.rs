@@ -1,7 +1,7 @@
 //! One node over all its starts, and the operator's commands to it.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
@@ -30,6 +30,12 @@ pub struct FleetNode {
     pub runner: Vec<String>,
     /// The secret of its cluster.
     pub secret_file: Option<PathBuf>,
+    /// The `store-admin` that runs the node.
+    pub program: PathBuf,
+    /// The `store-admin` that runs the operator's commands.
+    pub operator: PathBuf,
+    /// Whether the node understands the feature level that exists only for tests.
+    pub has_trial_level: bool,
     /// Stands before `dir`, so that the process ends before its files are deleted.
     process: Option<OwnedChild>,
     dir: TempDir,
@@ -47,6 +53,9 @@ impl FleetNode {
             config: String::new(),
             runner: Vec::new(),
             secret_file: None,
+            program: binary::store_admin(),
+            operator: binary::store_admin(),
+            has_trial_level: false,
             process: None,
             dir: TempDir::new().expect("a temporary folder can be made"),
             _port: port,
@@ -66,7 +75,9 @@ impl FleetNode {
         fs::write(self.dir.path().join("node.toml"), &self.config).expect("the folder is writable");
         let Self { name, address, .. } = &self;
         let line = format!("node run --name {name} --listen {address} --data-dir data --config node.toml");
-        let process = OwnedChild::spawn(self.command(&line).args(&self.flags));
+        let mut command = self.command_of(&self.program, &line);
+        command.args(&self.flags).envs(self.has_trial_level.then_some(("TABULARAFT_TRIAL_LEVEL", "1")));
+        let process = OwnedChild::spawn(&mut command);
         self.process = Some(process.expect("the program starts"));
     }
 
@@ -109,7 +120,16 @@ impl FleetNode {
 
     /// `store-admin` on the node's machine. Each space in `line` separates two arguments.
     pub fn command(&self, line: &str) -> Command {
-        let mut words = self.runner.iter().map(PathBuf::from).chain([binary::store_admin()]);
+        self.command_of(&self.operator, line)
+    }
+
+    /// The working directory of its programs. The data directory is `data` in it.
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
+    fn command_of(&self, program: &Path, line: &str) -> Command {
+        let mut words = self.runner.iter().map(PathBuf::from).chain([program.to_owned()]);
         let mut command = Command::new(words.next().expect("the program is among the words"));
         command.args(words).args(line.split(' ')).current_dir(&self.dir).env("STORE_NODE", &self.address);
         command.envs(self.secret_file.iter().map(|file| ("STORE_SECRET_FILE", file)));

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::cluster::{await_one_cluster, start_cluster};
-use super::writer::{Writer, create_table};
+use super::writer::{Writer, create_table, longest_gap};
 
 /// What the clients saw.
 #[derive(Debug)]
@@ -45,11 +45,9 @@ pub fn run(count: usize) -> Report {
         let records = node.done("dump item --read linearizable").lines().count();
         assert_eq!(records, writes.len(), "the records on {}", node.name);
     }
-    writes.sort_by_key(|write| write.end);
-    let gaps = writes.iter().zip(writes.iter().skip(1)).map(|(write, next)| next.end - write.end);
     Report {
         writes: writes.len(),
-        longest_gap: gaps.max().unwrap_or_default(),
+        longest_gap: longest_gap(&writes),
         slowest_write: writes.iter().map(|write| write.end - write.start).max().unwrap_or_default(),
     }
 }

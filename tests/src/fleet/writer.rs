@@ -22,17 +22,25 @@ pub fn create_table(node: &FleetNode) {
 }
 
 /// When each acknowledged write began and ended.
-pub(super) type Writes = Vec<Range<Instant>>;
+pub type Writes = Vec<Range<Instant>>;
+
+/// The longest time in which none of the writes was acknowledged.
+pub fn longest_gap(writes: &Writes) -> Duration {
+    let mut ends: Vec<Instant> = writes.iter().map(|write| write.end).collect();
+    ends.sort();
+    ends.iter().zip(ends.iter().skip(1)).map(|(end, next)| *next - *end).max().unwrap_or_default()
+}
 
 /// Puts new records into `item` until it is stopped or dropped, or a write fails.
-pub(super) struct Writer {
+pub struct Writer {
     /// The thread ends when it holds the last reference.
     acknowledged: Arc<AtomicU64>,
     thread: JoinHandle<Result<Writes, AdminError>>,
 }
 
 impl Writer {
-    pub(super) fn start(node: &FleetNode) -> Self {
+    /// Waits until the node has the table, and begins to write.
+    pub fn start(node: &FleetNode) -> Self {
         node.await_text("table list", "item");
         let acknowledged = Arc::default();
         let (address, count) = (node.address.clone(), Arc::clone(&acknowledged));
@@ -40,7 +48,7 @@ impl Writer {
     }
 
     /// Waits until each writer has made some more writes, or has failed.
-    pub(super) fn await_progress<'a>(writers: impl IntoIterator<Item = &'a Self>) {
+    pub fn await_progress<'a>(writers: impl IntoIterator<Item = &'a Self>) {
         let count = |writer: &Self| writer.acknowledged.load(Ordering::Relaxed);
         let goals: Vec<_> = writers.into_iter().map(|writer| (writer, count(writer) + 3)).collect();
         wait_for_blocking("writes continue", PATIENCE, || {
@@ -49,7 +57,7 @@ impl Writer {
     }
 
     /// Completes the write in flight. Panics if any write has failed.
-    pub(super) fn stop(self) -> Writes {
+    pub fn stop(self) -> Writes {
         drop(self.acknowledged);
         self.thread.join().expect("the writer does not panic").expect("no write fails")
     }

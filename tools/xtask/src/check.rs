@@ -34,14 +34,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), String> {
     for (name, check) in CHECKS.iter().chain(more) {
         let started = Instant::now();
         eprintln!("== {name}");
-        let outcome = check();
-        let seconds = started.elapsed().as_secs_f32();
-        match outcome {
-            Ok(()) => eprintln!("== {name}: ok ({seconds:.1} s)"),
-            Err(problem) => {
-                eprintln!("== {name}: FAILED ({seconds:.1} s): {problem}");
-                failed.push(*name);
-            }
+        if !step::report(name, started, check()) {
+            failed.push(*name);
         }
     }
     if failed.is_empty() { Ok(()) } else { Err(format!("failed: {}", failed.join(", "))) }

@@ -7,6 +7,7 @@ mod check;
 mod fix;
 mod flips;
 mod fuzz;
+mod releases;
 mod step;
 mod tidy;
 mod trials;
@@ -20,6 +21,8 @@ usage: cargo xtask COMMAND
           benches/compare, whose peers take minutes to build
   tidy    the house rules alone: fast enough for an editor's save hook. --folders: prints which
           folder of the libraries imports from which
+  compat  [fixtures|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
+  upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
@@ -38,6 +41,8 @@ fn main() -> ExitCode {
         ["check", rest @ ..] => check::run(rest),
         ["tidy"] => tidy::run(),
         ["tidy", "--folders"] => tidy::print_folders(),
+        ["compat", words @ ..] => releases::compat(words),
+        ["upgrade", words @ ..] => releases::upgrade(words),
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),

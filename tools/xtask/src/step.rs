@@ -2,7 +2,8 @@
 
 use std::env;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
+use std::time::Instant;
 
 /// The root of the repository: two folders above this package, wherever cargo was called from.
 pub(crate) fn root() -> PathBuf {
@@ -33,11 +34,51 @@ pub(crate) fn run(command: &mut Command) -> Result<(), String> {
     }
 }
 
+/// Runs `command` to its end and returns its stdout. Its stderr goes straight to the terminal.
+pub(crate) fn output(command: &mut Command) -> Result<String, String> {
+    match command.stderr(Stdio::inherit()).output() {
+        Ok(output) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+        Ok(output) => Err(format!("{} ended with {}", shown(command), output.status)),
+        Err(error) => Err(format!("{} did not start: {error}", shown(command))),
+    }
+}
+
+/// Runs git in `root` and returns its output.
+pub(crate) fn git(root: &Path, args: &[&str]) -> Result<String, String> {
+    // In a clone that belongs to another user (in a container) git refuses to run without safe.directory.
+    let output = Command::new("git")
+        .args(["-c", "safe.directory=*"])
+        .args(args)
+        .current_dir(root)
+        .output()
+        .map_err(|error| format!("git did not start: {error}"))?;
+    if !output.status.success() {
+        return Err(format!(
+            "git {} failed: {}",
+            args.join(" "),
+            String::from_utf8_lossy(&output.stderr).trim()
+        ));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Prints how one of several checks has ended, and returns whether it has passed.
+pub(crate) fn report(name: &str, started: Instant, outcome: Result<(), String>) -> bool {
+    let seconds = started.elapsed().as_secs_f32();
+    match &outcome {
+        Ok(()) => eprintln!("== {name}: ok ({seconds:.1} s)"),
+        Err(problem) => eprintln!("== {name}: FAILED ({seconds:.1} s): {problem}"),
+    }
+    outcome.is_ok()
+}
+
 /// The command as it would be typed in a shell.
 fn shown(command: &Command) -> String {
     let program = Path::new(command.get_program()).file_name().unwrap_or(command.get_program());
     let words = std::iter::once(program).chain(command.get_args());
-    words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
+    // The paths of all libraries would hide the rest.
+    let is_library = |word: &str| word.starts_with("--extern=") || word.starts_with("-L");
+    words.map(|word| word.to_string_lossy()).filter(|word| !is_library(word)).collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]

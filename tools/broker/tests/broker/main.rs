@@ -4,4 +4,5 @@
 mod commands;
 mod harness;
 mod protocol;
+mod releases;
 mod scenarios;

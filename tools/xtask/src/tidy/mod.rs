@@ -75,15 +75,23 @@ const RULES: &[Rule] = &[
     loose_files::findings,
     circles::findings,
     root_imports::findings,
-    fixtures::findings,
     links::findings,
 ];
 
 /// Applies every rule to the repository.
 pub(crate) fn run() -> Result<(), String> {
     let tree = Tree::of_repository(&step::root())?;
-    let findings: Vec<Finding> = RULES.iter().flat_map(|rule| rule(&tree)).collect();
-    for finding in &findings {
+    let findings = RULES.iter().flat_map(|rule| rule(&tree));
+    report(&findings.chain(fixtures::findings(&step::root())?).collect::<Vec<_>>())
+}
+
+/// The one rule that is about history, and not about the files as they are.
+pub(crate) fn check_fixtures() -> Result<(), String> {
+    report(&fixtures::findings(&step::root())?)
+}
+
+fn report(findings: &[Finding]) -> Result<(), String> {
+    for finding in findings {
         eprintln!("{finding}");
     }
     match findings.len() {

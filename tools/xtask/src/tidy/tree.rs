@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+
+use crate::step::git;
 
 /// The source folders of the libraries.
 pub(super) const LIBRARIES: [&str; 4] = ["schema/src", "store/src", "cluster/src", "cluster/discovery/src"];
@@ -10,8 +11,6 @@ pub(super) const LIBRARIES: [&str; 4] = ["schema/src", "store/src", "cluster/src
 /// All text files that are tracked, or would be by `git add --all`.
 pub(super) struct Tree {
     files: Vec<SourceFile>,
-    /// The files, binary ones too, that were changed or deleted since a release, each with the tag of that release.
-    pub(super) changed_since_release: Vec<(String, String)>,
 }
 
 /// One text file.
@@ -48,13 +47,13 @@ impl Tree {
     pub(super) fn of_repository(root: &Path) -> Result<Self, String> {
         let names = git(root, &["ls-files", "-z", "--cached", "--others", "--exclude-standard"])?;
         let files = names.split('\0').filter(|name| !name.is_empty()).filter_map(|name| read(root, name));
-        Ok(Self { files: files.collect(), changed_since_release: changed_since_release(root)? })
+        Ok(Self { files: files.collect() })
     }
 
     #[cfg(test)]
     pub(super) fn of(files: &[(&str, &str)]) -> Self {
         let file = |(path, text): &(&str, &str)| SourceFile { path: (*path).into(), text: (*text).into() };
-        Self { files: files.iter().map(file).collect(), changed_since_release: Vec::new() }
+        Self { files: files.iter().map(file).collect() }
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = &SourceFile> {
@@ -68,35 +67,6 @@ impl Tree {
     pub(super) fn get(&self, path: &str) -> Option<&SourceFile> {
         self.files().find(|file| file.path == path)
     }
-}
-
-/// A release is a tag such as `v0.1.0` on an ancestor of the current commit.
-fn changed_since_release(root: &Path) -> Result<Vec<(String, String)>, String> {
-    let mut changed = Vec::new();
-    let is_ancestor = |tag: &&str| git(root, &["merge-base", "--is-ancestor", tag, "HEAD"]).is_ok();
-    for tag in git(root, &["tag", "--list", "v[0-9]*"])?.lines().filter(is_ancestor) {
-        let names =
-            git(root, &["diff", "-z", "--name-only", "--no-renames", "--diff-filter=DMT", tag, "--"])?;
-        changed.extend(names.split_terminator('\0').map(|name| (name.to_owned(), tag.to_owned())));
-    }
-    Ok(changed)
-}
-
-/// Runs git in `root` and returns its output.
-pub(super) fn git(root: &Path, args: &[&str]) -> Result<String, String> {
-    // In a clone that belongs to another user (in a container) git refuses to run without safe.directory.
-    let output =
-        Command::new("git").args(["-c", "safe.directory=*"]).args(args).current_dir(root).output().map_err(
-            |error| format!("git did not start, and the house rules ask it for the files: {error}"),
-        )?;
-    if !output.status.success() {
-        return Err(format!(
-            "git {} failed: {}",
-            args.join(" "),
-            String::from_utf8_lossy(&output.stderr).trim()
-        ));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// `None` for a file that is not text, and for one that is deleted but still in git's index.

@@ -4,5 +4,5 @@ mod access;
 mod cluster;
 mod demo;
 mod listings;
-mod shell;
+pub(crate) mod shell;
 mod trace;

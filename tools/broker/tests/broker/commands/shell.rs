@@ -10,28 +10,28 @@ use tokio::process::Command;
 use crate::harness::{Broker, PATIENCE, text};
 
 #[derive(Debug)]
-pub(super) struct Ran {
-    pub(super) code: Option<i32>,
-    pub(super) stdout: String,
-    pub(super) stderr: String,
+pub(crate) struct Ran {
+    pub(crate) code: Option<i32>,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
 }
 
-pub(super) fn command(program: PathBuf, line: &str) -> Command {
+pub(crate) fn command(program: PathBuf, line: &str) -> Command {
     let mut command = Command::new(program);
     command.args(line.split(' ')).env_remove("STORE_SECRET_FILE").env_remove("STORE_TIMEOUT");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     command
 }
 
-pub(super) async fn ctl(broker: &Broker, line: &str) -> Ran {
+pub(crate) async fn ctl(broker: &Broker, line: &str) -> Ran {
     ctl_with(broker, line, "").await
 }
 
-pub(super) async fn ctl_with(broker: &Broker, line: &str, stdin: &str) -> Ran {
-    run(command(Broker::program(), &format!("ctl {line}")), broker, stdin).await
+pub(crate) async fn ctl_with(broker: &Broker, line: &str, stdin: &str) -> Ran {
+    run(command(broker.program.clone(), &format!("ctl {line}")), broker, stdin).await
 }
 
-pub(super) async fn run(mut command: Command, broker: &Broker, stdin: &str) -> Ran {
+pub(crate) async fn run(mut command: Command, broker: &Broker, stdin: &str) -> Ran {
     let mut child =
         command.env("STORE_NODE", broker.store.to_string()).current_dir(&broker.dir).spawn().unwrap();
     child.stdin.take().unwrap().write_all(stdin.as_bytes()).await.unwrap();
@@ -42,19 +42,19 @@ pub(super) async fn run(mut command: Command, broker: &Broker, stdin: &str) -> R
 
 impl Ran {
     #[track_caller]
-    pub(super) fn done(&self) -> &str {
+    pub(crate) fn done(&self) -> &str {
         assert_eq!(self.code, Some(0), "{self:?}");
         &self.stdout
     }
 
     #[track_caller]
-    pub(super) fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_str(self.done()).unwrap()
     }
 
     /// The lines under the heading; see [`fits`].
     #[track_caller]
-    pub(super) fn lists(&self, rows: &[&str]) {
+    pub(crate) fn lists(&self, rows: &[&str]) {
         assert!(
             fits(rows, self.done().split_once('\n').unwrap().1),
             "expected {rows:#?}, got\n{}",
@@ -63,14 +63,14 @@ impl Ran {
     }
 
     #[track_caller]
-    pub(super) fn fails(&self, code: i32, why: &str) {
+    pub(crate) fn fails(&self, code: i32, why: &str) {
         let says_why = self.stderr.lines().any(|line| line.starts_with("error: ") && line.contains(why));
         assert!(self.code == Some(code) && says_why, "{self:?}");
     }
 }
 
 /// Compares word by word. `…` stands for any word, and as the last line for all further lines.
-pub(super) fn fits(expected: &[&str], text: &str) -> bool {
+pub(crate) fn fits(expected: &[&str], text: &str) -> bool {
     let line_fits = |wanted: &str, line: &str| {
         let mut words = line.split_whitespace();
         wanted

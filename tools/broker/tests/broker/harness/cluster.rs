@@ -1,6 +1,7 @@
 //! Brokers that share a store.
 
 use std::ops::{Deref, DerefMut};
+use std::path::Path;
 
 use tabularaft::admin::NodeRole;
 use tabularaft_tests::network::namespaces::Machines;
@@ -20,12 +21,17 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Three brokers that are ready and vote, so any one of them may fail.
     pub(crate) async fn start(settings: &str) -> Self {
-        Self::start_in(None, settings).await
+        Self::start_of(&Broker::program(), settings).await
+    }
+
+    /// As [`Cluster::start`], with this build of the broker.
+    pub(crate) async fn start_of(program: &Path, settings: &str) -> Self {
+        Self::start_in(None, program, settings).await
     }
 
     /// Each broker has a network namespace, so that links can be cut. `None`: the test is reported as skipped.
     pub(crate) async fn start_on_machines(settings: &str) -> Option<Self> {
-        Some(Self::start_in(Some(Network::start()?), settings).await)
+        Some(Self::start_in(Some(Network::start()?), &Broker::program(), settings).await)
     }
 
     /// They are numbered from 0, in the order in which their brokers were added.
@@ -33,10 +39,12 @@ impl Cluster {
         &self.network.as_ref().expect("it was started on machines").machines
     }
 
-    async fn start_in(network: Option<Network>, settings: &str) -> Self {
+    async fn start_in(network: Option<Network>, program: &Path, settings: &str) -> Self {
         let mut cluster = Self { brokers: Vec::new(), settings: settings.to_owned(), network };
         for _ in 0..3 {
-            cluster.add().restart().await;
+            let broker = cluster.add();
+            broker.program = program.to_owned();
+            broker.restart().await;
         }
         cluster.ready().await;
         cluster

@@ -36,6 +36,8 @@ pub(crate) struct Broker {
     pub(crate) http: SocketAddr,
     /// The working directory of the process. It has `broker.toml`.
     pub(crate) dir: TempDir,
+    /// The program of the next start, and of `broker ctl`.
+    pub(crate) program: PathBuf,
     machine: Machine,
     settings: Table,
     child: Option<Child>,
@@ -104,7 +106,20 @@ impl Broker {
              metrics.listen = '{http}'"
         );
         let (dir, settings) = (TempDir::new().unwrap(), settings.parse().unwrap());
-        Self { name, mqtt, store, advertised, http, dir, machine, settings, child: None, _ports: ports }
+        let program = Self::program();
+        Self {
+            name,
+            mqtt,
+            store,
+            advertised,
+            http,
+            dir,
+            program,
+            machine,
+            settings,
+            child: None,
+            _ports: ports,
+        }
     }
 
     /// Merges TOML into the settings of the next start. Arrays grow, so `[[listener]]` adds a listener.
@@ -117,7 +132,7 @@ impl Broker {
         assert!(self.child.is_none(), "{} runs already", self.name);
         let dir = self.dir.path();
         fs::write(dir.join("broker.toml"), pairs(&self.settings).join("\n")).unwrap();
-        let mut words = self.machine.runner.iter().map(PathBuf::from).chain([Self::program()]);
+        let mut words = self.machine.runner.iter().map(PathBuf::from).chain([self.program.clone()]);
         let mut command = Command::new(words.next().unwrap());
         command.args(words).args(["run", "--config", "broker.toml"]).current_dir(dir);
         command.stdout(File::create(dir.join("stdout")).unwrap());

@@ -20,4 +20,4 @@ mod routing;
 pub(crate) mod scale;
 mod sessions;
 mod store;
-mod traffic;
+pub(crate) mod traffic;

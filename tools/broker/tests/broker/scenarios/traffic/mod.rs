@@ -4,4 +4,4 @@ mod clients;
 mod history;
 mod run;
 
-pub(super) use run::{SETTINGS, Traffic};
+pub(crate) use run::{SETTINGS, Traffic};

@@ -1,0 +1,174 @@
+//! A session that uses every command of the release's `store-admin`.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+use tabularaft_tests::fleet::{FleetNode, OwnedChild, poll};
+use tabularaft_tests::network::reserved_port::ReservedPort;
+use tabularaft_tests::releases::fields;
+
+const TABLES: &str = r#"
+    table create t --kind ordered-set --copy disc --field k:string --field n:u64 --field l:list<u64> --key k --index n
+    put t {"k":"a","n":1,"l":[2]}
+    put t {"k":"b","n":2,"l":[]}
+    get t a --json
+    delete t b
+    index add t items --each l
+    index list t --json
+    scan t --where n=1 --json
+    scan t --where n=1 --explain --json
+    index drop t items
+    table set t --ttl 365d --records-max 100 --yes
+    table transform t --add note:string? --now
+    copy-table t --to n1@fleet --copy disc-only
+    table list --json
+    table info t --json
+    table info t --definition
+    dump t t.ndjson
+    load t t.ndjson
+    dump --all -
+    dump --all all.ndjson
+    load --all all.ndjson --replace --json
+    backup t.backup --table t --json
+    backup-info t.backup --json
+    restore t.backup --replace --dry-run --json
+    restore t.backup --replace --json
+    import t --from FIRST --into u --json
+    table rename u v
+    table clear v
+    table drop v
+    verify --json"#;
+
+const COORDINATION: &str = r#"
+    services list --json
+    services info echo --json
+    services call echo echo "hello" --json
+    needs --json
+    locks list --json
+    locks info billing --json
+    singletons list --json
+    singletons move invoices --to app@fleet --json
+    singletons move invoices --unpin --json
+    locks break billing --yes --json"#;
+
+const MEMBERS: &str = "
+    secret new a.secret
+    cluster status --require-ready --json
+    cluster members --json
+    cluster reachability --json
+    discovery status --json
+    discovery pause
+    discovery resume
+    node set-role edge
+    node set-role --reset
+    node set-zone east
+    node set-zone --reset
+    node drain
+    node await-safe-to-stop
+    node undrain
+    cluster transfer-leader";
+
+#[derive(Default)]
+pub(crate) struct Session {
+    /// The command lines that were run.
+    pub(crate) lines: Vec<String>,
+    /// The fields of all JSON that they have printed.
+    pub(crate) fields: BTreeSet<String>,
+}
+
+impl Session {
+    /// Uses the commands on a cluster of three, with the programs of its first node. Returns the fourth node, which
+    /// has left that cluster and is stopped.
+    pub(crate) fn run(&mut self, first: &FleetNode, application: &Path) -> FleetNode {
+        let start = first.json::<Value>("cluster status")["position"].as_str().unwrap().to_owned();
+        let port = ReservedPort::take().unwrap();
+        let mut command = Command::new(application);
+        command.args([&port.address().to_string(), "application", &first.address]).current_dir(first.dir());
+        let running = OwnedChild::spawn(&mut command).unwrap();
+        poll("the job runs", || {
+            running.output().contains("run ").then_some(()).ok_or_else(|| running.output())
+        });
+        self.watch(first, "services watch echo", &start, "echo");
+        self.watch(first, "watch --members", &start, "app@fleet");
+        for line in [COORDINATION, TABLES, MEMBERS]
+            .iter()
+            .flat_map(|lines| lines.lines())
+            .filter(|line| !line.is_empty())
+        {
+            self.done(first, line.trim(), &first.address);
+        }
+        let start = first.json::<Value>("cluster status")["position"].as_str().unwrap().to_owned();
+        self.done(first, r#"put t {"k":"a","n":5,"l":[],"note":"changed"}"#, "");
+        self.watch(first, "watch t", &start, "changed");
+        let spare = self.with_a_fourth_node(first);
+        drop(running);
+        poll("the application is removed", || {
+            first.admin("cluster remove app@fleet").status.success().then_some(()).ok_or_else(String::new)
+        });
+        self.done(first, "table drop t", "");
+        self.done(first, "cluster prepare-shutdown", "");
+        spare
+    }
+
+    fn with_a_fourth_node(&mut self, first: &FleetNode) -> FleetNode {
+        let new_node = || {
+            let mut node = FleetNode::new(3);
+            (node.program, node.operator) = (first.program.clone(), first.operator.clone());
+            node
+        };
+        let mut spare = new_node();
+        spare.start_with(&["--form=never"], "");
+        spare.await_line("waiting for a cluster");
+        let moved = spare.address.replace("127.0.0.1", "localhost");
+        for line in
+            ["cluster form", "cluster join FIRST", "cluster demote n3@fleet", "del-copy t --on n3@fleet"]
+        {
+            self.done(&spare, line, &first.address);
+        }
+        self.done(&spare, "move-copy t --from app@fleet --to n3@fleet", "");
+        self.done(&spare, "node set-address FIRST", &moved);
+        self.done(&spare, "cluster promote n3@fleet", "");
+        spare.stop();
+        self.done(
+            &spare,
+            &format!("recover --data-dir data --listen {} --from-cluster FIRST", spare.address),
+            &first.address,
+        );
+        self.done(&spare, "recover --data-dir data --keep n3@fleet --yes --json", "");
+        self.done(first, "cluster remove n3@fleet", "");
+        // A member that dialed the old address would learn that the recovered cluster has removed it.
+        let former = std::mem::replace(&mut spare, new_node());
+        std::fs::rename(former.dir().join("data"), spare.dir().join("data")).unwrap();
+        spare.start_with(&[], "");
+        spare.await_line("ready name=");
+        self.done(&spare, "cluster join FIRST --on-local-data export", &first.address);
+        self.done(&spare, "cluster leave", "");
+        spare.stop();
+        spare
+    }
+
+    fn done(&mut self, node: &FleetNode, line: &str, address: &str) {
+        let output = node.done(&format!("{} --timeout 60", line.replace("FIRST", address)));
+        self.note(line, &output);
+    }
+
+    fn watch(&mut self, node: &FleetNode, line: &str, from: &str, until: &str) {
+        let watch = OwnedChild::spawn(&mut node.command(&format!("{line} --from {from}"))).unwrap();
+        let has_it = |output: &String| {
+            output.split_inclusive('\n').any(|line| line.contains(until) && line.ends_with("}\n"))
+        };
+        let output = poll("the watch prints the change", || {
+            Some(watch.output()).filter(has_it).ok_or_else(|| watch.output())
+        });
+        self.note(line, output.lines().find(|line| line.contains(until) && line.starts_with('{')).unwrap());
+    }
+
+    fn note(&mut self, line: &str, output: &str) {
+        let found = fields(line, output);
+        assert!(!line.contains("--json") || !found.is_empty(), "`{line}` has printed no fields: {output}");
+        self.fields.extend(found);
+        self.lines.push(line.to_owned());
+    }
+}

@@ -1,0 +1,136 @@
+//! Every command, flag, variable, setting and JSON field of the release's programs still exists.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tabularaft_tests::releases::{assert_kept, program};
+
+use crate::every_command::Session;
+use crate::mixed::{cluster_of, released, todays};
+
+/// `store-admin` and the broker: the release's, today's, and the arguments that make each read `probe.toml` and fail.
+fn programs() -> [(std::path::PathBuf, std::path::PathBuf, &'static str); 2] {
+    let run = "node run --name n@h --listen 127.0.0.1:0 --diskless --config probe.toml --secret-file absent";
+    [
+        (released(), todays(), run),
+        (program("RELEASE_BROKER"), todays().with_file_name("broker"), "run --config probe.toml"),
+    ]
+}
+
+/// Each command below these words, and each of its flags, variables, named values and required arguments.
+fn commands(program: &Path, words: &str) -> BTreeSet<String> {
+    let help = Command::new(program).args(words.split_whitespace()).arg("-h").env_clear().output().unwrap();
+    let help = String::from_utf8(help.stdout).unwrap();
+    let mut found = BTreeSet::from([format!("command{words}")]);
+    let mut section = "";
+    for line in help.lines().map(str::trim_start) {
+        let first = line.split([' ', ',']).next().unwrap();
+        if let Some(usage) = line.strip_prefix("Usage: ") {
+            let required = usage
+                .split(' ')
+                .filter(|word| word.starts_with("--") || word.starts_with('<') && !word.contains('|'));
+            let required: Vec<_> =
+                required.map(|word| if word.starts_with("--") { word } else { "_" }).collect();
+            found.insert(format!("required{words}: {}", required.join(" ")));
+        } else if line.ends_with(':') {
+            section = line;
+        } else if section == "Commands:" && !first.is_empty() && first != "help" {
+            // This one passes its arguments to `store-admin`.
+            if first != "store" {
+                found.extend(commands(program, &format!("{words} {first}")));
+            }
+            found.insert(format!("command{words} {first}"));
+        } else if line.starts_with(['-', '<', '[']) {
+            let (flag, about) = line.split_once("  ").unwrap_or((line, ""));
+            let (names, value) = flag.split_once(" <").map_or((flag, ""), |(names, _)| (names, " VALUE"));
+            let name = if line.starts_with('-') { names } else { "argument" };
+            found.extend(name.split(", ").map(|name| format!("flag{words} {name}{value}")));
+            for label in ["[env: ", "[possible values: "] {
+                let listed = about.split_once(label).and_then(|(_, rest)| rest.split_once(']'));
+                found.extend(
+                    listed
+                        .iter()
+                        .flat_map(|(list, _)| list.split(", "))
+                        .map(|item| format!("flag{words} {name} {label}{item}]")),
+                );
+            }
+        }
+    }
+    found
+}
+
+/// The keys and named values below a key of the settings, which a program lists when it refuses an unknown one.
+/// `wrap` makes the file in which that key has a value.
+fn settings(refusal: &dyn Fn(&str) -> String, path: &str, wrap: &dyn Fn(&str) -> String) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    for (open, close) in [("{ ", " }"), ("[{ ", " }]")] {
+        let inside = |pair: &str| wrap(&format!("{open}{pair}{close}"));
+        for key in expected(&refusal(&inside("unknown = 1"))) {
+            let path = format!("{path}.{key}");
+            found.extend(settings(refusal, &path, &|value| inside(&format!("{key} = {value}"))));
+            found.insert(path);
+        }
+        if !found.is_empty() {
+            return found;
+        }
+    }
+    expected(&refusal(&wrap("'unknown'"))).into_iter().map(|value| format!("{path} = {value}")).collect()
+}
+
+fn expected(refusal: &str) -> Vec<String> {
+    let names = refusal.split_once("`unknown`, expected").map_or("", |(_, names)| names);
+    names.split('`').skip(1).step_by(2).map(str::to_owned).collect()
+}
+
+fn all_settings(program: &Path, line: &str) -> BTreeSet<String> {
+    let folder = tempfile::tempdir().unwrap();
+    let refusal = |text: &str| {
+        fs::write(folder.path().join("probe.toml"), text).unwrap();
+        let output = Command::new(program).args(line.split(' ')).current_dir(&folder).output().unwrap();
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let keys = expected(&refusal("unknown = 1"));
+    let below = keys.iter().flat_map(|key| settings(&refusal, key, &|value| format!("{key} = {value}")));
+    below.chain(keys.iter().cloned()).collect()
+}
+
+#[test]
+#[ignore = "`cargo xtask compat` runs it"]
+fn every_command_flag_and_variable_is_kept() {
+    for (old, new, _) in programs() {
+        assert_kept("commands, flags and variables", &commands(&old, ""), &commands(&new, ""));
+    }
+}
+
+#[test]
+#[ignore = "`cargo xtask compat` runs it"]
+fn every_setting_is_kept() {
+    for (old, new, line) in programs() {
+        assert_kept("settings", &all_settings(&old, line), &all_settings(&new, line));
+    }
+}
+
+#[test]
+#[ignore = "`cargo xtask compat` runs it"]
+fn every_json_field_of_store_admin_is_kept() {
+    let [old, new] = [(released(), "RELEASE_APPLICATION"), (todays(), "TODAYS_APPLICATION")].map(
+        |(store_admin, application)| {
+            let (nodes, mut session) = (cluster_of(&store_admin, ""), Session::default());
+            session.run(&nodes[0], &program(application));
+            session
+        },
+    );
+    assert_kept("JSON fields", &old.fields, &new.fields);
+
+    let all = commands(&released(), "");
+    let all = all.iter().filter_map(|line| line.strip_prefix("command "));
+    let is_used =
+        |command: &&str| old.lines.iter().any(|line| format!("{line} ").starts_with(&format!("{command} ")));
+    assert_eq!(
+        all.filter(|command| !is_used(command)).collect::<Vec<_>>(),
+        ["demo", "node run"],
+        "the session lacks commands"
+    );
+}

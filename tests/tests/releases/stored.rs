@@ -1,0 +1,89 @@
+//! What the releases have stored opens whole, and data of other formats is named as such.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use tabularaft::Node;
+use tabularaft::singletons::{MissedRuns, Schedule};
+use tabularaft_tests::PATIENCE;
+use tabularaft_tests::fleet::{FleetNode, OwnedChild, poll};
+use tabularaft_tests::releases::{archive, archive_to_write, archives, pack, program, unpacked};
+
+use crate::migration::BEFORE_THE_FIRST;
+use crate::samples::Samples;
+
+fn samples() -> impl Iterator<Item = Samples> {
+    let opening = archives("stored").into_iter().filter(|(release, _)| release != BEFORE_THE_FIRST);
+    opening.map(|(_, archive)| Samples::of(&archive))
+}
+
+#[test]
+fn data_directories_open_whole() {
+    samples().for_each(|samples| samples.check_clusters(&samples.path("")));
+}
+
+#[test]
+fn backups_and_dumps_are_restored_whole() {
+    for samples in samples() {
+        samples.check_loaded("restore", &samples.path("all.backup"));
+        samples.check_loaded("load --all", &samples.path("all.ndjson"));
+    }
+}
+
+/// The number in the last line of the application's output that begins with this word.
+fn last(output: &str, word: &str) -> Option<u64> {
+    output.lines().rev().find_map(|line| line.strip_prefix(word)?.trim().parse().ok())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fencing_tokens_keep_rising_and_jobs_continue_after_their_last_run() {
+    if let Some(archive) = archive_to_write("application") {
+        let folder = tempfile::tempdir().unwrap();
+        let mut command = Command::new(program("RELEASE_APPLICATION"));
+        let running = OwnedChild::spawn(command.args(["127.0.0.1:0", "data"]).current_dir(&folder)).unwrap();
+        poll("the job runs", || last(&running.output(), "run").ok_or_else(String::new));
+        fs::write(folder.path().join("output"), running.stop()).unwrap();
+        pack(folder.path(), &["data", "output"], &archive);
+    }
+    for (_, archive) in archives("application") {
+        let folder = unpacked(&archive);
+        let output = fs::read_to_string(folder.path().join("output")).unwrap();
+        let builder = Node::builder("app@fleet").listen("127.0.0.1:0").data_dir(folder.path().join("data"));
+        let node = builder.start().await.unwrap();
+        let guard = node.lock("billing").acquire(PATIENCE).await.unwrap();
+        assert!(guard.token().number() > last(&output, "token").unwrap());
+
+        let (report, mut runs) = tokio::sync::mpsc::channel(1);
+        let schedule = Schedule::every(Duration::from_millis(500)).missed(MissedRuns::RunAll);
+        let job = node.job("invoices", schedule, move |run| {
+            let report = report.clone();
+            async move { Ok(report.send(run.due_unix_ms).await?) }
+        });
+        let first = tokio::time::timeout(PATIENCE, runs.recv()).await.unwrap();
+        assert_eq!(first, last(&output, "run").map(|due| due + 500));
+        drop((job, runs, guard));
+        node.shutdown().await;
+    }
+}
+
+#[test]
+fn data_of_the_build_before_the_first_release_is_named_as_such_and_left_alone() {
+    let samples = Samples::of(&archive(BEFORE_THE_FIRST, "stored"));
+    let (dir, backup) = (samples.path("one/n1"), samples.path("all.backup"));
+    let files = || ["identity", "tables.redb", "log/end"].map(|file| fs::read(dir.join(file)).unwrap());
+    let (before, mut node) = (files(), FleetNode::new(1));
+    node.start();
+    node.await_line("ready name=");
+    for line in [
+        format!("node run --name n1@127.0.0.1 --listen 127.0.0.1:0 --data-dir {}", dir.display()),
+        format!("recover --keep n1@127.0.0.1 --data-dir {}", dir.display()),
+        format!("backup-info {}", backup.display()),
+        format!("restore {}", backup.display()),
+    ] {
+        let why = node.refused(&line);
+        assert!(why.contains("before release 0.1.0") && why.contains("`store-admin migrate`"), "{why}");
+        assert!(!why.contains("damaged"), "{why}");
+    }
+    assert!(files() == before);
+}

@@ -1,0 +1,13 @@
+//! `cargo xtask compat` and `upgrade`: today's tree against the releases that `releases.toml` lists.
+
+mod api;
+mod build;
+mod compat;
+mod history;
+pub(crate) mod list;
+mod programs;
+mod signature;
+mod trials;
+
+pub(crate) use compat::run as compat;
+pub(crate) use trials::upgrade;
