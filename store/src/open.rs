@@ -54,7 +54,7 @@ fn open_file(
     options: &StoreOptions,
     failure: &Arc<StoreFailure>,
 ) -> Result<Arc<TablesFile>, StoreError> {
-    options.files.create_dir_all(dir).map_err(|error| StoreError::io("creating", dir, error))?;
+    options.files.ensure_dir(dir).map_err(|error| StoreError::io("creating", dir, error))?;
     TablesFile::open(dir.join(TABLES), options.files.as_ref(), options.cache_bytes, failure)
 }
 

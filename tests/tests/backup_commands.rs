@@ -103,7 +103,7 @@ fn a_restore_says_what_is_in_its_way_and_what_to_do() {
         let why = source.node.refused(args);
         assert!(why.contains(named), "{args:?}: {why}");
     }
-    assert!(!source.path("fruit.backup.part").exists());
+    assert!(!source.path("fruit.backup.part").try_exists().unwrap());
 }
 
 #[test]

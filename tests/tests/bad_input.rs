@@ -148,7 +148,7 @@ async fn a_port_in_use_is_named_before_anything_on_disk_is_touched() {
     let refused = cluster.start_with(at, |builder| builder.listen(&address)).await.unwrap_err();
     assert!(matches!(refused, StartError::Listen(TransportError::AddressInUse { .. })), "{refused}");
     assert!(refused.to_string().contains(&address), "{refused}");
-    assert!(!cluster[at].node_dir().dir().unwrap().join("log").exists());
+    assert!(!cluster[at].node_dir().dir().unwrap().join("log").try_exists().unwrap());
     cluster.start_alone(at).await.unwrap();
 }
 

@@ -202,7 +202,7 @@ fn a_node_without_its_identity_file_says_so_and_is_rebuilt_only_when_that_is_ask
         let why = refused(&cluster, 2, more);
         assert!(why.contains("`identity` is missing") && why.contains("recover --data-dir"), "{why}");
     }
-    assert!(data_dir.join("log/00000001.log").exists(), "its data was touched");
+    assert!(data_dir.join("log/00000001.log").try_exists().unwrap(), "its data was touched");
 
     // The rebuild is interrupted after the data was retired.
     let damaged = DamagedNode::open(&data_dir, Some(NodeName::new(&name(2)).unwrap())).unwrap();

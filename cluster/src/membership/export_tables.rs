@@ -38,7 +38,8 @@ pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, S
     fs::create_dir_all(dir).map_err(|error| failed(dir, &error))?;
     let mut files = Vec::new();
     for copy in view.tables().filter(|copy| !copy.is_empty() && !copy.def().is_system()) {
-        let [definition, records] = free_paths(dir, copy.def().name.as_str());
+        let [definition, records] =
+            free_paths(dir, copy.def().name.as_str()).map_err(|error| failed(dir, &error))?;
         let json =
             serde_json::to_string_pretty(&**copy.def()).map_err(|error| failed(&definition, &error))?;
         write_file(&definition, |out| Ok(writeln!(out, "{json}")?))?;
@@ -74,11 +75,14 @@ fn write_file(
 }
 
 /// Names for a definition and its records that no earlier export has: exports are never overwritten.
-fn free_paths(dir: &Path, table: &str) -> [PathBuf; 2] {
-    let named = |number: &str| {
-        [dir.join(format!("{table}{number}.table.json")), dir.join(format!("{table}{number}.ndjson"))]
-    };
-    let numbered = (1_u32..).map(|number| named(&format!(".{number}")));
-    let mut all = std::iter::once(named("")).chain(numbered);
-    all.find(|paths| paths.iter().all(|path| !path.exists())).unwrap_or_else(|| named(""))
+fn free_paths(dir: &Path, table: &str) -> std::io::Result<[PathBuf; 2]> {
+    let mut number = 0_u64;
+    loop {
+        let stem = if number == 0 { table.to_owned() } else { format!("{table}.{number}") };
+        let [definition, records] = ["table.json", "ndjson"].map(|end| dir.join(format!("{stem}.{end}")));
+        if !definition.try_exists()? && !records.try_exists()? {
+            return Ok([definition, records]);
+        }
+        number += 1;
+    }
 }

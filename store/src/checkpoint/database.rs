@@ -30,7 +30,7 @@ impl TablesFile {
         cache_bytes: usize,
         failure: &Arc<StoreFailure>,
     ) -> Result<Arc<Self>, StoreError> {
-        if !files.exists(&path) {
+        if !files.exists(&path).map_err(|error| StoreError::io("looking for", &path, error))? {
             create(&path, files, cache_bytes, failure)?;
         }
         let file = files.open(&path, Opening::Existing);

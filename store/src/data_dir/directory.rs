@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::error::DataDirError;
-use crate::os::files::{DiskFile, FileSystem, Opening, OsFiles};
+use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 
 // Persistent: add, never change or reuse.
 const LOCK: &str = "LOCK";
@@ -45,7 +45,7 @@ impl DataDir {
     /// As [`open`](Self::open).
     pub fn open_on(path: impl AsRef<Path>, files: Arc<dyn FileSystem>) -> Result<Self, DataDirError> {
         let path = path.as_ref().to_owned();
-        create(&path, files.as_ref()).map_err(|error| DataDirError::io(&path, "create", error))?;
+        files.ensure_dir(&path).map_err(|error| DataDirError::io(&path, "create", error))?;
         let lock = take_lock(&path, files.as_ref())?;
         let dir = Self { path, files, _lock: lock };
         dir.resolve_interrupted_retirement()?;
@@ -87,14 +87,17 @@ impl DataDir {
     /// # Errors
     /// As the operating system's.
     pub fn drop_database_caches(&self) -> io::Result<()> {
-        let folders = [self.path.clone(), self.path.join(LOCAL)];
-        for folder in folders.iter().filter(|folder| self.files.is_dir(folder)) {
-            let names = self.files.names(folder)?;
+        for folder in [&self.path, &self.path.join(LOCAL)] {
+            let names = if self.files.is_dir(folder)? { self.files.names(folder)? } else { Vec::new() };
             for name in names.iter().filter(|name| name.to_string_lossy().ends_with(DATABASE_ENDING)) {
                 self.files.open(&folder.join(name), Opening::Existing)?.drop_cache()?;
             }
         }
         Ok(())
+    }
+
+    pub(super) fn kind(&self, path: &Path) -> Result<Option<FileKind>, DataDirError> {
+        self.files.kind(path).map_err(|error| DataDirError::io(path, "look for", error))
     }
 
     pub(super) fn sync(&self, dir: &Path) -> Result<(), DataDirError> {
@@ -103,19 +106,8 @@ impl DataDir {
 }
 
 /// Whether the directory holds data that only a node with an identity can have written.
-pub(crate) fn holds_data(dir: &Path, files: &dyn FileSystem) -> bool {
-    files.exists(&dir.join(LOG)) || files.exists(&dir.join(TABLES))
-}
-
-fn create(path: &Path, files: &dyn FileSystem) -> io::Result<()> {
-    if files.is_dir(path) {
-        return Ok(());
-    }
-    files.create_dir_all(path)?;
-    match path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-        Some(parent) => files.sync_dir(parent),
-        None => Ok(()),
-    }
+pub(crate) fn holds_data(dir: &Path, files: &dyn FileSystem) -> io::Result<bool> {
+    Ok(files.exists(&dir.join(LOG))? || files.exists(&dir.join(TABLES))?)
 }
 
 /// Takes the lock and writes its holder into it, for the error message of other processes.

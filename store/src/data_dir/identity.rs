@@ -176,7 +176,8 @@ impl Identity {
 
     fn load_from(data_dir: &Path, files: &dyn FileSystem) -> Result<Option<Self>, IdentityError> {
         let identity = FILE.read(&data_dir.join(IDENTITY), files)?;
-        if identity.is_none() && data_dir::holds_data(data_dir, files) {
+        let failed = |source| SmallFileError::Io { path: data_dir.to_owned(), doing: "look into", source };
+        if identity.is_none() && data_dir::holds_data(data_dir, files).map_err(failed)? {
             return Err(IdentityError::Missing { path: data_dir.to_owned() });
         }
         Ok(identity)

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::directory::{DataDir, IDENTITY, LOCAL, LOG, TABLES};
 use super::error::{DataDirError, WAY_OUT};
 use crate::os::atomic_file::{SmallFile, SmallFileError};
-use crate::os::files::FileSystem;
+use crate::os::files::FileKind;
 
 /// What is retired together. Persistent: add, never change or reuse.
 const ITEMS: [&str; 4] = [IDENTITY, LOG, TABLES, LOCAL];
@@ -90,7 +90,7 @@ impl DataDir {
             None => {}
         }
         let number = self.retired()?.last().map_or(1, |last| last.number + 1);
-        let mut items = present_items(&self.path, self.files.as_ref());
+        let mut items = self.items_in(&self.path)?;
         items.retain(|item| is_meant(item));
         let mut note = Note { number, reason: reason.to_owned(), step: Step::Retiring, items };
         if let Err(error) = self.move_aside(&mut note) {
@@ -114,7 +114,7 @@ impl DataDir {
         // A restoration that failed half-way may be called again: its note lists what had been retired.
         let items = match self.note_about(retired)? {
             Some(note) => note.items,
-            None => present_items(&retired.path, self.files.as_ref()),
+            None => self.items_in(&retired.path)?,
         };
         let note =
             Note { number: retired.number, reason: retired.reason.clone(), step: Step::Restoring, items };
@@ -168,7 +168,7 @@ impl DataDir {
             number: retired.number,
             reason: retired.reason.clone(),
             step: Step::Discarding,
-            items: present_items(&retired.path, self.files.as_ref()),
+            items: self.items_in(&retired.path)?,
         };
         self.write_note(&note)?;
         if let Err(error) = self.finish_discarding(&note) {
@@ -249,13 +249,14 @@ impl DataDir {
         let folder = self.retired_path(note.number);
         for item in &note.items {
             let (aside, place) = (folder.join(item), self.path.join(item));
-            if self.files.exists(&aside) && self.files.exists(&place) {
+            if self.kind(&aside)?.is_none() {
+                continue;
+            }
+            if self.kind(&place)?.is_some() {
                 let why = format!("it says that {item} was being retired, but a new one exists already");
                 Err(SmallFileError::Damaged { path: self.note_path(), offset: 0, why, way_out: WAY_OUT })?;
             }
-            if self.files.exists(&aside) {
-                self.move_item(&aside, &place)?;
-            }
+            self.move_item(&aside, &place)?;
         }
         self.remove_folder(&folder)?;
         self.remove_note()
@@ -266,17 +267,18 @@ impl DataDir {
         let folder = self.retired_path(note.number);
         for item in ITEMS {
             let (aside, place) = (folder.join(item), self.path.join(item));
+            let is_aside = self.kind(&aside)?.is_some();
             // A retired item that is not in the folder any more has already been restored: it must not be deleted.
-            let came_back = note.items.iter().any(|retired| retired == item) && !self.files.exists(&aside);
+            let came_back = note.items.iter().any(|retired| retired == item) && !is_aside;
             // Local tables that were not retired have stayed in place. The files of other clusters do not affect
             // this one.
-            let has_stayed = item == LOCAL && !self.files.exists(&aside);
+            let has_stayed = item == LOCAL && !is_aside;
             if came_back || has_stayed {
                 continue;
             }
             self.remove(&place)?;
             self.sync(&self.path)?;
-            if self.files.exists(&aside) {
+            if is_aside {
                 self.move_item(&aside, &place)?;
             }
         }
@@ -314,7 +316,7 @@ impl DataDir {
 
     /// Removes a file or a whole directory; fine if there is none.
     fn remove(&self, path: &Path) -> Result<(), DataDirError> {
-        let is_dir = self.files.is_dir(path);
+        let is_dir = self.kind(path)? == Some(FileKind::Directory);
         let removed = if is_dir { self.files.remove_dir_all(path) } else { self.files.remove_file(path) };
         match removed {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -328,7 +330,7 @@ impl DataDir {
             Some(note) if note.number != retired.number => {
                 Err(DataDirError::RetirementPending { path: self.retired_path(note.number) })
             }
-            _ if !self.files.is_dir(&retired.path) => {
+            _ if self.kind(&retired.path)? != Some(FileKind::Directory) => {
                 Err(DataDirError::NotRetired { path: retired.path.clone() })
             }
             note => Ok(note),
@@ -370,8 +372,9 @@ impl DataDir {
         self.remove(&path)?;
         self.sync(&self.path)
     }
-}
 
-fn present_items(dir: &Path, files: &dyn FileSystem) -> Vec<String> {
-    ITEMS.iter().filter(|item| files.exists(&dir.join(item))).map(ToString::to_string).collect()
+    fn items_in(&self, dir: &Path) -> Result<Vec<String>, DataDirError> {
+        let present = |item: &&str| Ok(self.kind(&dir.join(item))?.map(|_| (*item).to_owned()));
+        ITEMS.iter().map(present).filter_map(Result::transpose).collect()
+    }
 }

@@ -57,7 +57,7 @@ impl RaftLog {
     /// [`LogError::Corrupt`], [`LogError::MissingSegment`] and [`LogError::NewerFormat`] if the log cannot be trusted or
     /// understood; nothing is changed then.
     pub fn open(dir: &Path, options: LogOptions) -> Result<(Self, Recovered), LogError> {
-        create_dir(dir, &options)?;
+        options.files.ensure_dir(dir).map_err(|error| LogError::io(dir, "create", 0, error))?;
         let mut replayed = recovery::recover(dir, &options)?;
         if replayed.spans.is_empty() {
             create_first_segment(dir, &options, &mut replayed)?;
@@ -294,18 +294,6 @@ impl Drop for Owner {
             self.shared.abandon();
         }
         self.join();
-    }
-}
-
-fn create_dir(dir: &Path, options: &LogOptions) -> Result<(), LogError> {
-    let files = options.files.as_ref();
-    if files.is_dir(dir) {
-        return Ok(());
-    }
-    files.create_dir_all(dir).map_err(|error| LogError::io(dir, "create", 0, error))?;
-    match dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-        Some(parent) => segment::sync_dir(parent, files),
-        None => Ok(()),
     }
 }
 

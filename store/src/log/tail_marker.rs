@@ -57,12 +57,14 @@ impl TailMarker {
     /// Opens the file and notes how far the log reaches, which recovery has just made durable.
     pub(super) fn open(dir: &Path, files: &dyn FileSystem, reach: Reach) -> Self {
         let path = dir.join(NAME);
-        let number = read(&path, files).ok().flatten().map_or(0, |(number, _)| number);
-        let file = files.open(&path, Opening::Kept);
-        let mut mark = Self { path, file: None, number, noted: None };
-        match file {
-            Ok(file) => {
-                mark.file = Some(file);
+        // A note with a lower number than that of the last one would not count.
+        let opened = read(&path, files)
+            .map_err(io::Error::other)
+            .and_then(|last| Ok((last.map_or(0, |(number, _)| number), files.open(&path, Opening::Kept)?)));
+        let mut mark = Self { path, file: None, number: 0, noted: None };
+        match opened {
+            Ok((number, file)) => {
+                (mark.number, mark.file) = (number, Some(file));
                 mark.note(reach);
             }
             Err(error) => mark.give_up(&error),

@@ -7,12 +7,12 @@ use std::path::Path;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::os::files::{DiskFile, FileSystem, Opening, OsFiles};
+use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 
 /// The files of the operating system, with faults that tests and the test cluster ask for. Clones share them.
 ///
-/// Each write, sync, rename, creation and removal is a step that may fail. Reads and the lock of a data directory
-/// never fail.
+/// Each write, sync, rename, creation and removal is a step that may fail. Calls for metadata are counted apart.
+/// Reads and the lock of a data directory never fail.
 #[derive(Debug, Clone, Default)]
 pub struct FaultyDisk(Arc<Faults>);
 
@@ -28,6 +28,8 @@ struct State {
     write_delay: Duration,
     sync_delay: Duration,
     is_full: bool,
+    free_bytes: Option<u64>,
+    lookups_until_failure: u64,
     writes_until_failure: u64,
     syncs_until_failure: u64,
     steps_until_death: u64,
@@ -81,6 +83,17 @@ impl FaultyDisk {
         self.state().is_full = full;
     }
 
+    /// What the volume reports as free. No write fails because of it.
+    pub fn report_free_bytes(&self, bytes: u64) {
+        self.state().free_bytes = Some(bytes);
+    }
+
+    /// The `number`-th call from now for the kind of a name, or for the names in a directory, fails, once; 0 cancels
+    /// the fault. Returns whether the fault that was set before is still to come.
+    pub fn fail_lookup_number(&self, number: u64) -> bool {
+        std::mem::replace(&mut self.state().lookups_until_failure, number) > 0
+    }
+
     /// The next sync fails, once.
     pub fn fail_next_sync(&self) {
         self.fail_sync_number(1);
@@ -117,6 +130,13 @@ impl FaultyDisk {
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn before_lookup(&self) -> io::Result<()> {
+        match counts_down_to_zero(&mut self.state().lookups_until_failure) {
+            true => Err(io::Error::other("the lookup failed (injected)")),
+            false => Ok(()),
+        }
     }
 
     /// Asked before a step that needs space.
@@ -193,7 +213,7 @@ impl Drop for HeldSyncs {
 
 impl FileSystem for FaultyDisk {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
-        if opening == Opening::Emptied || (opening == Opening::Kept && !path.exists()) {
+        if opening == Opening::Emptied || (opening == Opening::Kept && !path.try_exists()?) {
             self.before_growth()?;
         }
         Ok(self.wrap(OsFiles.open(path, opening)?))
@@ -204,15 +224,15 @@ impl FileSystem for FaultyDisk {
     }
 
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>> {
-        OsFiles.names(dir)
+        self.before_lookup().and_then(|()| OsFiles.names(dir))
     }
 
-    fn exists(&self, path: &Path) -> bool {
-        OsFiles.exists(path)
+    fn kind(&self, path: &Path) -> io::Result<Option<FileKind>> {
+        self.before_lookup().and_then(|()| OsFiles.kind(path))
     }
 
-    fn is_dir(&self, path: &Path) -> bool {
-        OsFiles.is_dir(path)
+    fn free_bytes(&self, _dir: &Path) -> io::Result<u64> {
+        Ok(self.state().free_bytes.unwrap_or(u64::MAX))
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
@@ -308,6 +328,20 @@ mod tests {
             assert!(step.is_err_and(|error| error.to_string().contains("injected")), "step {number}");
         }
         assert_eq!((disk.names(dir.path()).unwrap(), file.len().unwrap()), (vec!["file".into()], 0));
+    }
+
+    #[test]
+    fn the_parent_of_each_new_directory_is_synced_also_for_a_relative_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = FaultyDisk::new();
+        for _ in 0..2 {
+            disk.ensure_dir(&dir.path().join("a/b")).unwrap();
+            assert_eq!(disk.syncs(), 2);
+        }
+        let free = tempfile::tempdir_in(".").unwrap().path().file_name().unwrap().to_owned();
+        disk.ensure_dir(Path::new(&free)).unwrap();
+        disk.remove_dir(Path::new(&free)).unwrap();
+        assert_eq!(disk.syncs(), 3);
     }
 
     #[test]

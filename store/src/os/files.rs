@@ -22,6 +22,15 @@ pub enum Opening {
     Emptied,
 }
 
+/// What has a name in a directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FileKind {
+    /// Anything but a directory.
+    File,
+    /// A directory.
+    Directory,
+}
+
 /// A tree of files and directories.
 ///
 /// Implementations MUST be callable from any thread, and MUST keep the promises of a POSIX file system: a rename is
@@ -46,11 +55,53 @@ pub trait FileSystem: fmt::Debug + Send + Sync + 'static {
     /// As the operating system's.
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>>;
 
+    /// What has that name; `None` only if it is certain that nothing has.
+    ///
+    /// # Errors
+    /// As the operating system's. A symbolic link to nothing is an error too: its volume may not be mounted yet.
+    fn kind(&self, path: &Path) -> io::Result<Option<FileKind>>;
+
     /// Whether there is a file or a directory of that name.
-    fn exists(&self, path: &Path) -> bool;
+    ///
+    /// # Errors
+    /// As [`kind`](Self::kind).
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        Ok(self.kind(path)?.is_some())
+    }
 
     /// Whether there is a directory of that name.
-    fn is_dir(&self, path: &Path) -> bool;
+    ///
+    /// # Errors
+    /// As [`kind`](Self::kind).
+    fn is_dir(&self, path: &Path) -> io::Result<bool> {
+        Ok(self.kind(path)? == Some(FileKind::Directory))
+    }
+
+    /// How many more bytes the volume of a directory takes.
+    ///
+    /// # Errors
+    /// As the operating system's.
+    fn free_bytes(&self, _dir: &Path) -> io::Result<u64> {
+        Ok(u64::MAX)
+    }
+
+    /// Creates what is missing of a directory and its parents, and makes each new name durable.
+    ///
+    /// # Errors
+    /// As the operating system's.
+    fn ensure_dir(&self, dir: &Path) -> io::Result<()> {
+        let mut changed = Vec::new();
+        for (name, parent) in dir.ancestors().zip(dir.ancestors().skip(1)) {
+            if self.is_dir(name)? {
+                break;
+            }
+            changed.push(if parent.as_os_str().is_empty() { Path::new(".") } else { parent });
+        }
+        if !changed.is_empty() {
+            self.create_dir_all(dir)?;
+        }
+        changed.into_iter().rev().try_for_each(|parent| self.sync_dir(parent))
+    }
 
     /// Creates a directory and its parents, accessible to the owner only.
     ///
@@ -198,12 +249,18 @@ impl FileSystem for OsFiles {
         fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name())).collect()
     }
 
-    fn exists(&self, path: &Path) -> bool {
-        path.exists()
+    fn kind(&self, path: &Path) -> io::Result<Option<FileKind>> {
+        let metadata = match fs::symlink_metadata(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Ok(link) if link.is_symlink() => fs::metadata(path)?,
+            metadata => metadata?,
+        };
+        Ok(Some(if metadata.is_dir() { FileKind::Directory } else { FileKind::File }))
     }
 
-    fn is_dir(&self, path: &Path) -> bool {
-        path.is_dir()
+    fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
+        let volume = rustix::fs::statvfs(dir)?;
+        Ok(volume.f_bavail.saturating_mul(volume.f_frsize))
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
@@ -301,6 +358,17 @@ impl DiskFile for OsFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_link_to_nothing_is_not_taken_for_a_free_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let (link, target) = (dir.path().join("link"), dir.path().join("target"));
+        assert_eq!(OsFiles.kind(&link).unwrap(), None);
+        std::os::unix::fs::symlink(&target, &link).unwrap();
+        OsFiles.kind(&link).unwrap_err();
+        OsFiles.ensure_dir(&target).unwrap();
+        assert_eq!(OsFiles.kind(&link).unwrap(), Some(FileKind::Directory));
+    }
 
     #[test]
     fn a_lock_is_released_although_a_child_process_has_a_copy_of_the_descriptor() {

@@ -5,6 +5,7 @@
 //! table id is another table in another cluster.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -192,13 +193,9 @@ impl LocalTables {
     fn open_file(&mut self, system: &SystemState) -> Result<(), StoreError> {
         let (Some(dir), None) = (&self.dir, &self.file) else { return Ok(()) };
         let folder = dir.join(LOCAL);
-        if !self.files.is_dir(&folder) {
-            let created = self.files.create_dir_all(&folder);
-            created
-                .and_then(|()| self.files.sync_dir(dir))
-                .map_err(|error| StoreError::io("creating", &folder, error))?;
-        }
-        let path = file_of(&folder, system, self.files.as_ref());
+        let path =
+            self.files.ensure_dir(&folder).and_then(|()| file_of(&folder, system, self.files.as_ref()));
+        let path = path.map_err(|error| StoreError::io("opening", &folder, error))?;
         let file = TablesFile::open(path, self.files.as_ref(), self.cache_bytes, &self.failure)?;
         if let Some(loaded) = checkpoint::load(&file)? {
             self.version = self.version.max(loaded.cluster.last_version);
@@ -239,12 +236,16 @@ impl LocalTables {
 }
 
 /// The file of this cluster, or the one from before it recovered from the loss of its majority, under a former id.
-fn file_of(folder: &Path, system: &SystemState, files: &dyn FileSystem) -> PathBuf {
+fn file_of(folder: &Path, system: &SystemState, files: &dyn FileSystem) -> io::Result<PathBuf> {
     let file = |id: u128| folder.join(format!("{id:032x}.redb"));
     let own = file(system.cluster.as_ref().map_or(0, |cluster| cluster.id));
     let former = system.recoveries.iter().rev().map(|recovery| file(recovery.former_id));
-    let known = std::iter::once(own.clone()).chain(former).find(|path| files.exists(path));
-    known.unwrap_or(own)
+    for path in std::iter::once(own.clone()).chain(former) {
+        if files.exists(&path)? {
+            return Ok(path);
+        }
+    }
+    Ok(own)
 }
 
 impl Write {

@@ -46,6 +46,24 @@ fn retired_then_new_incarnation(path: &Path) -> (DataDir, Retired) {
 }
 
 #[test]
+fn a_failed_lookup_in_a_restoration_deletes_nothing_of_the_retired_data() {
+    for number in 1.. {
+        let (temp, disk) = (tempfile::tempdir().unwrap(), FaultyDisk::new());
+        drop(retired_then_new_incarnation(temp.path()));
+        let dir = DataDir::open_on(temp.path(), Arc::new(disk.clone())).unwrap();
+        disk.fail_lookup_number(number);
+        let restored = dir.undo_retirement();
+        let is_unreached = disk.fail_lookup_number(0);
+        assert_eq!(restored.is_ok(), is_unreached, "lookup {number}");
+        dir.undo_retirement().unwrap();
+        assert_eq!(incarnation_in(temp.path()).as_deref(), Some("old"), "lookup {number}");
+        if is_unreached {
+            return assert!(number > 4);
+        }
+    }
+}
+
+#[test]
 fn retired_data_can_be_restored_kept_or_discarded() {
     let temp = tempfile::tempdir().unwrap();
     let path = temp.path();

@@ -10,6 +10,7 @@ mod copies;
 mod definitions;
 mod disc_only;
 mod faults;
+mod file;
 mod fixtures;
 mod harness;
 mod history;

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tabularaft_store::os::files::{DiskFile, FileSystem, Opening, OsFiles};
+use tabularaft_store::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 
 /// Counts the operations that change something, and lets none through from the given one on.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ impl Cut {
 
 impl FileSystem for CutDisk {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
-        if opening == Opening::Emptied || (opening == Opening::Kept && !path.exists()) {
+        if opening == Opening::Emptied || (opening == Opening::Kept && !path.try_exists()?) {
             self.cut.step()?;
         }
         Ok(Arc::new(CutFile { file: OsFiles.open(path, opening)?, cut: Arc::clone(&self.cut) }))
@@ -66,12 +66,8 @@ impl FileSystem for CutDisk {
         OsFiles.names(dir)
     }
 
-    fn exists(&self, path: &Path) -> bool {
-        OsFiles.exists(path)
-    }
-
-    fn is_dir(&self, path: &Path) -> bool {
-        OsFiles.is_dir(path)
+    fn kind(&self, path: &Path) -> io::Result<Option<FileKind>> {
+        OsFiles.kind(path)
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {

@@ -54,7 +54,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
-        if path.is_dir() {
+        if path.metadata().unwrap().is_dir() {
             files.extend(self::files(&path));
         } else {
             files.push(path);
@@ -170,7 +170,7 @@ fn wait_for_tail_marker(log: &Path) {
 /// the time.
 pub(crate) fn scratch() -> TempDir {
     let memory = Path::new("/dev/shm");
-    if memory.is_dir() { TempDir::new_in(memory).unwrap() } else { TempDir::new().unwrap() }
+    if memory.try_exists().unwrap() { TempDir::new_in(memory).unwrap() } else { TempDir::new().unwrap() }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tabularaft_store::os::files::{DiskFile, FileSystem, Opening, OsFiles};
+use tabularaft_store::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 
 use crate::damages::Numbers;
 
@@ -114,7 +114,7 @@ fn parent(path: &Path) -> PathBuf {
 impl FileSystem for PowerDisk {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
         let mut power = self.power();
-        let is_new = !path.exists();
+        let is_new = !path.try_exists()?;
         if is_new && opening != Opening::Existing {
             power.step()?;
             let created = Some(path.to_owned());
@@ -138,12 +138,8 @@ impl FileSystem for PowerDisk {
         OsFiles.names(dir)
     }
 
-    fn exists(&self, path: &Path) -> bool {
-        OsFiles.exists(path)
-    }
-
-    fn is_dir(&self, path: &Path) -> bool {
-        OsFiles.is_dir(path)
+    fn kind(&self, path: &Path) -> io::Result<Option<FileKind>> {
+        OsFiles.kind(path)
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
@@ -154,7 +150,7 @@ impl FileSystem for PowerDisk {
         let mut power = self.power();
         power.step()?;
         let mut moved_back = vec![(to.to_owned(), from.to_owned())];
-        if to.is_file() {
+        if OsFiles.kind(to)? == Some(FileKind::File) {
             let grave = self.grave(&power);
             std::fs::rename(to, &grave)?;
             moved_back.push((grave, to.to_owned()));

@@ -211,7 +211,8 @@ fn take_away_forgotten() {
     let Ok(folder) = std::fs::read_dir("/run/netns") else { return };
     for name in folder.flatten().filter_map(|entry| entry.file_name().into_string().ok()) {
         let owner = name.strip_prefix(PREFIX).and_then(|rest| rest.split('-').nth(1));
-        let is_forgotten = |owner: &str| !std::path::Path::new("/proc").join(owner).exists();
+        let is_forgotten =
+            |owner: &str| matches!(std::path::Path::new("/proc").join(owner).try_exists(), Ok(false));
         if owner.is_some_and(is_forgotten) {
             let _ = ip(&["netns", "del", &name]);
         }

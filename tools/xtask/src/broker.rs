@@ -43,11 +43,11 @@ fn install_clients(tests: &mut Command) -> Result<(), String> {
     let program = env::current_exe().map_err(|error| error.to_string())?;
     let dir = program.with_file_name("mqtt-clients");
     let (python, javascript) = (dir.join(PYTHON_PACKAGE), dir.join(JAVASCRIPT_PACKAGE));
-    if !python.join("paho").exists() {
+    if !python.join("paho").try_exists().map_err(|error| error.to_string())? {
         let install = ["-m", "pip", "install", "--quiet", PYTHON_PACKAGE, "--target"];
         step::run(Command::new("python3").args(install).arg(&python))?;
     }
-    if !javascript.join("package-lock.json").exists() {
+    if !javascript.join("package-lock.json").try_exists().map_err(|error| error.to_string())? {
         let install =
             ["install", "--ignore-scripts", "--no-audit", "--no-fund", JAVASCRIPT_PACKAGE, "--prefix"];
         step::run(Command::new("npm").args(install).arg(&javascript))?;

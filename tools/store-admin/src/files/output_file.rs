@@ -30,6 +30,7 @@ pub(crate) fn check_free(path: &Path, overwrite: bool) -> Outcome {
         Ok(metadata) if metadata.is_file() && !overwrite => {
             refuse("exists and is not overwritten: name another file, or give --overwrite")
         }
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).context(cannot_write(path)),
         _ => Ok(()),
     }
 }

@@ -338,8 +338,8 @@ mod tests {
         for _ in 0..20 {
             disk.lose_power();
         }
-        assert!(!mounted.exists(Path::new("/d/new")));
-        let survived = mounted.exists(Path::new("/d/file"));
+        assert!(!mounted.exists(Path::new("/d/new")).unwrap());
+        let survived = mounted.exists(Path::new("/d/file")).unwrap();
         assert!(!survived || mounted.read(Path::new("/d/file")).unwrap() == b"kept");
     }
 

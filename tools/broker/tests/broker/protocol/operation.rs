@@ -10,7 +10,7 @@ pub(super) async fn assert_refused(settings: &str, text: &str) {
     broker.spawn();
     assert_eq!(broker.exited().await.code(), Some(1), "{settings}");
     assert!(broker.log().contains(text), "{settings} does not say {text}");
-    assert!(!broker.dir.path().join("data").exists(), "{settings}");
+    assert!(!broker.dir.path().join("data").try_exists().unwrap(), "{settings}");
 }
 
 #[tokio::test]

@@ -147,7 +147,7 @@ async fn no_client_notices_a_fourth_node_that_is_killed_while_it_copies_and_then
     let fourth = cluster.add();
     fourth.spawn();
     // With its data directory the process is on its machine. A request would wait in the narrow link.
-    let has_started = || fourth.dir.path().join("data").exists();
+    let has_started = || fourth.dir.path().join("data").try_exists().unwrap();
     fourth.until("it copies", async || has_started() && received_bytes(fourth) > 1_000_000).await;
     assert!(received_bytes(fourth) < 6_000_000, "the copy is over");
     fourth.kill();

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tabularaft::store::os::files::{DiskFile, FileSystem, Opening};
+use tabularaft::store::os::files::{DiskFile, FileKind, FileSystem, Opening};
 
 use super::{Change, Item, Mounted, Power, State, lock};
 use crate::sim::file::Content;
@@ -85,12 +85,9 @@ impl FileSystem for Mounted {
         Ok(inside.filter_map(|name| name.file_name().map(OsString::from)).collect())
     }
 
-    fn exists(&self, path: &Path) -> bool {
-        self.state().is_ok_and(|state| state.names.contains_key(path))
-    }
-
-    fn is_dir(&self, path: &Path) -> bool {
-        self.state().is_ok_and(|state| matches!(state.names.get(path), Some(Item::Dir)))
+    fn kind(&self, path: &Path) -> io::Result<Option<FileKind>> {
+        let kind = |item: &Item| if matches!(item, Item::Dir) { FileKind::Directory } else { FileKind::File };
+        Ok(self.state()?.names.get(path).map(kind))
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
