@@ -4,7 +4,7 @@
 //! records nor all of the new ones. The safe order: everything is loaded and compared under hidden names while the old
 //! tables serve; one entry of the log drops the old tables and names the new ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_schema::{TableDef, TableId, TableName, TableOption, TableOptions};
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, ContentDigest, TableSummary};
@@ -43,7 +43,7 @@ pub(super) async fn restore(
     on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let Definitions { header, tables, first } = definitions(&mut items).await?;
-    let planned = plan(&tables, &existing(endpoint).await?, options)?;
+    let planned = plan(&tables, &existing(endpoint, &tables, options).await?, options)?;
     let mut restore = Restore { endpoint, planned, targets: BTreeMap::new(), summaries: BTreeMap::new() };
     if dry_run {
         // Without targets, loading only collects the summaries.
@@ -84,12 +84,22 @@ async fn definitions(items: &mut Items) -> Result<Definitions, BackupFailure> {
     }
 }
 
-async fn existing(endpoint: Endpoint<'_>) -> Result<BTreeMap<TableName, Existing>, BackupFailure> {
+/// The tables of the cluster that have a name which the restore may use.
+async fn existing(
+    endpoint: Endpoint<'_>,
+    tables: &[BackupTable],
+    options: &RestoreOptions,
+) -> Result<BTreeMap<TableName, Existing>, BackupFailure> {
+    let names: BTreeSet<&TableName> =
+        tables.iter().map(|table| &table.def.name).chain(options.into.values()).collect();
     let AdminReply::Tables(summaries) = endpoint.ask(AdminRequest::TableList).await? else {
         return Err(BackupFailure::Panicked);
     };
     let mut existing = BTreeMap::new();
     for summary in summaries {
+        if !names.contains(&summary.name) {
+            continue;
+        }
         match endpoint.ask(AdminRequest::TableInfo { table: summary.name.clone() }).await {
             Ok(AdminReply::Table(info)) => {
                 let found = Existing { id: info.id, def: info.def, records: summary.records };

@@ -1,5 +1,6 @@
 //! The digests of all members' copies at one log index.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeName, TableId};
@@ -20,13 +21,13 @@ const BARRIER_WAIT_MS: u64 = 30_000;
 /// The digests of one member; `None` if it gave none.
 pub(crate) struct MemberDigests {
     pub(crate) name: NodeName,
-    pub(crate) tables: Option<Vec<(TableId, Option<TableDigest>)>>,
+    pub(crate) tables: Option<BTreeMap<TableId, Option<TableDigest>>>,
 }
 
 impl MemberDigests {
     /// The digest of the member's copy of a table, if it holds a loaded one.
     pub(crate) fn of(&self, table: TableId) -> Option<TableDigest> {
-        self.tables.as_ref()?.iter().find(|(id, _)| *id == table).and_then(|(_, digest)| *digest)
+        *self.tables.as_ref()?.get(&table)?
     }
 }
 
@@ -48,7 +49,7 @@ pub(crate) async fn collect(
             answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
         };
         let tables = match answer {
-            Answer::Digests(tables) => Some(tables),
+            Answer::Digests(tables) => Some(tables.into_iter().collect()),
             other => {
                 tracing::warn!(node = %name, ?other, "a member gave no digests");
                 None

@@ -180,7 +180,7 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
         Ok(None) => Ok(OpResult::HadEffect(false)),
         Ok(Some(next)) => {
             check_schema(&next)?;
-            super::system_ops::check_system_tables(view.schema(), &next)?;
+            super::system_ops::check_system_tables(view.schema(), change, &next)?;
             pending.push(Effect::Schema(change.clone()));
             Ok(OpResult::HadEffect(true))
         }

@@ -133,7 +133,7 @@ pub(super) fn transform(
         Err(error) => return Err(refused(&error)),
     };
     check_schema(&next)?;
-    super::system_ops::check_system_tables(pending.state.view.schema(), &next)?;
+    super::system_ops::check_system_tables(pending.state.view.schema(), &change, &next)?;
     let next = next.table(table.as_str()).ok_or_else(|| refused(&"the table is not there"))?;
     let upgrade = Upgrade::of(next);
     upgrade.check().map_err(|error| refused(&error))?;

@@ -30,7 +30,7 @@ const TEXT_BYTES_MAX: usize = 512;
 
 /// Rejects definitions that together could not be sent.
 pub(super) fn check_schema(next: &Schema) -> Result<(), Rejection> {
-    match postcard::to_stdvec(next).map_or(usize::MAX, |encoded| encoded.len()) {
+    match next.table_bytes() {
         bytes if bytes <= SCHEMA_BYTES_MAX => Ok(()),
         bytes => Err(Rejection::Schema(format!(
             "all definitions together would have {bytes} bytes, at most {SCHEMA_BYTES_MAX} are possible: drop tables"

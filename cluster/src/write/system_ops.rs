@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft_schema::{KeyFor, Record, Schema};
+use tabularaft_schema::{KeyFor, Record, Schema, SchemaChange};
 use tabularaft_store::TableView;
 
 use super::pending_effects::PendingEffects;
@@ -142,8 +142,12 @@ fn decode<R: Record>(copy: &TableView, value: &[u8]) -> Result<R, Rejection> {
 }
 
 /// Services and locks depend on each node having their tables as they were created.
-pub(super) fn check_system_tables(before: &Schema, after: &Schema) -> Result<(), Rejection> {
-    let mut system = before.tables().filter(|table| table.def.is_system());
+pub(super) fn check_system_tables(
+    before: &Schema,
+    change: &SchemaChange,
+    after: &Schema,
+) -> Result<(), Rejection> {
+    let mut system = before.touched_by(change).into_iter().filter(|table| table.def.is_system());
     match system.find(|table| after.table_by_id(table.id) != Some(table)) {
         Some(table) => Err(Rejection::SystemTable { table: table.def.name.to_string() }),
         None => Ok(()),

@@ -1,7 +1,12 @@
 //! Changes of the schema.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::schema::Schema;
+use crate::catalog::table::Table;
 use crate::index::definition::IndexDef;
 use crate::name::{NodeName, TableName};
 use crate::record::shape::RecordShape;
@@ -9,7 +14,7 @@ use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
 use crate::table::options::TableOption;
 
-/// One change of the schema, as it is decided, logged and applied; see [`Schema::apply`](crate::catalog::schema::Schema::apply).
+/// One change of the schema, as it is decided, logged and applied; see [`Schema::apply`].
 // Persistent: the order of the variants is their tag. Add at the end, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -111,6 +116,27 @@ pub enum SchemaChange {
 }
 
 impl SchemaChange {
+    /// The tables that it names; `None` if it concerns a node in all tables.
+    fn tables(&self) -> Option<BTreeSet<&TableName>> {
+        Some(match self {
+            Self::ForgetNode(_) | Self::RenameNode { .. } => return None,
+            Self::CreateTable(def) => [&def.name].into(),
+            Self::RenameTable { from, to } | Self::ReplaceTable { table: from, replaces: to } => {
+                [from, to].into()
+            }
+            Self::DropTable(table)
+            | Self::SetCopy { table, .. }
+            | Self::DeleteCopy { table, .. }
+            | Self::SetDefaultCopy { table, .. }
+            | Self::SetOption { table, .. }
+            | Self::AddIndex { table, .. }
+            | Self::ActivateIndex { table, .. }
+            | Self::DropIndex { table, .. }
+            | Self::Transform { table, .. }
+            | Self::ForgetFormerShapes { table } => [table].into(),
+        })
+    }
+
     /// The name that a table gets by this change, if it gets one.
     #[must_use]
     pub fn given_name(&self) -> Option<&TableName> {
@@ -119,6 +145,18 @@ impl SchemaChange {
             Self::RenameTable { to, .. } => Some(to),
             Self::ReplaceTable { replaces, .. } => Some(replaces),
             _ => None,
+        }
+    }
+}
+
+impl Schema {
+    /// The tables that a change may alter or drop, sorted by name. It may also create the next table.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn touched_by(&self, change: &SchemaChange) -> Vec<&Arc<Table>> {
+        match change.tables() {
+            Some(names) => names.into_iter().filter_map(|name| self.table(name)).collect(),
+            None => self.tables().collect(),
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The schema: all tables of a cluster, with a version.
 
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+
+use rpds::RedBlackTreeMapSync;
 
 use crate::catalog::alter_table::{
     activate_index, add_index, drop_index, forget_former, set_default_copy, set_option, transform,
@@ -35,14 +36,18 @@ pub struct Schema {
     version: u64,
     /// Every table's id is less than this.
     next_table_id: u64,
-    tables: BTreeMap<TableName, Arc<Table>>,
+    /// Versions share what has not changed, so a change costs little among thousands of tables.
+    tables: RedBlackTreeMapSync<TableName, Arc<Table>>,
     /// The same tables by their ids.
-    by_id: HashMap<TableId, Arc<Table>>,
+    by_id: RedBlackTreeMapSync<TableId, Arc<Table>>,
+    /// The sum of the encoded sizes of the tables.
+    bytes: usize,
 }
 
 impl Default for Schema {
     fn default() -> Self {
-        Self { version: 0, next_table_id: 1, tables: BTreeMap::new(), by_id: HashMap::new() }
+        let (tables, by_id) = (RedBlackTreeMapSync::new_sync(), RedBlackTreeMapSync::new_sync());
+        Self { version: 0, next_table_id: 1, tables, by_id, bytes: 0 }
     }
 }
 
@@ -93,6 +98,13 @@ impl Schema {
         self.table(table)?.mode_on(node)
     }
 
+    /// How many bytes all tables take when they are encoded.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn table_bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// The schema after a change, or `None` if the change alters nothing.
     ///
     /// The outcome depends on the schema and the change alone, so every node that applies the same changes in the
@@ -140,7 +152,7 @@ impl Schema {
             }
             return Err(SchemaError::DefinitionDiffers { table: def.name.clone(), differences });
         }
-        if self.tables.len() >= Self::TABLES_MAX {
+        if self.tables.size() >= Self::TABLES_MAX {
             return Err(SchemaError::TooManyTables { tables_max: Self::TABLES_MAX });
         }
         let table = Table::new(self.next_table_id(), Arc::new(def.clone()));
@@ -153,8 +165,7 @@ impl Schema {
     fn drop_table(&self, name: &TableName) -> Result<Self, SchemaError> {
         let id = self.require(name)?.id;
         let mut next = self.next_version();
-        next.tables.remove(name);
-        next.by_id.remove(&id);
+        next.remove(id);
         Ok(next)
     }
 
@@ -182,9 +193,7 @@ impl Schema {
 
     fn with_name(&self, table: &Table, name: &TableName) -> Self {
         let def = TableDef { name: name.clone(), ..TableDef::clone(&table.def) };
-        let mut next = self.with_tables([Table { def: Arc::new(def), ..table.clone() }]);
-        next.tables.remove(&table.def.name);
-        next
+        self.with_tables([Table { def: Arc::new(def), ..table.clone() }])
     }
 
     /// `alter` returns the altered table, or `None` if it alters nothing.
@@ -243,10 +252,21 @@ impl Schema {
         Self { version: self.version + 1, ..self.clone() }
     }
 
+    /// Adds a table, in place of the one with its id.
     fn insert(&mut self, table: Table) {
+        self.remove(table.id);
+        self.bytes += table.encoded_bytes();
         let table = Arc::new(table);
-        self.by_id.insert(table.id, Arc::clone(&table));
-        self.tables.insert(table.def.name.clone(), table);
+        self.by_id.insert_mut(table.id, Arc::clone(&table));
+        self.tables.insert_mut(table.def.name.clone(), table);
+    }
+
+    fn remove(&mut self, id: TableId) {
+        if let Some(table) = self.by_id.get(&id).cloned() {
+            self.bytes -= table.encoded_bytes();
+            self.by_id.remove_mut(&id);
+            self.tables.remove_mut(&table.def.name);
+        }
     }
 
     /// A schema read from its serialised form, if the parts agree with each other.
@@ -266,7 +286,7 @@ impl Schema {
             }
             schema.insert(table);
         }
-        if schema.tables.len() == count && schema.by_id.len() == count {
+        if schema.tables.size() == count && schema.by_id.size() == count {
             Ok(schema)
         } else {
             Err("two tables have the same name or number")
@@ -335,6 +355,28 @@ mod tests {
             "table `a` exists with another definition: kind is bag here and set there; \
              use the same definition, or drop the table first"
         );
+    }
+
+    #[test]
+    fn a_change_touches_only_the_tables_that_it_names_and_their_size_is_kept_up_to_date() {
+        let mut schema = with(&["a", "b", "c"]);
+        for (change, touched) in [
+            (def("d").into(), ""),
+            (set_copy("a", "n1", CopyMode::Ram), "a"),
+            (SchemaChange::RenameTable { from: table("b"), to: table("long") }, "b"),
+            (SchemaChange::ReplaceTable { table: table("d"), replaces: table("c") }, "c d"),
+            (SchemaChange::ForgetNode(node("n1")), "a c long"),
+            (SchemaChange::DropTable(table("a")), "a"),
+        ] {
+            let names: Vec<&str> =
+                schema.touched_by(&change).iter().map(|table| table.def.name.as_str()).collect();
+            assert_eq!(names.join(" "), touched);
+            schema = schema.apply(&change).unwrap().unwrap();
+            assert_eq!(
+                schema.table_bytes(),
+                schema.tables().map(|table| table.encoded_bytes()).sum::<usize>()
+            );
+        }
     }
 
     #[test]

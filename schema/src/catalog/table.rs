@@ -45,6 +45,10 @@ pub struct Table {
 }
 
 impl Table {
+    pub(super) fn encoded_bytes(&self) -> usize {
+        postcard::to_stdvec(self).map_or(0, |encoded| encoded.len())
+    }
+
     /// A table that all nodes hold as defined.
     #[must_use]
     pub fn new(id: TableId, def: Arc<TableDef>) -> Self {

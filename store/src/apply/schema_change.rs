@@ -35,38 +35,46 @@ impl State {
             self.node = to.clone();
         }
         let before = std::mem::replace(&mut self.cluster.schema, Arc::new(next));
-        let held_before: Vec<TableId> = self.tables.keys().copied().collect();
-        for request in self.follow_schema(&before, at)? {
-            load_disc_only::start(shared, self, request)?;
+        let touched = before.touched_by(change).into_iter().map(|table| table.id);
+        let touched: Vec<TableId> = touched.chain([before.next_table_id()]).collect();
+        for id in &touched {
+            let was_held = self.tables.contains_key(id);
+            if let Some(request) = self.follow_schema(*id, &before, at)? {
+                load_disc_only::start(shared, self, request)?;
+            }
+            let is_given_up = was_held && !self.tables.contains_key(id);
+            self.recorder.schema(*id, &before, &self.cluster.schema, is_given_up);
         }
-        let (after, tables) = (&self.cluster.schema, &self.tables);
-        self.recorder.schema(&before, after, &held_before, |id| tables.contains_key(&id));
-        crate::indexes::start_wanted(shared, self)
+        crate::indexes::start_wanted_of(shared, self, &touched)
     }
 
-    /// Creates, changes and removes tables of this node to match the schema. `before` is the previous schema.
-    fn follow_schema(&mut self, before: &Schema, at: LogIndex) -> Result<Vec<RefillRequest>, StoreError> {
+    /// Creates, changes or removes a table of this node to match the schema. `before` is the previous schema.
+    fn follow_schema(
+        &mut self,
+        id: TableId,
+        before: &Schema,
+        at: LogIndex,
+    ) -> Result<Option<RefillRequest>, StoreError> {
         let schema = Arc::clone(&self.cluster.schema);
-        let ids: Vec<TableId> = self.tables.keys().copied().collect();
-        for id in ids {
-            if schema.table_by_id(id).and_then(|table| table.mode_on(&self.node)).is_none() {
+        let wanted = schema.table_by_id(id).and_then(|table| Some((table, table.mode_on(&self.node)?)));
+        match (wanted, self.tables.contains_key(&id)) {
+            (None, false) => {}
+            (None, true) => {
                 self.remove_table(id);
                 self.local.remove(id)?;
             }
-        }
-        let mut refills = Vec::new();
-        for table in schema.tables() {
-            let Some(mode) = table.mode_on(&self.node) else { continue };
-            if self.tables.contains_key(&table.id) {
+            (Some((table, mode)), true) => {
                 self.follow_definition(table);
-                refills.extend(self.follow_mode(table, mode)?);
-            } else if before.table_by_id(table.id).is_some() && !table.def.options.local_content {
-                self.await_records(table, mode, at);
-            } else {
-                self.create_table(table, mode, at)?;
+                return self.follow_mode(table, mode);
             }
+            (Some((table, mode)), false)
+                if before.table_by_id(id).is_some() && !table.def.options.local_content =>
+            {
+                self.await_records(table, mode, at);
+            }
+            (Some((table, mode)), false) => self.create_table(table, mode, at)?,
         }
-        Ok(refills)
+        Ok(None)
     }
 
     fn follow_definition(&mut self, table: &Table) {

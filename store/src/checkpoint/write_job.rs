@@ -72,7 +72,7 @@ impl CheckpointJob {
         layout::write_meta(file, &transaction, &self.cluster, &saved)?;
         file.commit(transaction)?;
         let checkpointed = self.reopen(file)?;
-        if before.iter().any(|generation| !saved.values().any(|table| table.generation == *generation)) {
+        if !before.is_subset(&saved.values().map(|table| table.generation).collect()) {
             file.sweep()?;
         }
         Ok(Some(checkpointed))

@@ -79,30 +79,21 @@ impl Recorder {
         self.entry.push(Change::Member(Box::new(ChangedMember { change: change.clone(), member, previous })));
     }
 
-    /// The schema has changed. `held_before` are the tables that this node held.
-    pub(crate) fn schema(
-        &mut self,
-        before: &Schema,
-        after: &Schema,
-        held_before: &[TableId],
-        is_held: impl Fn(TableId) -> bool,
-    ) {
+    /// The schema has changed, perhaps in this table. `is_given_up`: this node held it, and no longer does.
+    pub(crate) fn schema(&mut self, id: TableId, before: &Schema, after: &Schema, is_given_up: bool) {
         if !self.on {
             return;
         }
-        for table in before.tables() {
-            let given_up = || held_before.contains(&table.id) && !is_held(table.id);
-            match after.table_by_id(table.id) {
-                None => self.table(table.id, &table.def, TableEvent::Dropped),
-                Some(now) if given_up() => self.table(table.id, &now.def, TableEvent::CopyGivenUp),
-                Some(now) if now.def != table.def => self.table(table.id, &now.def, TableEvent::Altered),
-                Some(_) => {}
-            }
+        match (before.table_by_id(id), after.table_by_id(id)) {
+            (Some(table), None) => self.table(id, &table.def, TableEvent::Dropped),
+            (None, Some(now)) => self.table(id, &now.def, TableEvent::Created),
+            (_, Some(now)) if is_given_up => self.table(id, &now.def, TableEvent::CopyGivenUp),
+            (Some(table), Some(now)) if now.def != table.def => self.table(id, &now.def, TableEvent::Altered),
+            _ => {}
         }
-        for table in after.tables().filter(|table| before.table_by_id(table.id).is_none()) {
-            self.table(table.id, &table.def, TableEvent::Created);
+        if is_given_up {
+            self.loaded.remove(&id);
         }
-        self.loaded.retain(|table, _| is_held(*table));
     }
 
     fn table(&mut self, table: TableId, def: &Arc<TableDef>, event: TableEvent) {

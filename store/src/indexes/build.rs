@@ -15,6 +15,7 @@ use crate::store_shared::Shared;
 use crate::table::bounds::ALL_KEYS;
 use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
+use crate::table::state::TableState;
 use crate::table::view::Records;
 
 /// A table with at most this many records is indexed at once, under the writer's lock.
@@ -39,8 +40,21 @@ struct Job {
 
 /// Builds all missing indexes: those of small tables at once, the others in a thread.
 pub(crate) fn start_wanted(shared: &Arc<Shared>, state: &mut State) -> Result<(), StoreError> {
+    let all = wanting(state);
+    start_wanted_of(shared, state, &all)
+}
+
+/// As [`start_wanted`], if only these tables have changed.
+pub(crate) fn start_wanted_of(
+    shared: &Arc<Shared>,
+    state: &mut State,
+    tables: &[TableId],
+) -> Result<(), StoreError> {
     let mut large = false;
-    for id in wanting(state) {
+    for &id in tables {
+        if !state.tables.get(&id).is_some_and(wants_building) {
+            continue;
+        }
         if state.tables.get(&id).is_some_and(|table| table.records().len() > RECORDS_AT_ONCE) {
             large = true;
             continue;
@@ -61,9 +75,11 @@ pub(crate) fn start_wanted(shared: &Arc<Shared>, state: &mut State) -> Result<()
 
 /// The tables with records and with an index to be built.
 fn wanting(state: &State) -> Vec<TableId> {
-    let wants =
-        state.tables.values().filter(|table| table.loading.is_none() && table.indexes.wants_building());
-    wants.map(|table| table.id).collect()
+    state.tables.values().filter(|table| wants_building(table)).map(|table| table.id).collect()
+}
+
+fn wants_building(table: &TableState) -> bool {
+    table.loading.is_none() && table.indexes.wants_building()
 }
 
 fn begin(state: &mut State, id: TableId) -> Option<Job> {

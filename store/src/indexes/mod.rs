@@ -13,7 +13,7 @@ mod secondary_index;
 mod table_indexes;
 mod view;
 
-pub(crate) use build::start_wanted;
+pub(crate) use build::{start_wanted, start_wanted_of};
 pub(crate) use entries::values_of;
 pub use entry::{IndexBounds, IndexEntries, IndexEntry};
 pub use error::IndexReadError;

@@ -11,6 +11,7 @@
 //!
 //! Persistent: add, never change or reuse.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{BufRead, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -100,6 +101,7 @@ struct Making<W> {
     out: Option<W>,
     head: Option<Head>,
     tables: Vec<BackupTable>,
+    positions: BTreeMap<TableName, usize>,
     writer: Option<BackupWriter<W>>,
     /// The table whose records are being read.
     at: usize,
@@ -107,7 +109,14 @@ struct Making<W> {
 
 impl<W: Write> Making<W> {
     fn new(out: W) -> Self {
-        Self { out: Some(out), head: None, tables: Vec::new(), writer: None, at: 0 }
+        Self {
+            out: Some(out),
+            head: None,
+            tables: Vec::new(),
+            positions: BTreeMap::new(),
+            writer: None,
+            at: 0,
+        }
     }
 
     fn all(mut self, lines: &mut Lines<impl BufRead>) -> Result<(), String> {
@@ -136,7 +145,7 @@ impl<W: Write> Making<W> {
         if self.writer.is_some() {
             return Err(format!("the definition of {} comes behind the first record", def.name));
         }
-        if self.tables.iter().any(|table| table.def.name == def.name) {
+        if self.positions.insert(def.name.clone(), self.tables.len()).is_some() {
             return Err(format!("a second definition of {}", def.name));
         }
         let has_records = !def.options.local_content;
@@ -145,7 +154,7 @@ impl<W: Write> Making<W> {
     }
 
     fn record(&mut self, name: &TableName, record: &Value) -> Result<(), String> {
-        let place = self.tables.iter().position(|table| table.def.name == *name);
+        let place = self.positions.get(name).copied();
         let place = place.ok_or_else(|| format!("table {name} is not defined in the lines before"))?;
         if place < self.at {
             return Err(format!(
