@@ -39,12 +39,13 @@ impl<'a> Loader<'a> {
         let mut batch = Vec::new();
         let mut bytes = 0;
         for BackupRecord { record, .. } in records {
-            bytes += record.len();
-            batch.push(Bytes::from(record));
-            if batch.len() >= BATCH_RECORDS || bytes >= BATCH_BYTES {
+            // A large record goes alone: with others it might not fit into a request.
+            if batch.len() >= BATCH_RECORDS || (bytes + record.len() > BATCH_BYTES && !batch.is_empty()) {
                 bytes = 0;
                 self.begin(table, std::mem::take(&mut batch)).await?;
             }
+            bytes += record.len();
+            batch.push(Bytes::from(record));
         }
         if batch.is_empty() { Ok(()) } else { self.begin(table, batch).await }
     }

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_schema::{TableDef, TableId, TableName};
-use tabularaft_store::BackupTable;
+use tabularaft_store::{BackupRecord, BackupTable};
 
 use super::error::BackupFailure;
 use super::options::{OnExisting, RestoreOptions};
+use crate::admin::AdminError;
 
 /// A table of the cluster.
 #[derive(Debug, Clone)]
@@ -15,6 +16,7 @@ pub(super) struct Existing {
     pub(super) def: TableDef,
     /// How many records it holds, if the node has a copy.
     pub(super) records: Option<u64>,
+    pub(super) record_bytes_max: u32,
 }
 
 /// What is to be done with one table of the backup.
@@ -33,10 +35,33 @@ pub(super) enum How {
     Load { replaces: Option<TableId> },
     /// As `Load`, but replaces an empty table, and only if that is still empty by then.
     LoadIfEmpty { replaces: TableId },
-    /// Its records are added to the table of this id.
-    Merge { to: TableId },
+    /// Its records are added to the table of this id, whose limit applies.
+    Merge { to: TableId, record_bytes_max: u32 },
     /// Created empty, unless it exists.
     DefinitionOnly { exists: bool },
+}
+
+impl Planned {
+    /// Refuses records that the node would refuse for their size, so that a dry run finds them too.
+    pub(super) fn check_sizes(&self, records: &[BackupRecord]) -> Result<(), BackupFailure> {
+        let How::Merge { record_bytes_max: limit, .. } = self.how else { return Ok(()) };
+        let key_bytes = |record: &[u8]| self.def.key_of_record(record).map_or(0, |key| key.as_bytes().len());
+        match records.iter().map(|BackupRecord { record, .. }| record.len() + key_bytes(record)).max() {
+            Some(bytes) if bytes > limit as usize => Err(unmergeable(
+                &self.def,
+                &format!("takes records of {limit} bytes, and the backup has one of {bytes}"),
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn unmergeable(def: &TableDef, why: &str) -> BackupFailure {
+    let table = &def.name;
+    AdminError::refused(format!(
+        "table {table} {why}; change that with `store-admin table set`, or use --replace"
+    ))
+    .into()
 }
 
 impl How {
@@ -100,7 +125,10 @@ fn how(
             refuse_if(def, existing, |property| {
                 property.starts_with("field ") || matches!(property, "kind" | "key" | "record version")
             })?;
-            Ok(How::Merge { to: existing.id })
+            if existing.def.options.read_only {
+                return Err(unmergeable(def, "is read-only"));
+            }
+            Ok(How::Merge { to: existing.id, record_bytes_max: existing.record_bytes_max })
         }
         OnExisting::Refuse if existing.records == Some(0) => {
             refuse_if(def, existing, |_| true)?;
@@ -151,7 +179,8 @@ mod tests {
     }
 
     fn holding(text: &str, records: u64) -> BTreeMap<TableName, Existing> {
-        let existing = Existing { id: TableId(3), def: def(text), records: Some(records) };
+        let existing =
+            Existing { id: TableId(3), def: def(text), records: Some(records), record_bytes_max: 9 };
         BTreeMap::from([(name(text), existing)])
     }
 
@@ -172,7 +201,10 @@ mod tests {
         );
         let replaces = How::Load { replaces: Some(TableId(3)) };
         assert_eq!(how_of(&holding("t", 5), OnExisting::Replace).unwrap(), replaces);
-        assert_eq!(how_of(&holding("t", 5), OnExisting::Merge).unwrap(), How::Merge { to: TableId(3) });
+        assert_eq!(
+            how_of(&holding("t", 5), OnExisting::Merge).unwrap(),
+            How::Merge { to: TableId(3), record_bytes_max: 9 }
+        );
         let if_empty = How::LoadIfEmpty { replaces: TableId(3) };
         assert_eq!(how_of(&holding("t", 0), OnExisting::Refuse).unwrap(), if_empty, "nothing is lost");
         assert_eq!(how_of(&BTreeMap::new(), OnExisting::Refuse).unwrap(), How::Load { replaces: None });

@@ -102,7 +102,12 @@ async fn existing(
         }
         match endpoint.ask(AdminRequest::TableInfo { table: summary.name.clone() }).await {
             Ok(AdminReply::Table(info)) => {
-                let found = Existing { id: info.id, def: info.def, records: summary.records };
+                let found = Existing {
+                    id: info.id,
+                    def: info.def,
+                    records: summary.records,
+                    record_bytes_max: info.record_bytes_max,
+                };
                 existing.insert(summary.name, found);
             }
             Ok(other) => return Err(unexpected(&other).into()),
@@ -120,7 +125,7 @@ impl Restore<'_> {
         for planned in &self.planned {
             let target = match planned.how {
                 How::DefinitionOnly { .. } => continue,
-                How::Merge { to } => TableRef { name: planned.def.name.clone(), id: to },
+                How::Merge { to, .. } => TableRef { name: planned.def.name.clone(), id: to },
                 How::Load { .. } | How::LoadIfEmpty { .. } => self.create_hidden(&planned.def).await?,
             };
             self.targets.insert(planned.position, target);
@@ -157,6 +162,9 @@ impl Restore<'_> {
                 BackupItem::Records { table, records } => {
                     done.records += records.len() as u64;
                     done.bytes += records.iter().map(|record| record.record.len() as u64).sum::<u64>();
+                    if let Ok(at) = self.planned.binary_search_by_key(&table, |planned| planned.position) {
+                        self.planned.get(at).map(|planned| planned.check_sizes(&records)).transpose()?;
+                    }
                     if let Some(target) = self.targets.get(&table) {
                         loader.push(target, records).await?;
                     }
@@ -280,7 +288,9 @@ fn hidden_name(name: &TableName) -> TableName {
 
 /// The options of a table that is being filled. Those that could refuse or delete records are set afterwards.
 fn while_loading(options: &TableOptions) -> TableOptions {
-    TableOptions { owned: options.owned, local_content: options.local_content, ..TableOptions::default() }
+    let TableOptions { owned, local_content, .. } = *options;
+    // A record was within the limits when it was written, which may have been those of another cluster.
+    TableOptions { owned, local_content, record_bytes_max: Some(u32::MAX), ..TableOptions::default() }
 }
 
 /// The changes that turn the options of a filled table into these.
@@ -315,6 +325,6 @@ mod tests {
         let set = options_to_set(&options);
         let made = set.iter().fold(while_loading(&options), |options, option| options.with(*option));
         assert_eq!(made, options);
-        assert!(options_to_set(&TableOptions::default()).is_empty());
+        assert_eq!(options_to_set(&TableOptions::default()), [TableOption::RecordBytesMax(None)]);
     }
 }

@@ -29,8 +29,8 @@ use crate::files::ndjson::{Lines, line_bytes_max, without_line};
 
 const FORMAT: u32 = 1;
 
-/// No record of any table may be larger.
-const RECORD_BYTES_MAX: u32 = 8 * 1024 * 1024;
+/// No record of any table is larger, since no request is.
+const RECORD_BYTES_MAX: u32 = 18 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
