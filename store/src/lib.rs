@@ -72,4 +72,4 @@ pub use table::range::TableRange;
 pub use table::row::{Row, RowRef};
 pub use table::stored_record::StoredRecord;
 pub use table::view::{CopyState, TableView};
-pub use view::View;
+pub use view::{View, ViewPeriod};

@@ -19,7 +19,7 @@ use crate::os::threads::Running;
 use crate::snapshot::retained_tables::RetainedTables;
 use crate::snapshot::staged::Staging;
 use crate::store_shared::Shared;
-use crate::view::View;
+use crate::view::{View, ViewPeriod};
 use crate::{indexes, open};
 
 /// All tables that this node holds.
@@ -115,6 +115,16 @@ impl Store {
     /// The view at the barrier with this token, if it has been passed lately.
     pub fn barrier_view(&self, token: u64) -> Option<Arc<View>> {
         self.shared.barriers.get(token)
+    }
+
+    /// The tokens of the barriers whose views are kept.
+    pub fn barriers(&self) -> Vec<u64> {
+        self.shared.barriers.tokens()
+    }
+
+    /// Returns the views that were made since the last call, to find out later whether one is still held.
+    pub fn end_view_period(&self) -> ViewPeriod {
+        ViewPeriod(Arc::downgrade(&self.shared.period.swap(Arc::new(()))))
     }
 
     /// Releases the view at a barrier.

@@ -19,6 +19,7 @@ use crate::view::View;
 /// Readers use only `view`; `state` is locked by the current writer.
 pub(crate) struct Shared {
     pub(crate) view: ArcSwap<View>,
+    pub(crate) period: Arc<ArcSwap<()>>,
     state: Mutex<State>,
     pub(crate) barriers: Barriers,
     pub(crate) history: History,
@@ -48,6 +49,7 @@ impl Shared {
         let history = History::new(options.history_bytes, state.cluster.applied);
         Self {
             view: ArcSwap::from_pointee(View::default()),
+            period: Arc::clone(&state.period),
             state: Mutex::new(state),
             barriers: Barriers::default(),
             history,

@@ -1,7 +1,7 @@
 //! A view: all tables and what belongs to them at one log index.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tabularaft_schema::{Schema, TableId, TableName};
@@ -19,6 +19,19 @@ use crate::table::view::TableView;
 pub struct View {
     pub(crate) cluster: ClusterState,
     pub(crate) tables: TableViews,
+    /// Shared by all views of one [`ViewPeriod`].
+    pub(crate) period: Arc<()>,
+}
+
+/// The views that were made between two calls of [`Store::end_view_period`](crate::store::Store::end_view_period).
+#[derive(Debug)]
+pub struct ViewPeriod(pub(crate) Weak<()>);
+
+impl ViewPeriod {
+    /// Whether one of them still exists, other than the newest view of the store.
+    pub fn is_held(&self, newest: &View) -> bool {
+        self.0.strong_count() > usize::from(std::ptr::eq(self.0.as_ptr(), Arc::as_ptr(&newest.period)))
+    }
 }
 
 impl View {

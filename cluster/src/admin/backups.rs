@@ -1,7 +1,7 @@
 //! Backups by administrative request: a held view is sent part by part. Also the requests that complete a restore:
 //! content digests and the swap of table names.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableName};
@@ -19,8 +19,6 @@ use crate::write::{Guard, Op, Request};
 
 /// The approximate size of one part.
 const PART_BYTES: usize = 1 << 20;
-/// How often the node checks whether a client still reads the backup.
-const SWEEP_MS: u64 = 10_000;
 
 pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
     let replica = replica(node)?;
@@ -43,19 +41,7 @@ pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
     let held = Mutex::new(HeldBackup { source: Some(source), next: 0, last: None });
     let busy = || AdminError::not_ready("too many backups are under way on this node; try again later");
     let backup = node.admin.backups.hold(Arc::new(held)).ok_or_else(busy)?;
-    replica.spawn(sweep(Arc::downgrade(node), backup));
     Ok(AdminReply::BackupBegun { backup, records_total })
-}
-
-/// Releases a backup that no client reads any more.
-async fn sweep(node: Weak<NodeShared>, backup: u64) {
-    loop {
-        runtime::sleep(runtime::ms(SWEEP_MS)).await;
-        let Some(node) = node.upgrade() else { return };
-        if !node.admin.backups.is_in_use(backup) {
-            return;
-        }
-    }
 }
 
 pub(super) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> AdminResult {

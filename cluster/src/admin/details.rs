@@ -27,6 +27,18 @@ pub struct NodeDetails {
     pub version: Option<String>,
     /// The newest feature level that it understands.
     pub feature_level_max: Option<u32>,
+    /// The oldest view that it holds, if that is older than 5 s.
+    pub oldest_view: Option<HeldView>,
+}
+
+/// A view that a scan, a backup, a copy or the application holds. It keeps the space of all that was overwritten since.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct HeldView {
+    /// The view is of this log index, or of one up to a second before it.
+    pub log_index: u64,
+    /// For how long it has been held, at least.
+    pub held_ms: u64,
 }
 
 impl StatusDetails {
@@ -38,6 +50,6 @@ impl StatusDetails {
 
 impl NodeDetails {
     pub(crate) fn unknown(name: NodeName) -> Self {
-        Self { name, version: None, feature_level_max: None }
+        Self { name, version: None, feature_level_max: None, oldest_view: None }
     }
 }

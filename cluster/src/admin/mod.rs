@@ -36,7 +36,7 @@ mod watch;
 pub(crate) mod watch_request;
 
 pub use client::{AdminClient, Written};
-pub use details::{NodeDetails, StatusDetails};
+pub use details::{HeldView, NodeDetails, StatusDetails};
 pub use document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,

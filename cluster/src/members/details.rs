@@ -19,16 +19,17 @@ pub(crate) struct Reported {
     pub(crate) of: Option<Incarnation>,
 }
 
-fn own(node: &NodeShared) -> NodeDetails {
+fn own(node: &NodeShared, replica: Option<&Replica>) -> NodeDetails {
     NodeDetails {
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         feature_level_max: Some(node.transport.feature_level.into()),
+        oldest_view: replica.and_then(|replica| replica.old_views.oldest(&replica.store)),
         ..NodeDetails::unknown(node.name.clone())
     }
 }
 
 pub(crate) fn answer(node: &NodeShared, replica: Option<&Replica>) -> Answer {
-    let json = serde_json::to_string(&own(node)).expect("details are plain values");
+    let json = serde_json::to_string(&own(node, replica)).expect("details are plain values");
     Answer::Details { of: replica.map(|replica| replica.incarnation), json }
 }
 
@@ -36,7 +37,7 @@ pub(crate) fn answer(node: &NodeShared, replica: Option<&Replica>) -> Answer {
 pub(crate) async fn of_all(node: &NodeShared, replica: &Replica, within_ms: u64) -> Vec<Reported> {
     let ask = |KnownMember { id, name, address }| async move {
         if id == replica.node() {
-            return Reported { details: own(node), of: Some(replica.incarnation) };
+            return Reported { details: own(node, Some(replica)), of: Some(replica.incarnation) };
         }
         let unknown = NodeDetails::unknown(name);
         match replica.peers.call_within(&address, &Call::Details, within_ms).await {

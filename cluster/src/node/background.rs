@@ -28,6 +28,7 @@ use crate::replica::copy_loader::CopyLoader;
 use crate::replica::deleted_records::DeletedRecords;
 use crate::replica::log_purge::LogPurge;
 use crate::replica::migration::Migrations;
+use crate::replica::old_views::ViewAges;
 use crate::replica::owner_cleanup::OwnerCleanup;
 use crate::replica::reconcile::run;
 use crate::replica::ttl::Expiry;
@@ -49,8 +50,9 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 24] = [
+const TASKS: [(&str, When, Run); 25] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge, replica)),
+    ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
     ("failover", When::Raft, |_, replica| failover::run(replica).boxed()),

@@ -9,6 +9,7 @@ use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
+use super::old_views::OldViews;
 use super::progress::{Loading, Rewriting};
 use crate::copy::Digests;
 use crate::copy::view_leases::ViewLeases;
@@ -67,6 +68,7 @@ pub(crate) struct Replica {
     pub(crate) storage: watch::Receiver<()>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) sources: Arc<ViewLeases>,
+    pub(crate) old_views: OldViews,
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
@@ -130,6 +132,7 @@ impl Replica {
             storage,
             peers,
             sources: Arc::new(ViewLeases::new(COPIES_MAX)),
+            old_views: OldViews::default(),
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),

@@ -12,6 +12,7 @@ mod handle;
 pub(crate) mod liveness;
 pub(crate) mod log_purge;
 pub(crate) mod migration;
+pub(crate) mod old_views;
 pub(crate) mod owner_cleanup;
 mod progress;
 pub(crate) mod read_index;

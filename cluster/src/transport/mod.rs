@@ -84,3 +84,4 @@ pub(crate) use reply::Reply;
 pub(crate) use secret::derived_key;
 pub use secret::{Secret, SecretError};
 pub(crate) use session::{Session, SessionFactory};
+pub(crate) use task::OwnedTask;

@@ -131,17 +131,8 @@ impl Sequencer {
     }
 
     async fn decide_until_lost(&mut self, of: &mut Term) {
-        let view = self.store.view();
         let term = of.term;
-        let mut state = Session {
-            follows: view.last_batch(term),
-            of,
-            decider: Decider::new(&view, view.last_version() + 1, self.rules),
-            next_entry: 0,
-            in_flight: InFlight::default(),
-            deciding: HashSet::new(),
-            locks: LockService::new(term),
-        };
+        let mut state = Session::begin(of, &self.store.view(), self.rules);
         while self.step(&mut state).await.is_ok() {}
         self.drain(term, state.in_flight).await;
     }
@@ -379,7 +370,20 @@ impl Sequencer {
     }
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    /// It lasts as long as the term may, so it keeps no view.
+    fn begin(of: &'a mut Term, view: &View, rules: Rules) -> Self {
+        Self {
+            follows: view.last_batch(of.term),
+            decider: Decider::new(view, view.last_version() + 1, rules),
+            next_entry: 0,
+            in_flight: InFlight::default(),
+            deciding: HashSet::new(),
+            locks: LockService::new(of.term),
+            of,
+        }
+    }
+
     /// A number that no batch of this term has had.
     fn next_number(&mut self) -> u64 {
         self.of.last_number = self.of.last_number.max(self.follows) + 1;

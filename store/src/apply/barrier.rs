@@ -27,6 +27,10 @@ impl Barriers {
         views.drain(..surplus);
     }
 
+    pub(crate) fn tokens(&self) -> Vec<u64> {
+        self.lock().iter().map(|(token, _)| *token).collect()
+    }
+
     pub(crate) fn release(&self, token: u64) {
         self.lock().retain(|(of, _)| *of != token);
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use tabularaft_schema::{NodeName, TableId};
 
 use crate::checkpoint::{CheckpointJob, Checkpointed, TablesFile};
@@ -43,6 +44,8 @@ pub(crate) struct State {
     pub(crate) drop_view: bool,
     /// Whether a thread is building indexes.
     pub(crate) indexing: bool,
+    /// What the next view gets as its period. The store replaces it without the lock.
+    pub(crate) period: Arc<ArcSwap<()>>,
     next_ticket: u64,
     /// Whether anything has changed that readers do not see yet.
     pub(super) staged: bool,
@@ -90,6 +93,7 @@ impl State {
             garbage: Vec::new(),
             drop_view: false,
             indexing: false,
+            period: Arc::default(),
             next_ticket: 0,
             staged: true,
             views: TableViews::default(),
@@ -179,7 +183,11 @@ impl State {
                 None => self.views.remove(id),
             }
         }
-        Arc::new(View { cluster: self.cluster.clone(), tables: self.views.clone() })
+        Arc::new(View {
+            cluster: self.cluster.clone(),
+            tables: self.views.clone(),
+            period: self.period.load_full(),
+        })
     }
 
     /// Keeps the present state under the barrier's token.

@@ -1,6 +1,8 @@
 //! What these tests share.
 
+use tabularaft::admin::{AdminClient, ClusterStatus, StatusDetails};
 use tabularaft_tests::process::NodeProcess;
+use tabularaft_tests::{PATIENCE, TestNode, retry};
 use tempfile::TempDir;
 
 /// A node process with an empty table `t` of the fields `k` and `v`, and a folder for its files.
@@ -18,4 +20,22 @@ pub(crate) fn file(dir: &TempDir, name: &str, content: impl AsRef<[u8]>) -> Stri
     let path = dir.path().join(name);
     std::fs::write(&path, content).unwrap();
     path.to_str().unwrap().to_owned()
+}
+
+pub(crate) async fn admin(node: &TestNode) -> AdminClient {
+    AdminClient::connect(&node.address(), None, PATIENCE).await.unwrap()
+}
+
+/// Waits for a status of the node of which `holds` is true.
+pub(crate) async fn until_status(
+    node: &TestNode,
+    what: &str,
+    holds: impl Fn(&ClusterStatus, &StatusDetails) -> bool,
+) {
+    let client = admin(node).await;
+    retry(what, PATIENCE, || async {
+        let (status, details) = client.detailed_status().await.map_err(|error| error.to_string())?;
+        if holds(&status, &details) { Ok(()) } else { Err(format!("{status:?} {details:?}")) }
+    })
+    .await;
 }

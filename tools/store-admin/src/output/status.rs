@@ -1,12 +1,13 @@
 //! `cluster status` as text and as JSON.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::Value;
 use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus, StatusDetails};
 
-use super::{Columns, bytes, count};
+use super::{Columns, bytes, count, duration};
 use crate::failure::{Failure, Outcome};
 
 /// One document: the fields of the details follow those of the status, and so do those of each member.
@@ -38,6 +39,12 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
     for node in &status.nodes {
         if let Some(note) = &node.note {
             text.push_str(&format!("note: {}: {note}\n", node.name));
+        }
+        if let Some(view) = details.node(&node.name).and_then(|node| node.oldest_view.as_ref()) {
+            let (name, at, age) = (&node.name, view.log_index, duration(Duration::from_millis(view.held_ms)));
+            text.push_str(&format!(
+                "note: {name}: its oldest view, of log index {at}, has been held for {age}\n"
+            ));
         }
     }
     let copies = copies(status);

@@ -1,0 +1,52 @@
+//! A node's files stay in proportion to its records.
+
+use tabularaft_tests::tables::DiscOnlyWord;
+use tabularaft_tests::{TestCluster, TestNode};
+
+use crate::support::until_status;
+
+const MIB: u64 = 1 << 20;
+
+fn database_bytes(node: &TestNode) -> u64 {
+    node.node_dir().dir().unwrap().join("tables.redb").metadata().unwrap().len()
+}
+
+/// Writes the same ten records of 100 kB each, `rounds` times.
+async fn overwrite(node: &TestNode, rounds: usize) {
+    let words = node.node().table::<DiscOnlyWord>().unwrap();
+    for key in (0..10).cycle().take(10 * rounds) {
+        words.insert(&DiscOnlyWord::new(key, "x".repeat(100_000))).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_file_of_a_restarted_leader_does_not_grow_with_overwrites() {
+    let mut cluster =
+        TestCluster::builder(1).config(|config| config.checkpoint_bytes = 200_000).start().await;
+    cluster.create::<DiscOnlyWord>().await;
+    overwrite(&cluster[0], 1).await;
+    cluster.stop(0).await;
+    cluster.restart(0).await;
+    cluster.wait_ready().await;
+    overwrite(&cluster[0], 80).await;
+    assert!(database_bytes(&cluster[0]) < 40 * MIB, "{} bytes for 1 MB", database_bytes(&cluster[0]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_a_view_that_the_application_holds_for_long() {
+    let cluster = TestCluster::start(1).await;
+    cluster.create::<DiscOnlyWord>().await;
+    let view = cluster[0].node().store_view().unwrap();
+    overwrite(&cluster[0], 1).await;
+    let at = view.applied_index().0;
+    until_status(&cluster[0], "the view is named", |_, details| {
+        details.nodes[0]
+            .oldest_view
+            .as_ref()
+            .is_some_and(|held| held.log_index >= at && held.held_ms >= 5_000)
+    })
+    .await;
+    drop(view);
+    until_status(&cluster[0], "the view is released", |_, details| details.nodes[0].oldest_view.is_none())
+        .await;
+}
