@@ -55,7 +55,13 @@ fn open_file(
     failure: &Arc<StoreFailure>,
 ) -> Result<Arc<TablesFile>, StoreError> {
     options.files.ensure_dir(dir).map_err(|error| StoreError::io("creating", dir, error))?;
-    TablesFile::open(dir.join(TABLES), options.files.as_ref(), options.cache_bytes, failure)
+    checkpoint::open_compacted(
+        &dir.join(TABLES),
+        options.files.as_ref(),
+        options.cache_bytes,
+        failure,
+        options.compacts,
+    )
 }
 
 /// Checks that the checkpoint covers everything that was purged from the log; otherwise this node has lost it.

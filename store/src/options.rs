@@ -42,6 +42,8 @@ pub struct StoreOptions {
     pub load_buffer_bytes: usize,
     /// See the table above.
     pub history_bytes: usize,
+    /// Whether the database file is compacted even if little of it is free.
+    pub compacts: bool,
     /// Up to here the log was written before the process started. Ram tables are lost with the processes that held
     /// them, so one that the log creates up to here is not filled from the log: it is loading, as a ram table of
     /// the checkpoint is. `None`: the log is empty.
@@ -72,6 +74,7 @@ impl StoreOptions {
             cache_bytes: 64 * Self::MIB,
             load_buffer_bytes: 64 * Self::MIB,
             history_bytes: 16 * Self::MIB,
+            compacts: false,
             replayed_upto: None,
             retained: None,
             purged_upto: None,

@@ -34,4 +34,6 @@ pub enum ControlRequest {
     AwaitSafeToStop(Duration),
     /// Raises the feature level of the cluster.
     UpgradeCluster,
+    /// Compacts the database file.
+    Compact,
 }

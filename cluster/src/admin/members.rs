@@ -76,6 +76,7 @@ pub(super) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminR
                 }
             }
             ControlRequest::UpgradeCluster => drop(node.upgrade_cluster().await?),
+            ControlRequest::Compact => node.compact().await?,
             ControlRequest::Undrain => node.undrain().await?,
             ControlRequest::AwaitSafeToStop(timeout) => node.await_safe_to_stop(timeout).await?,
         }

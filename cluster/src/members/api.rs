@@ -1,10 +1,12 @@
 //! The methods of a node that read and change members.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeName;
 use tabularaft_store::{LabelOverride, MemberChange, MemberStatus};
+use tokio::sync::OwnedMutexGuard;
 use tokio::sync::broadcast;
 
 use super::config::{check_labels, check_roles};
@@ -158,6 +160,20 @@ impl Node {
         set_address(Arc::clone(&self.inner), address.to_owned()).await
     }
 
+    /// Gives the free space in this node's database file back to the file system. The node restarts its store for that,
+    /// as a new incarnation with the same data, and serves nothing meanwhile. The other nodes do.
+    ///
+    /// # Errors
+    ///
+    /// [`MembershipError::Refused`] for a diskless node, and [`MembershipError::NotSafeToStop`] if the others are no quorum.
+    ///
+    /// # Cancel safety
+    ///
+    /// From the prepare hooks on, it completes in the background.
+    pub async fn compact(&self) -> Result<(), MembershipError> {
+        compact(Arc::clone(&self.inner)).await
+    }
+
     /// Makes that voter the leader; without a name, the best other voter. Writes wait for one election.
     ///
     /// # Errors
@@ -182,21 +198,45 @@ fn set_address(node: Arc<NodeShared>, address: String) -> BoxFuture<'static, Res
         }
         let cycle = Arc::clone(&node.cycle).try_lock_owned().map_err(|_| MembershipError::Busy)?;
         check_leads_here(&*node.member_replica()?, &address).await?;
-        let change = tokio::spawn(async move {
-            let _cycle = cycle;
-            let prepared = node.lifecycle.prepare(Reason::Restart).await;
-            prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
-            *node.advertise.lock() = address;
-            node.run_again().await;
-            node.formation.wake.notify_one();
-            if let Some(replica) = node.replica() {
-                replica.announced(node.config.write_timeout()).await;
-            }
-            node.lifecycle.rebooted(Reason::Restart).await;
-            Ok(())
-        });
-        change.await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string())))
+        restart(node, cycle, |node| *node.advertise.lock() = address).await
     })
+}
+
+fn compact(node: Arc<NodeShared>) -> BoxFuture<'static, Result<(), MembershipError>> {
+    Box::pin(async move {
+        if node.storage.is_diskless() {
+            return Err(MembershipError::Refused("this node has no disk".to_owned()));
+        }
+        let cycle = Arc::clone(&node.cycle).try_lock_owned().map_err(|_| MembershipError::Busy)?;
+        // Of one or two voters none can ever be spared.
+        if node.member_replica()?.electorate().sets.iter().any(|voters| voters.len() > 2) {
+            let timeout = node.config.write_timeout();
+            Node { inner: Arc::clone(&node) }.await_safe_to_stop(timeout).await?;
+        }
+        restart(node, cycle, |node| node.storage.compacts.store(true, Ordering::Relaxed)).await
+    })
+}
+
+/// Begins another incarnation on the same data, after the prepare hooks and `change`.
+async fn restart(
+    node: Arc<NodeShared>,
+    cycle: OwnedMutexGuard<()>,
+    change: impl FnOnce(&NodeShared) + Send + 'static,
+) -> Result<(), MembershipError> {
+    let restarted = tokio::spawn(async move {
+        let _cycle = cycle;
+        let prepared = node.lifecycle.prepare(Reason::Restart).await;
+        prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
+        change(&node);
+        node.run_again().await;
+        node.formation.wake.notify_one();
+        if let Some(replica) = node.replica() {
+            replica.announced(node.config.write_timeout()).await;
+        }
+        node.lifecycle.rebooted(Reason::Restart).await;
+        Ok(())
+    });
+    restarted.await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string())))
 }
 
 /// The first member that answers dials the address. If none does, this node dials it.

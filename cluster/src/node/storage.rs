@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
 use tabularaft_schema::{NodeId, NodeName};
@@ -38,6 +39,8 @@ pub(crate) struct NodeStorage {
     identity: Mutex<Option<Identity>>,
     /// What the last stopped replica held only in memory, for the next one on the same data.
     retained: Mutex<Option<RetainedTables>>,
+    /// Set if the next incarnation is to compact the database.
+    pub(crate) compacts: AtomicBool,
 }
 
 /// The operating system's interfaces, as a node uses them. Tests and simulations replace them.
@@ -90,7 +93,17 @@ impl NodeStorage {
         let diskless = dir.is_none();
         let dir = ArcSwapOption::from(dir.map(Arc::new));
         let (identity, retained) = (Mutex::new(identity), Mutex::default());
-        Ok(Self { name, config, diskless, dir, seams, boot_id, identity, retained })
+        Ok(Self {
+            name,
+            config,
+            diskless,
+            dir,
+            seams,
+            boot_id,
+            identity,
+            retained,
+            compacts: AtomicBool::new(false),
+        })
     }
 
     pub(crate) fn identity(&self) -> Option<Identity> {
@@ -228,6 +241,7 @@ impl NodeStorage {
             threads,
             checkpoint_bytes: self.config.checkpoint_bytes as usize,
             history_bytes: usize::try_from(self.config.history_bytes).unwrap_or(usize::MAX),
+            compacts: self.compacts.swap(false, Ordering::Relaxed),
             replayed_upto: log.bounds().last.map(|last| LogIndex(last.index)),
             purged_upto: log.bounds().purged.map(|purged| LogIndex(purged.index)),
             purge_limit: log.purge_limit(),

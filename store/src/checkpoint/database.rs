@@ -17,6 +17,8 @@ use crate::os::files::{FileSystem, Opening};
 pub(crate) struct TablesFile {
     database: Database,
     path: PathBuf,
+    /// The length of the file when it was opened.
+    pub(super) opened_bytes: u64,
     next_generation: AtomicU64,
     /// Generations that are being written and that no committed checkpoint refers to yet.
     held: Mutex<BTreeSet<u64>>,
@@ -33,10 +35,11 @@ impl TablesFile {
         if !files.exists(&path).map_err(|error| StoreError::io("looking for", &path, error))? {
             create(&path, files, cache_bytes, failure)?;
         }
-        let file = files.open(&path, Opening::Existing);
-        let file = file.map_err(|error| StoreError::io("opening", &path, error))?;
+        let opened = files.open(&path, Opening::Existing).and_then(|file| Ok((file.len()?, file)));
+        let (opened_bytes, file) = opened.map_err(|error| StoreError::io("opening", &path, error))?;
         let database = integrity::open(&path, file, cache_bytes, failure)?;
-        let file = Self { database, path, next_generation: AtomicU64::new(1), held: Mutex::default() };
+        let file =
+            Self { database, path, opened_bytes, next_generation: AtomicU64::new(1), held: Mutex::default() };
         file.find_next_generation()?;
         file.sweep()?;
         Ok(Arc::new(file))

@@ -5,6 +5,7 @@
 //! recovery opens the file and applies the rest of the log again.
 
 mod backend;
+mod compaction;
 mod database;
 mod disk_table;
 mod failure;
@@ -17,6 +18,7 @@ mod thread;
 mod trial;
 mod write_job;
 
+pub(crate) use compaction::open_compacted;
 pub(crate) use database::{Generation, TablesFile};
 pub(crate) use disk_table::DiskTable;
 pub use failure::OnChange;

@@ -196,7 +196,8 @@ impl LocalTables {
         let path =
             self.files.ensure_dir(&folder).and_then(|()| file_of(&folder, system, self.files.as_ref()));
         let path = path.map_err(|error| StoreError::io("opening", &folder, error))?;
-        let file = TablesFile::open(path, self.files.as_ref(), self.cache_bytes, &self.failure)?;
+        let file =
+            checkpoint::open_compacted(&path, self.files.as_ref(), self.cache_bytes, &self.failure, false)?;
         if let Some(loaded) = checkpoint::load(&file)? {
             self.version = self.version.max(loaded.cluster.last_version);
             for (id, (saved, disk)) in loaded.tables {

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, TableKind};
+use tabularaft_schema::{CopyMode, SchemaChange, TableKind};
 use tabularaft_store::os::faulty_disk::FaultyDisk;
 use tabularaft_store::{Store, StoreOptions};
 
-use crate::harness::{Log, on_disk, options, table};
+use crate::harness::{Log, on_disk, options, table, table_name};
 
 #[test]
 fn a_failed_lookup_at_the_start_replaces_no_file() {
@@ -27,6 +27,28 @@ fn a_failed_lookup_at_the_start_replaces_no_file() {
             return assert!(number > 2);
         }
     }
+}
+
+#[test]
+fn a_start_gives_the_space_of_a_dropped_table_back() {
+    let (dir, mut log) = (tempfile::tempdir().unwrap(), Log::new());
+    let large = log.create("large", TableKind::OrderedSet, CopyMode::DiscOnly);
+    for key in 0..400 {
+        log.put(large, &key.to_string(), &"x".repeat(100_000));
+    }
+    closed_after(&log, dir.path());
+    // Its pages come after those of the large table, so the file cannot simply be cut.
+    let small = log.create("small", TableKind::OrderedSet, CopyMode::Disc);
+    for key in 0..10 {
+        log.put(small, &key.to_string(), &"y".repeat(100_000));
+    }
+    closed_after(&log, dir.path());
+    log.schema(SchemaChange::DropTable(table_name("large")));
+    closed_after(&log, dir.path());
+    let bytes = || dir.path().join("tables.redb").metadata().unwrap().len();
+    assert!(bytes() > 40 << 20, "{}", bytes());
+    assert_eq!(table(&on_disk(dir.path()), small).len(), 10);
+    assert!(bytes() < 10 << 20, "{}", bytes());
 }
 
 fn closed_after(log: &Log, dir: &Path) {

@@ -1,6 +1,6 @@
 //! A node's files stay in proportion to its records.
 
-use tabularaft_tests::tables::DiscOnlyWord;
+use tabularaft_tests::tables::{DiscOnlyWord, RamWord};
 use tabularaft_tests::{TestCluster, TestNode};
 
 use crate::support::until_status;
@@ -49,4 +49,23 @@ async fn the_status_names_a_view_that_the_application_holds_for_long() {
     drop(view);
     until_status(&cluster[0], "the view is released", |_, details| details.nodes[0].oldest_view.is_none())
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_node_gives_space_back_on_request_and_keeps_all_records() {
+    let cluster = TestCluster::builder(3).config(|config| config.checkpoint_bytes = 200_000).start().await;
+    cluster.create::<DiscOnlyWord>().await;
+    cluster.create::<RamWord>().await;
+    cluster[0].node().table::<RamWord>().unwrap().insert(&RamWord::new("k", "v")).await.unwrap();
+    overwrite(&cluster[0], 2).await;
+    cluster.wait_equal_copies().await;
+    let view = cluster[1].node().store_view();
+    overwrite(&cluster[0], 15).await;
+    cluster.wait_equal_copies().await;
+    drop(view);
+    let before = database_bytes(&cluster[1]);
+    cluster[1].run(|node| async move { node.compact().await }).await.unwrap();
+    assert!(database_bytes(&cluster[1]) < before / 2, "{} of {before} bytes", database_bytes(&cluster[1]));
+    cluster.wait_ready().await;
+    cluster.wait_equal_copies().await;
 }

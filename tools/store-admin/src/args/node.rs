@@ -41,6 +41,8 @@ pub(crate) enum NodeCommand {
         #[arg(value_name = "HOST:PORT", value_parser = address)]
         address: String,
     },
+    /// The node at --node gives the free space in its database file back, as a new incarnation with the same data
+    Compact,
     /// The node at --node takes no new work and hands over its leadership, until `undrain` or its next start
     Drain,
     /// Ends the drain

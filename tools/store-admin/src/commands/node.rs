@@ -23,6 +23,7 @@ pub(super) async fn run(global: &GlobalArgs, command: NodeCommand) -> Outcome {
             ControlRequest::SetAddress(address),
             "advertises the address; give it to --advertise for the next start",
         ),
+        NodeCommand::Compact => (ControlRequest::Compact, "has compacted its database"),
         NodeCommand::Drain => (ControlRequest::Drain, "is drained"),
         NodeCommand::Undrain => (ControlRequest::Undrain, "no longer drains"),
         NodeCommand::AwaitSafeToStop => (ControlRequest::AwaitSafeToStop(global.timeout), "is safe to stop"),
