@@ -160,6 +160,12 @@ impl Store {
         RetainedTables::of(&self.view(), |id| state.is_in_checkpoint(id), state.replayed_upto, first_term)
     }
 
+    /// How many more bytes the volume of the store takes; `None` without a disk, or if the volume does not say.
+    pub fn free_bytes(&self) -> Option<u64> {
+        let StoreOptions { files, dir, .. } = &self.shared.options;
+        files.free_bytes(dir.as_deref()?).ok()
+    }
+
     /// The error that has stopped the store from writing, if there was one.
     pub fn poisoned(&self) -> Option<Arc<StoreError>> {
         self.shared.poisoned()

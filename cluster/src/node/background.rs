@@ -51,7 +51,7 @@ type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
 const TASKS: [(&str, When, Run); 25] = [
-    ("log purge", When::Raft, |_, replica| run(LogPurge, replica)),
+    ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),

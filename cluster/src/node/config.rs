@@ -183,6 +183,11 @@ impl NodeConfig {
         self.lock_lease_ms.unwrap_or(self.election_ms.saturating_mul(4).max(10_000))
     }
 
+    /// A segment is reserved at once and deleted as a whole, so it is a fraction of what the log holds.
+    pub(crate) fn segment_bytes(&self) -> u64 {
+        (self.checkpoint_bytes.max(self.log_keep_bytes) / 8).clamp(1 << 20, 64 << 20)
+    }
+
     pub(crate) fn write_timeout(&self) -> Duration {
         Duration::from_millis(self.write_timeout_ms)
     }

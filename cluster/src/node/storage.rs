@@ -23,9 +23,8 @@ use crate::replica::{Opened, Replica};
 use crate::runtime;
 use crate::simulation::{self, Mutation};
 
-/// The file that tests whether the disk is writable, and its size.
+/// The file that tests whether the disk is writable.
 const PROBE: &str = "probe";
-const PROBE_BYTES: u64 = 96 * 1024 * 1024;
 
 /// A node's data directory, and its identity.
 pub(crate) struct NodeStorage {
@@ -220,6 +219,7 @@ impl NodeStorage {
         let (changed, storage) = watch::channel(());
         let StorageSeams { disk, threads, .. } = self.seams.clone();
         let options = LogOptions {
+            segment_bytes: self.config.segment_bytes(),
             machine_crashed,
             files: Arc::clone(&disk),
             threads: Arc::clone(&threads),
@@ -311,7 +311,7 @@ impl NodeStorage {
         let (files, path) = (dir.files(), dir.path().join(PROBE));
         let file = files.open(&path, Opening::Emptied)?;
         let tried = file
-            .reserve(PROBE_BYTES)
+            .reserve(2 * self.config.segment_bytes())
             .and_then(|()| file.write_all_at(&[1; 4096], 0))
             .and_then(|()| file.sync_data());
         drop(file);

@@ -1,7 +1,7 @@
 //! A node's files stay in proportion to its records.
 
 use tabularaft_tests::tables::{DiscOnlyWord, RamWord};
-use tabularaft_tests::{TestCluster, TestNode};
+use tabularaft_tests::{PATIENCE, TestCluster, TestNode, eventually};
 
 use crate::support::until_status;
 
@@ -9,6 +9,12 @@ const MIB: u64 = 1 << 20;
 
 fn database_bytes(node: &TestNode) -> u64 {
     node.node_dir().dir().unwrap().join("tables.redb").metadata().unwrap().len()
+}
+
+fn log_bytes(node: &TestNode) -> u64 {
+    let segments = std::fs::read_dir(node.node_dir().dir().unwrap().join("log")).unwrap();
+    // A segment may be deleted meanwhile.
+    segments.filter_map(|segment| segment.unwrap().metadata().ok()).map(|segment| segment.len()).sum()
 }
 
 /// Writes the same ten records of 100 kB each, `rounds` times.
@@ -68,4 +74,25 @@ async fn a_running_node_gives_space_back_on_request_and_keeps_all_records() {
     assert!(database_bytes(&cluster[1]) < before / 2, "{} of {before} bytes", database_bytes(&cluster[1]));
     cluster.wait_ready().await;
     cluster.wait_equal_copies().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_follows_small_settings() {
+    let small =
+        |config: &mut tabularaft::NodeConfig| (config.checkpoint_bytes, config.log_keep_bytes) = (MIB, MIB);
+    let cluster = TestCluster::builder(1).config(small).start().await;
+    cluster.create::<DiscOnlyWord>().await;
+    overwrite(&cluster[0], 20).await;
+    eventually("the log is small", PATIENCE, || log_bytes(&cluster[0]) < 6 * MIB).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_is_short_of_space_writes_a_checkpoint_and_keeps_no_log() {
+    let cluster = TestCluster::start(1).await;
+    cluster.create::<DiscOnlyWord>().await;
+    overwrite(&cluster[0], 40).await;
+    assert!(log_bytes(&cluster[0]) > 36 * MIB);
+    cluster[0].disk().report_free_bytes(50 * MIB);
+    overwrite(&cluster[0], 1).await;
+    eventually("the log is purged", PATIENCE, || log_bytes(&cluster[0]) < 20 * MIB).await;
 }
