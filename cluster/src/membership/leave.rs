@@ -156,7 +156,10 @@ pub(crate) fn let_vote<'a>(
 /// would wait for it forever.
 pub(crate) async fn give_vote_back(replica: &Replica) {
     let votes = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
-    if !votes.contains(&replica.node()) || replica.store.view().system().members.len() <= 1 {
+    // The leader may be giving this node a vote right now.
+    let may_get_one = || replica.config.voter && super::address_exchange::is_connected(replica);
+    if !(votes.contains(&replica.node()) || may_get_one()) || replica.store.view().system().members.len() <= 1
+    {
         return;
     }
     let call = Call::TakeVote { node: replica.node() };

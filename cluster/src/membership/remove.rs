@@ -57,7 +57,7 @@ pub(crate) async fn remove(
         return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
     }
     if node == replica.node() {
-        return transfer_leadership(replica, raft).await;
+        return transfer_leadership(replica, raft, false).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.is_leading() {

@@ -27,7 +27,7 @@ pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), R
     if is_at_best(replica, raft) {
         return Ok(());
     }
-    let able = able(replica, raft).await;
+    let able = able(replica, raft).await.fit;
     complete(replica, raft, &able).await?;
     let wanted = wanted(&candidates(replica, raft, None, |node| able.contains(&node)), voters_max(replica));
     propose(replica, raft, wanted, &able).await
@@ -55,33 +55,42 @@ pub(super) async fn take_vote(
         return Ok(());
     }
     let able = able(replica, raft).await;
-    complete(replica, raft, &able).await?;
+    let agreeing = able.agreeing(able.stopping.contains(&node));
+    complete(replica, raft, &agreeing).await?;
     let voters = raft.membership().voters;
     if !voters.contains(&node) {
         return Ok(());
     }
-    let mut others = candidates(replica, raft, Some(node), |other| able.contains(&other));
-    let kept = wanted(&others, voters_max(replica));
-    if force && steps(&voters, &kept, &able).is_err() {
+    let mut others = candidates(replica, raft, Some(node), |other| able.fit.contains(&other));
+    let voters_max = voters_max(replica);
+    if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
         others.retain(|other| other.is_able);
     }
-    propose(replica, raft, wanted(&others, voters_max(replica)), &able).await
+    propose(replica, raft, wanted(&others, voters_max), &agreeing).await
 }
 
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
-/// asks the next leader.
-pub(super) async fn transfer_leadership(replica: &Replica, raft: &RaftHandle) -> Result<Answer, RaftError> {
+/// asks the next leader. `stops`: this node is about to stop.
+pub(super) async fn transfer_leadership(
+    replica: &Replica,
+    raft: &RaftHandle,
+    stops: bool,
+) -> Result<Answer, RaftError> {
     let one_at_a_time = replica.membership.lock().await;
     let able = able(replica, raft).await;
-    complete(replica, raft, &able).await?;
+    let agreeing = able.agreeing(stops);
+    complete(replica, raft, &agreeing).await?;
     let voters = raft.membership().voters;
-    let others = candidates(replica, raft, Some(replica.node()), |node| able.contains(&node));
+    let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
     let wanted = wanted(&others, voters_max(replica));
-    possible_steps(replica, &voters, &wanted, &able)?;
-    let mut successors = &(&voters & &wanted) & &able;
+    possible_steps(replica, &voters, &wanted, &agreeing)?;
+    let mut successors = &(&voters & &wanted) & &able.fit;
     if successors.is_empty() {
-        successors = &wanted & &able;
-        propose(replica, raft, &voters | &successors, &able).await?;
+        successors = &wanted & &able.fit;
+        if successors.is_empty() {
+            return Err(RaftError::Failed("all other voters stop too".to_owned()));
+        }
+        propose(replica, raft, &voters | &successors, &agreeing).await?;
     }
     if let Some(next) = raft.most_up_to_date(&successors)
         && let Err(error) = raft.hand_over_to(next).await
@@ -100,18 +109,23 @@ pub(super) async fn transfer_leadership(replica: &Replica, raft: &RaftHandle) ->
 pub(crate) async fn take_vote_of_stopping(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if node == replica.node() {
-        return transfer_leadership(replica, raft).await;
+        return transfer_leadership(replica, raft, true).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     take_vote(replica, raft, node, false).await?;
     Ok(Answer::Done)
 }
 
-/// Takes the vote of a node that leaves, and marks it as leaving, so that it gets no new one.
-pub(crate) async fn begin_leave(replica: &Replica, of: Incarnation) -> Result<Answer, RaftError> {
+/// Takes the vote of a node that leaves, and marks it as leaving, so that it gets no new one. `stops`: this leader is
+/// about to stop.
+pub(crate) async fn begin_leave(
+    replica: &Replica,
+    of: Incarnation,
+    stops: bool,
+) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if of.node == replica.node() {
-        return transfer_leadership(replica, raft).await;
+        return transfer_leadership(replica, raft, stops).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
@@ -143,7 +157,7 @@ pub(crate) async fn replace_voter(
     if group.is_changing || replaced(&learners).is_none() {
         return Ok(());
     }
-    let able = able(replica, raft).await;
+    let able = able(replica, raft).await.fit;
     let Some(voters) = replaced(&(&learners & &able)) else { return Ok(()) };
     propose(replica, raft, voters, &able).await
 }
@@ -156,7 +170,7 @@ pub(crate) async fn set_may_vote(
 ) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if node == replica.node() && !may_vote {
-        return transfer_leadership(replica, raft).await;
+        return transfer_leadership(replica, raft, false).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.store.view().system().members.contains_key(&node) {
@@ -297,18 +311,42 @@ fn is_announced(member: &Member) -> bool {
     member.start > 0 || crate::simulation::has(crate::simulation::Mutation::PromotedBeforeAnnounced)
 }
 
-/// The voters that answer, and the learners that are fit to vote.
-async fn able(replica: &Replica, raft: &RaftHandle) -> BTreeSet<NodeId> {
+/// The members that answer.
+#[derive(Default)]
+struct Able {
+    /// The voters that stay, and the learners that are fit to vote.
+    fit: BTreeSet<NodeId>,
+    /// The voters that are about to stop.
+    stopping: BTreeSet<NodeId>,
+}
+
+impl Able {
+    /// Those that a change of voters can count on. Voters that stop together count on each other: each runs until its
+    /// vote is taken, and if they counted each other as missing, all would keep their votes.
+    fn agreeing(&self, is_for_stop: bool) -> BTreeSet<NodeId> {
+        if is_for_stop { &self.fit | &self.stopping } else { self.fit.clone() }
+    }
+}
+
+async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
     let (system, membership) = (Arc::clone(replica.store.view().system()), raft.membership());
     let asked = system.members.iter().filter(|(node, member)| {
         let is_learner = membership.learners.contains(node);
         membership.voters.contains(node) || (is_learner && member.may_vote && is_announced(member))
     });
     let asked = asked.map(|(node, member)| async {
-        let answers = *node == replica.node()
-            || presence_of(replica, *node, &member.address).await.is_some_and(|presence| presence.can_vote());
-        let is_fit = answers && (membership.voters.contains(node) || raft.has_newest_log(*node).await);
-        is_fit.then_some(*node)
+        let votes = membership.voters.contains(node);
+        let stops = *node != replica.node()
+            && presence_of(replica, *node, &member.address)
+                .await
+                .filter(|its| !its.crash_recovering)?
+                .stopping;
+        (votes || (!stops && raft.has_newest_log(*node).await)).then_some((*node, stops))
     });
-    futures::future::join_all(asked).await.into_iter().flatten().collect()
+    let mut able = Able::default();
+    for (node, stops) in futures::future::join_all(asked).await.into_iter().flatten() {
+        let set = if stops { &mut able.stopping } else { &mut able.fit };
+        set.insert(node);
+    }
+    able
 }

@@ -104,7 +104,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::JoinCheck(request) => membership::check_joiner(node, &replica, &request).await,
         Call::FindCluster(theirs) => crate::discovery::probe::answer(node, &theirs),
         Call::Probe(matrix) => crate::failure_detector::prober::answer(&replica, matrix),
-        Call::BeginLeave(of) => as_leader(membership::begin_leave(&replica, of).await),
+        Call::BeginLeave(of) => as_leader(membership::begin_leave(&replica, of, node.is_stopping()).await),
         Call::TransferLeader { term, to } => crate::members::leadership::answer(&replica, term, to).await,
         Call::Reach { name, address } => membership::presence::answer_reach(&replica, &name, &address).await,
         Call::JoinAdmit { name, address, may_vote, copies } => {

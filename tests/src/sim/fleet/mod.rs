@@ -16,3 +16,5 @@ mod formation_tests;
 mod member_tests;
 #[cfg(test)]
 mod script;
+#[cfg(test)]
+mod stop_tests;

@@ -1,0 +1,30 @@
+//! Nodes that stop together, and members that do not return.
+
+use super::harness::Fleet;
+use crate::sim::network::Host;
+
+fn stop_together(fleet: &mut Fleet, hosts: &[Host]) {
+    let stop = |host: &Host| fleet.world.machine(*host).spawn(async |node| node.shutdown().await).unwrap();
+    let stops: Vec<_> = hosts.iter().map(stop).collect();
+    fleet.until("all have stopped", |_| stops.iter().all(|stop| stop.is_finished()));
+    hosts.iter().for_each(|host| fleet.world.machine(*host).kill());
+}
+
+#[test]
+fn any_number_of_voters_that_give_up_their_votes_may_stop_together() {
+    for (nodes, stopping) in
+        [(3, &[1, 2][..]), (3, &[0, 1]), (4, &[0, 1, 2]), (5, &[1, 2, 3, 4]), (5, &[0, 2, 4])]
+    {
+        for is_diskless in [true, false] {
+            let (mut fleet, _) = Fleet::formed_with(
+                nodes,
+                |config| config.membership.leave_on_shutdown = !is_diskless,
+                |builder| if is_diskless { builder.diskless() } else { builder },
+            );
+            stop_together(&mut fleet, stopping);
+            let left = (0..nodes).find(|host| !stopping.contains(host)).unwrap();
+            fleet.write(left, "after");
+            assert_eq!(fleet.node(left).voters().len(), nodes - stopping.len(), "{stopping:?} of {nodes}");
+        }
+    }
+}
