@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, NodeName, TableName};
-use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
+use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
 
 use super::AdminError;
 use super::details::StatusDetails;
@@ -165,6 +165,12 @@ fn note(
              again by itself, else `store-admin recover` at a stopped member continues without it"
                 .to_owned(),
         );
+    }
+    if member.status == MemberStatus::Down && !answers {
+        return Some(format!(
+            "it is down; if it will not return, run `store-admin cluster remove {}`",
+            member.name
+        ));
     }
     if member.draining && answers {
         return Some("it is drained; `store-admin node undrain` there ends that".to_owned());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::{MemberStatus, RemovalReason};
+use tabularaft_store::{Member, MemberStatus, RemovalReason, View};
 
 use super::former_state::{Former, on_disk};
 use crate::error::{MembershipError, StartError};
@@ -23,6 +23,8 @@ use crate::shutdown::hooks::HookFailed;
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a stopping node waits for the leader to take its vote.
 const GIVE_BACK_TIMEOUT: Duration = Duration::from_secs(5);
+/// And then to remove it.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Leaves the cluster: the leader removes this node, which then founds a new, empty cluster of its own.
 pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), MembershipError>> {
@@ -153,18 +155,43 @@ pub(crate) fn let_vote<'a>(
 }
 
 /// A diskless node never restarts under its id. So it gives its vote back before it stops, or the other voters
-/// would wait for it forever.
-pub(crate) async fn give_vote_back(replica: &Replica) {
+/// would wait for it forever. Returns whether it is rid of its vote.
+pub(crate) async fn give_vote_back(replica: &Replica) -> bool {
     let votes = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
     // The leader may be giving this node a vote right now.
     let may_get_one = || replica.config.voter && super::address_exchange::is_connected(replica);
     if !(votes.contains(&replica.node()) || may_get_one()) || replica.store.view().system().members.len() <= 1
     {
+        return !votes.contains(&replica.node());
+    }
+    let taken = ask_own_leader(replica, &Call::TakeVote { node: replica.node() }, GIVE_BACK_TIMEOUT).await;
+    taken
+        .inspect_err(
+            |why| tracing::warn!(%why, "this node stops with its vote, and will rejoin under another id"),
+        )
+        .is_ok()
+}
+
+/// Ends the membership of a diskless node that has given its vote back, unless something is set for its name that the
+/// next node of that name would take over.
+pub(crate) async fn withdraw_diskless(replica: &Replica) {
+    let has_settings = |view: &View| {
+        let is_set = |own: &Member| {
+            own.may_vote != replica.config.voter
+                || own.roles_override.is_some()
+                || own.zone_override.is_some()
+        };
+        replica.own_member(view).is_none_or(is_set)
+            || view.schema().tables().any(|table| table.copies.contains_key(&replica.name))
+    };
+    if has_settings(&replica.store.view()) {
         return;
     }
-    let call = Call::TakeVote { node: replica.node() };
-    if let Err(why) = ask_own_leader(replica, &call, GIVE_BACK_TIMEOUT).await {
-        tracing::warn!(%why, "this node stops with its vote, and will rejoin under another id");
+    let options = RemoveOptions { live: true, force: false };
+    let call = Call::Remove { node: replica.node(), options, reason: RemovalReason::Left };
+    match ask_own_leader(replica, &call, WITHDRAWAL_TIMEOUT).await {
+        Ok(_) | Err(LeaderError::Removed) => {}
+        Err(why) => tracing::warn!(%why, "this node stops, and may still be a member"),
     }
 }
 

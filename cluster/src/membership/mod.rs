@@ -39,6 +39,7 @@ pub(crate) use join::{join, join_cluster};
 pub(crate) use join_request::may_rejoin;
 pub(crate) use leave::{
     be_removed, bootstrap_with_retries, give_vote_back, leave, let_vote, member_id, remove_member,
+    withdraw_diskless,
 };
 pub(crate) use remove::remove;
 pub(crate) use vote_changes::{begin_leave, consider, replace_voter, set_may_vote, take_vote_of_stopping};

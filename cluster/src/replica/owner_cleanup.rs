@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::{NodeId, TableId};
-use tabularaft_store::{Incarnation, MemberChange, SystemState, View};
+use tabularaft_store::{Incarnation, MemberChange, MemberStatus, SystemState, View};
 
 use super::Replica;
 use super::liveness::Liveness;
@@ -88,7 +88,10 @@ struct Owners {
 }
 
 impl Owners {
-    fn of(view: &View, unreachable: BTreeSet<NodeId>) -> Self {
+    /// An incarnation that is down has no grace period: it never serves again. It may still run, as an unreachable one may.
+    fn of(view: &View, mut unreachable: BTreeSet<NodeId>) -> Self {
+        let down = view.system().members.iter().filter(|(_, member)| member.status == MemberStatus::Down);
+        unreachable.extend(down.map(|(node, _)| *node));
         let owned = view.schema().tables().filter(|table| table.def.options.owned);
         let tables: Vec<TableId> = owned.map(|table| table.id).collect();
         let is_there = |id: &TableId| view.table(*id).is_some_and(|copy| copy.is_ready());

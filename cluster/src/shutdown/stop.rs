@@ -81,11 +81,12 @@ impl NodeShared {
                 None => tracing::warn!("no leader has answered; this node stops, and may still be a member"),
             }
         }
-        if self.storage.is_diskless() {
-            membership::give_vote_back(replica).await;
-        }
+        let is_dispensable = self.storage.is_diskless() && membership::give_vote_back(replica).await;
         if reports {
             runtime::within(STATUS_TIMEOUT, replica.set_own_status(MemberStatus::Down)).await;
+        }
+        if reports && is_dispensable {
+            membership::withdraw_diskless(replica).await;
         }
         // Later the node receives no messages, so it would neither vote for its successor nor learn of it.
         if replica.is_leading() {

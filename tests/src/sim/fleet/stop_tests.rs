@@ -1,5 +1,8 @@
 //! Nodes that stop together, and members that do not return.
 
+use serde::{Deserialize, Serialize};
+use tabularaft::Record;
+
 use super::harness::Fleet;
 use crate::sim::network::Host;
 
@@ -27,4 +30,32 @@ fn any_number_of_voters_that_give_up_their_votes_may_stop_together() {
             assert_eq!(fleet.node(left).voters().len(), nodes - stopping.len(), "{stopping:?} of {nodes}");
         }
     }
+}
+
+#[test]
+fn a_diskless_member_that_stops_cleanly_is_removed() {
+    let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.diskless());
+    stop_together(&mut fleet, &[0]);
+    fleet.pass(1_000);
+    assert_eq!(fleet.node(1).members().len(), 2);
+}
+
+#[test]
+fn owned_records_end_with_the_clean_stop_of_their_node() {
+    #[derive(Record, Serialize, Deserialize)]
+    #[record(table = "presence", copy = "ram", owned)]
+    struct Presence {
+        #[key]
+        user: String,
+    }
+    let (mut fleet, _) = Fleet::formed(3, |_| {});
+    fleet.run(2, async |node| {
+        node.create_table::<Presence>().await.unwrap();
+        node.table::<Presence>().unwrap().insert(&Presence { user: "ann".into() }).await.unwrap();
+    });
+    let count = |fleet: &Fleet| fleet.node(0).table::<Presence>().unwrap().count().unwrap();
+    fleet.pass(3_000);
+    assert_eq!(count(&fleet), 1);
+    stop_together(&mut fleet, &[2]);
+    assert!(fleet.until("the record is deleted", |fleet| count(fleet) == 0) < 3_000);
 }
