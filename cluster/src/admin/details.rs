@@ -29,6 +29,8 @@ pub struct NodeDetails {
     pub feature_level_max: Option<u32>,
     /// The oldest view that it holds, if that is older than 5 s.
     pub oldest_view: Option<HeldView>,
+    /// For how long an fsync of its log has not returned, if its disk counts as hung.
+    pub fsync_pending_ms: Option<u64>,
 }
 
 /// A view that a scan, a backup, a copy or the application holds. It keeps the space of all that was overwritten since.
@@ -50,6 +52,6 @@ impl StatusDetails {
 
 impl NodeDetails {
     pub(crate) fn unknown(name: NodeName) -> Self {
-        Self { name, version: None, feature_level_max: None, oldest_view: None }
+        Self { name, version: None, feature_level_max: None, oldest_view: None, fsync_pending_ms: None }
     }
 }

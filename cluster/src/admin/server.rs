@@ -36,7 +36,7 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             }
         }
         match request {
-            Ask::Status => status::cluster(node).await.map(AdminReply::Status),
+            Ask::Status => status::cluster(node).await.map(|(status, _)| AdminReply::Status(status)),
             Ask::DetailedStatus => status::detailed(node).await,
             Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
             Ask::Leave => members::leave(node),

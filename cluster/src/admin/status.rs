@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
@@ -16,7 +17,7 @@ use super::listings::missing_needs;
 use super::protocol::{AdminReply, AdminResult};
 use super::response::{no_table, replica};
 use crate::events::ClusterPosition;
-use crate::members::details;
+use crate::members::{details, settings_drift};
 use crate::membership::{Candidate, why_no_vote};
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
@@ -25,6 +26,7 @@ use crate::replica::description::describe;
 use crate::rpc::client::KnownMember;
 use crate::rpc::error::PeerError;
 use crate::rpc::message::{Answer, Call, Description};
+use crate::text::duration_text;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
@@ -42,13 +44,38 @@ enum MemberReport {
 
 type Descriptions = BTreeMap<NodeId, MemberReport>;
 
-pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, AdminError> {
+pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<(ClusterStatus, StatusDetails), AdminError> {
     if node.is_unformed() {
-        return Ok(without_cluster(node));
+        return Ok((without_cluster(node), StatusDetails::default()));
     }
     let replica = replica(node)?;
+    let (status, members) =
+        futures::join!(of_member(node, &replica), details::of_all(node, &replica, DESCRIBE_MS));
+    let warnings = [warnings(node), settings_drift::warnings(node, &members)].concat();
+    let feature_level = Some(replica.store.view().system().feature_level().into());
+    let details =
+        StatusDetails { feature_level, nodes: members.into_iter().map(|member| member.details).collect() };
+    let status = ClusterStatus { warnings: [warnings, status.warnings].concat(), ..status };
+    Ok((with_hung_disks(status, &details), details))
+}
+
+/// A voter whose disk hangs has failed, although it answers.
+fn with_hung_disks(mut status: ClusterStatus, details: &StatusDetails) -> ClusterStatus {
+    for node in &mut status.nodes {
+        let Some(ms) = details.node(&node.name).and_then(|node| node.fsync_pending_ms) else { continue };
+        let waited = duration_text(Duration::from_millis(ms));
+        node.note =
+            Some(format!("an fsync of its log has been pending for {waited}; it acknowledges no write"));
+        if node.role == NodeRole::Voter && node.applied.is_some() {
+            status.may_fail = status.may_fail.and_then(|more| more.checked_sub(1));
+        }
+    }
+    status
+}
+
+async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterStatus {
     let (descriptions, presence, needs) =
-        futures::join!(describe_all(&replica), readiness::presence(&replica), missing_needs(node));
+        futures::join!(describe_all(replica), readiness::presence(replica), missing_needs(node));
     let view = replica.store.view();
     let system = view.system();
     let status = replica.raft().map(crate::raft::RaftHandle::status);
@@ -56,8 +83,8 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
     let committed =
         descriptions.values().filter_map(MemberReport::applied).max().map_or(known, |most| known.max(most));
     let leader = replica.hearing().leader(replica.node()).and_then(|id| system.members.get(&id));
-    let tables = readiness::not_loaded(&replica, &[]);
-    let no_leader = readiness::reason(node, &replica).await;
+    let tables = readiness::not_loaded(replica, &[]);
+    let no_leader = readiness::reason(node, replica).await;
     // Without a leader this node does not know what the other nodes have committed.
     let committed_for_lag = no_leader.is_none().then_some(committed);
     let why = no_leader.or_else(|| (!tables.is_empty()).then(|| "tables are still being loaded".to_owned()));
@@ -75,7 +102,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
         let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
-        let note = note(&replica, *id, member, report.description().is_some(), &voters);
+        let note = note(replica, *id, member, report.description().is_some(), &voters);
         NodeStatus { note, ..node_status(*id, member, role, report, committed_for_lag) }
     });
     let mut nodes: Vec<NodeStatus> = nodes.collect();
@@ -84,7 +111,7 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         .filter(|id| descriptions.get(id).is_some_and(|report| report.description().is_some()))
         .count();
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
-    Ok(ClusterStatus {
+    ClusterStatus {
         cluster: node.config.cluster_name.clone(),
         node: node.name.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -99,23 +126,16 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<ClusterStatus, Adm
         removed: removed_names(system),
         may_fail: there.checked_sub(voters.len() / 2 + 1).map(|more| more as u32),
         recoveries: recoveries(system),
-        warnings: [warnings(node), needs].concat(),
-    })
+        warnings: needs,
+    }
 }
 
 pub(super) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
-    let of_members = async {
-        let replica = node.replica()?;
-        let members = details::of_all(node, &replica, DESCRIBE_MS).await;
-        let feature_level = Some(replica.store.view().system().feature_level().into());
-        Some(StatusDetails {
-            feature_level,
-            nodes: members.into_iter().map(|member| member.details).collect(),
-        })
-    };
-    let (status, details) = futures::join!(cluster(node), of_members);
-    let details = serde_json::to_string(&details.unwrap_or_default()).map_err(AdminError::internal)?;
-    Ok(AdminReply::DetailedStatus { status: status?, details })
+    let (status, details) = cluster(node).await?;
+    Ok(AdminReply::DetailedStatus {
+        status,
+        details: serde_json::to_string(&details).map_err(AdminError::internal)?,
+    })
 }
 
 fn warnings(node: &NodeShared) -> Vec<String> {

@@ -8,6 +8,7 @@ pub(crate) mod event;
 pub(crate) mod leadership;
 pub(crate) mod own_status;
 pub(crate) mod ring;
+pub(crate) mod settings_drift;
 pub(crate) mod snapshot;
 pub(crate) mod subscription;
 pub(crate) mod upgrade;

@@ -14,6 +14,7 @@ const TEXT_BYTES_MAX: usize = 1_024;
 
 /// The key of the newest feature level that a node understands.
 pub(super) const FEATURE_LEVEL: &str = "feature_level";
+const MODULES: &str = "modules";
 
 type Checker = Arc<dyn Fn(Option<&str>) -> bool + Send + Sync>;
 
@@ -56,6 +57,11 @@ impl JoinCheck {
         accepts: impl Fn(Option<&str>) -> bool + Send + Sync + 'static,
     ) -> Self {
         Self { checker: Some(Arc::new(accepts)), ..Self::equal(key, value) }
+    }
+
+    fn accepts(&self, theirs: &BTreeMap<String, String>) -> bool {
+        let value = theirs.get(&self.key).map(String::as_str);
+        self.checker.as_ref().map_or(value == Some(&self.value), |accepts| accepts(value))
     }
 }
 
@@ -105,11 +111,18 @@ impl JoinChecks {
 
     /// The keys for which this node does not accept the other node's value.
     pub(crate) fn rejected(&self, theirs: &BTreeMap<String, String>) -> BTreeSet<String> {
-        let is_accepted = |check: &JoinCheck| {
-            let value = theirs.get(&check.key).map(String::as_str);
-            check.checker.as_ref().map_or(value == Some(&check.value), |accepts| accepts(value))
-        };
-        self.0.values().filter(|check| !is_accepted(check)).map(|check| check.key.clone()).collect()
+        self.0.values().filter(|check| !check.accepts(theirs)).map(|check| check.key.clone()).collect()
+    }
+
+    /// The settings of another member that this node would reject at a join.
+    pub(crate) fn drift(&self, theirs: &BTreeMap<String, String>) -> Vec<Mismatch> {
+        let drifted = self.0.values().filter(|check| check.key != MODULES && !check.accepts(theirs));
+        drifted.map(|check| self.mismatch(&check.key, theirs)).collect()
+    }
+
+    fn mismatch(&self, key: &str, theirs: &BTreeMap<String, String>) -> Mismatch {
+        let ours = self.0.get(key).map(|check| check.value.clone());
+        Mismatch { key: key.to_owned(), ours, theirs: theirs.get(key).cloned() }
     }
 
     /// What either side rejects, with both values.
@@ -118,12 +131,7 @@ impl JoinChecks {
         theirs: &BTreeMap<String, String>,
         rejected_there: &BTreeSet<String>,
     ) -> Vec<Mismatch> {
-        let mismatch = |key: &String| Mismatch {
-            key: key.clone(),
-            ours: self.0.get(key).map(|check| check.value.clone()),
-            theirs: theirs.get(key).cloned(),
-        };
-        self.rejected(theirs).union(rejected_there).map(mismatch).collect()
+        self.rejected(theirs).union(rejected_there).map(|key| self.mismatch(key, theirs)).collect()
     }
 }
 
@@ -152,7 +160,7 @@ pub(super) fn reaches_level(value: Option<&str>, level: u8) -> bool {
 
 /// Other modules are only logged: nodes of different roles link different ones. Their tables are compared.
 fn modules_check(ours: String) -> JoinCheck {
-    JoinCheck::with("modules", ours.clone(), move |theirs| {
+    JoinCheck::with(MODULES, ours.clone(), move |theirs| {
         if theirs != Some(&ours) {
             tracing::info!(ours, theirs, "the two nodes of a join have different modules");
         }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use tabularaft_schema::NodeId;
 
 use crate::error::{JoinError, Mismatch};
@@ -16,6 +18,7 @@ use crate::transport::ConnectError;
 
 /// How long the peer may take to resolve the name that this node advertises.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
+const CHECK_MS: u64 = 10_000;
 
 /// The cluster that this node would join.
 pub(super) struct Welcome {
@@ -79,10 +82,15 @@ async fn ask_for_check(
     let (call, deadline) = (Call::JoinCheck(Box::new(request)), runtime::now() + RESOLVE_TIMEOUT);
     loop {
         let peers = node.peers_without_id(None);
-        let answer = peers.call_within(peer, &call, 10_000).await;
+        let answer = peers.call_within(peer, &call, CHECK_MS).await;
         peers.close().await;
         let reply = match answer {
-            Ok(Answer::JoinCheck(answer)) => with_settings(node, *answer),
+            Ok(Answer::JoinCheck(answer)) => match (answer.reply.clone(), with_settings(node, *answer)) {
+                (CheckReply::Welcome { cluster_id, .. }, refusal @ CheckReply::Incompatible(_)) => {
+                    welcome_of_another(node, peer, cluster_id, &call).await.unwrap_or(refusal)
+                }
+                (_, reply) => reply,
+            },
             Ok(Answer::Failed(why)) => return Err(JoinError::NotReady(format!("{peer}: {why}"))),
             Ok(other) => return Err(JoinError::NotReady(format!("{peer} answered {other:?}"))),
             Err(error) => return Err(unreachable(peer, error)),
@@ -97,6 +105,34 @@ async fn ask_for_check(
             "the peer cannot resolve the name of this node yet"
         );
     }
+}
+
+/// Asks the other members after `peer` has refused this node for its settings: those of `peer` may be the odd ones.
+async fn welcome_of_another(
+    node: &NodeShared,
+    peer: &str,
+    cluster_id: u128,
+    check: &Call,
+) -> Option<CheckReply> {
+    let peers = node.peers_without_id(Some(cluster_id));
+    let mut welcome = None;
+    if let Ok(Answer::Addresses(members)) =
+        peers.call_within(peer, &Call::Addresses(Vec::new()), CHECK_MS).await
+    {
+        let others =
+            members.iter().filter(|member| member.address != peer && member.address != node.advertise());
+        let mut answers: FuturesUnordered<_> =
+            others.map(|member| peers.call_within(&member.address, check, CHECK_MS)).collect();
+        while let Some(answer) = answers.next().await {
+            let Ok(Answer::JoinCheck(answer)) = answer else { continue };
+            if let reply @ CheckReply::Welcome { .. } = with_settings(node, *answer) {
+                welcome = Some(reply);
+                break;
+            }
+        }
+    }
+    peers.close().await;
+    welcome
 }
 
 /// Adds the settings that differ to the peer's reply.

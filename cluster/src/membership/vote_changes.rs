@@ -29,7 +29,8 @@ pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), R
     }
     let able = able(replica, raft).await.fit;
     complete(replica, raft, &able).await?;
-    let wanted = wanted(&candidates(replica, raft, None, |node| able.contains(&node)), voters_max(replica));
+    let voters_max = voters_max(replica, raft).await;
+    let wanted = wanted(&candidates(replica, raft, None, |node| able.contains(&node)), voters_max);
     propose(replica, raft, wanted, &able).await
 }
 
@@ -37,7 +38,7 @@ pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), R
 pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
     let membership = raft.membership();
     let all_able = |node: NodeId| replica.store.view().system().members.get(&node).is_some_and(is_announced);
-    let at_best = wanted(&candidates(replica, raft, None, all_able), voters_max(replica));
+    let at_best = wanted(&candidates(replica, raft, None, all_able), replica.config.voters_max as usize);
     at_best == membership.voters && !membership.is_changing
 }
 
@@ -62,7 +63,7 @@ pub(super) async fn take_vote(
         return Ok(());
     }
     let mut others = candidates(replica, raft, Some(node), |other| able.fit.contains(&other));
-    let voters_max = voters_max(replica);
+    let voters_max = voters_max(replica, raft).await;
     if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
         others.retain(|other| other.is_able);
     }
@@ -82,7 +83,7 @@ pub(super) async fn transfer_leadership(
     complete(replica, raft, &agreeing).await?;
     let voters = raft.membership().voters;
     let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
-    let wanted = wanted(&others, voters_max(replica));
+    let wanted = wanted(&others, voters_max(replica, raft).await);
     possible_steps(replica, &voters, &wanted, &agreeing)?;
     let mut successors = &(&voters & &wanted) & &able.fit;
     if successors.is_empty() {
@@ -281,8 +282,8 @@ fn names(replica: &Replica, nodes: &BTreeSet<NodeId>) -> String {
     if names.is_empty() { "no node".to_owned() } else { names.join(", ") }
 }
 
-fn voters_max(replica: &Replica) -> usize {
-    replica.config.voters_max as usize
+async fn voters_max(replica: &Replica, raft: &RaftHandle) -> usize {
+    crate::members::settings_drift::voters_max(replica, raft.membership().voters.len()).await
 }
 
 /// All members in the Raft group except `going`.

@@ -14,6 +14,7 @@ use crate::indexes::IndexCompletion;
 use crate::locks::expiry::{LockSweep, SessionExpiry};
 use crate::members::autopilot::Autopilot;
 use crate::members::own_status::OwnStatus;
+use crate::members::settings_drift;
 use crate::members::upgrade::LevelOnDisk;
 use crate::membership::address_exchange::AddressExchange;
 use crate::membership::admissions::Admissions;
@@ -26,12 +27,13 @@ use crate::raft;
 use crate::replica::commit_index::CommitIndex;
 use crate::replica::copy_loader::CopyLoader;
 use crate::replica::deleted_records::DeletedRecords;
+use crate::replica::hung_disk::HungDisk;
 use crate::replica::log_purge::LogPurge;
 use crate::replica::migration::Migrations;
-use crate::replica::old_views::ViewAges;
 use crate::replica::owner_cleanup::OwnerCleanup;
 use crate::replica::reconcile::run;
 use crate::replica::ttl::Expiry;
+use crate::replica::view_ages::ViewAges;
 use crate::replica::{Replica, disk_failure, failover};
 
 /// When a task runs.
@@ -50,9 +52,10 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 25] = [
+const TASKS: [(&str, When, Run); 27] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
+    ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
     ("failover", When::Raft, |_, replica| failover::run(replica).boxed()),
@@ -75,6 +78,7 @@ const TASKS: [(&str, When, Run); 25] = [
     ("failure detector", When::Member, |node, replica| {
         crate::failure_detector::prober::run(node, replica).boxed()
     }),
+    ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
     ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_failure::watch(node, replica).boxed()),

@@ -9,7 +9,7 @@ use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::old_views::OldViews;
+use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
 use crate::copy::Digests;
 use crate::copy::view_leases::ViewLeases;
@@ -68,7 +68,11 @@ pub(crate) struct Replica {
     pub(crate) storage: watch::Receiver<()>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) sources: Arc<ViewLeases>,
-    pub(crate) old_views: OldViews,
+    pub(crate) held_views: HeldViews,
+    /// The first entry that waited for the disk at the last check, and since when it has.
+    pub(super) pending_sync: Mutex<Option<(u64, Instant)>>,
+    /// See `members::details::drain_order`.
+    pub(crate) drained_at: Mutex<Option<u64>>,
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
@@ -132,7 +136,9 @@ impl Replica {
             storage,
             peers,
             sources: Arc::new(ViewLeases::new(COPIES_MAX)),
-            old_views: OldViews::default(),
+            held_views: HeldViews::default(),
+            pending_sync: Mutex::default(),
+            drained_at: Mutex::default(),
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),

@@ -9,14 +9,16 @@ pub(crate) mod description;
 pub(crate) mod disk_failure;
 pub(crate) mod failover;
 mod handle;
+mod held_views;
+pub(crate) mod hung_disk;
 pub(crate) mod liveness;
 pub(crate) mod log_purge;
 pub(crate) mod migration;
-pub(crate) mod old_views;
 pub(crate) mod owner_cleanup;
 mod progress;
 pub(crate) mod read_index;
 pub(crate) mod reconcile;
 pub(crate) mod ttl;
+pub(crate) mod view_ages;
 
 pub(crate) use handle::{Opened, Replica};

@@ -9,7 +9,7 @@ use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 use super::hooks::HookFailed;
 use super::safety;
 use crate::error::MembershipError;
-use crate::members::leadership;
+use crate::members::{details, leadership};
 use crate::node::handle::Node;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
@@ -51,8 +51,10 @@ impl Node {
         set_draining(Arc::clone(&self.inner), false).await.map(drop)
     }
 
-    /// Waits until the other voters are a quorum without this node. Those count that answer, have the newest log and
-    /// all tables, and do not drain. So drain first: then two nodes never count on each other.
+    /// Waits until the other voters are a quorum without this node. Those count that answer, have the newest log on
+    /// disk and all tables, and have not drained before this node. So drain first: then two nodes never count on each other.
+    /// A node that gives up its vote when it stops needs a majority of the voters that remain. The only member of a
+    /// cluster may always stop.
     ///
     /// # Errors
     ///
@@ -164,6 +166,9 @@ fn set_draining(
         if node.is_stopping() {
             return Err(MembershipError::Refused("this node is stopping".to_owned()));
         }
+        if let Some(replica) = node.replica().filter(|_| !node.lifecycle.is_draining()) {
+            *replica.drained_at.lock() = None;
+        }
         if node.lifecycle.set_draining(draining) && !draining {
             node.lifecycle.rebooted(Reason::Drain).await;
         }
@@ -171,6 +176,10 @@ fn set_draining(
         let reported = runtime::within(REPORT_TIMEOUT, report_draining(&node)).await;
         let failed = if draining { node.lifecycle.stop_services(Reason::Drain).await } else { Vec::new() };
         drop(cycle);
+        // The last nodes of a cluster that shuts down have no quorum, and need none.
+        if node.replica().is_some_and(|replica| replica.is_shutting_down()) {
+            return Ok(failed);
+        }
         if !matches!(reported, Some(Ok(()))) {
             report_draining(&node).await?;
         }
@@ -188,5 +197,7 @@ async fn report_draining(node: &NodeShared) -> Result<(), MembershipError> {
     let Some(replica) = node.replica().filter(|replica| replica.removal().is_none()) else { return Ok(()) };
     replica.announced(node.config.write_timeout()).await;
     let draining = node.lifecycle.is_draining();
-    replica.change_members(vec![MemberChange::Draining { of: replica.incarnation, draining }]).await
+    replica.change_members(vec![MemberChange::Draining { of: replica.incarnation, draining }]).await?;
+    details::drain_order(node, &replica);
+    Ok(())
 }

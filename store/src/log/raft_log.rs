@@ -215,6 +215,12 @@ impl RaftLog {
         if self.owner.disk.is_some() { state.segment_bytes } else { state.table.payload_bytes() }
     }
 
+    /// The index of the first entry whose write or sync has not returned yet.
+    #[must_use]
+    pub fn first_pending(&self) -> Option<u64> {
+        self.lock().first_pending()
+    }
+
     /// The error that has stopped the log, if there was one.
     #[must_use]
     pub fn failure(&self) -> Option<Arc<LogError>> {

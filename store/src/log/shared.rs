@@ -46,6 +46,11 @@ impl Change {
         }
     }
 
+    fn first_index(&self) -> Option<u64> {
+        let Self::Append(entries) = self else { return None };
+        entries.first().map(|(entry, _)| entry.position.index)
+    }
+
     fn queue_bytes(&self) -> usize {
         let payload = match self {
             Self::Append(entries) => {
@@ -117,6 +122,8 @@ pub(super) struct State {
     running_callbacks: bool,
     /// The thread that is writing a group. No other thread takes one meanwhile, so groups are written in order.
     writing: Option<ThreadId>,
+    /// The index of the first entry in that group.
+    writing_from: Option<u64>,
     /// What still fits into the current segment.
     pub(super) segment_room: u64,
     /// How many more groups only the writer thread writes, since the disk was slow.
@@ -236,7 +243,7 @@ impl Shared {
     /// A group has been written: the next one may be taken now.
     pub(super) fn written(&self) {
         let mut state = self.lock();
-        state.writing = None;
+        (state.writing, state.writing_from) = (None, None);
         state.slow_groups = state.slow_groups.saturating_sub(1);
         let (has_work, is_over) = (state.has_work(), state.is_over());
         drop(state);
@@ -315,6 +322,11 @@ impl State {
         Ok(())
     }
 
+    /// The index of the first entry that waits for the disk.
+    pub(super) fn first_pending(&self) -> Option<u64> {
+        self.writing_from.or_else(|| self.queue.iter().find_map(|operation| operation.change.first_index()))
+    }
+
     /// Whether nothing is to be written any more.
     fn is_over(&self) -> bool {
         self.phase == Phase::Abandoned || self.failure.is_some()
@@ -351,6 +363,7 @@ impl State {
             operations.push(operation);
         }
         self.writing = Some(thread::current().id());
+        self.writing_from = operations.iter().find_map(|operation| operation.change.first_index());
         Group { operations, committed: self.committed }
     }
 

@@ -3,4 +3,5 @@
 
 mod backups;
 mod disk_use;
+mod status;
 mod support;

@@ -61,6 +61,7 @@ fn a_drained_node_hands_over_and_two_drained_nodes_do_not_count_on_each_other() 
     safe_to_stop(&mut fleet, 0).unwrap();
     fleet.run(1, async |node| node.drain().await).unwrap();
     assert!(safe_to_stop(&mut fleet, 1).unwrap_err().ends_with("n1@localhost drains"));
+    safe_to_stop(&mut fleet, 0).expect("the earlier drain goes first");
     fleet.run(0, async |node| node.undrain().await).unwrap();
     assert_eq!(logs[0].take(), "stop Drain, prepare Drain, reboot Drain");
     safe_to_stop(&mut fleet, 1).unwrap();
@@ -77,6 +78,23 @@ fn a_node_leaves_at_its_shutdown_if_so_set() {
     fleet.run(0, async |node| node.shutdown().await);
     fleet.write(1, "after");
     assert_eq!(fleet.events(0).pop().unwrap().kind, MemberEventKind::Removed(RemovalReason::Left));
+}
+
+#[test]
+fn the_wait_for_a_safe_stop_ends_in_small_clusters_and_for_the_last_node_of_a_shutdown() {
+    let pre_stop = |fleet: &mut Fleet, host| {
+        fleet.run(host, async |node| node.drain().await).unwrap();
+        safe_to_stop(fleet, host)
+    };
+    pre_stop(&mut Fleet::formed(1, |_| {}).0, 0).unwrap();
+    pre_stop(&mut Fleet::formed_with(2, |_| {}, |builder| builder.diskless()).0, 1).unwrap();
+    assert!(pre_stop(&mut Fleet::formed(2, |_| {}).0, 1).unwrap_err().contains("cluster demote"));
+    let (mut fleet, _) = Fleet::formed(3, |_| {});
+    fleet.run(0, async |node| node.prepare_shutdown().await).unwrap();
+    for host in 0..3 {
+        pre_stop(&mut fleet, host).unwrap();
+        fleet.run(host, async |node| node.shutdown().await);
+    }
 }
 
 /// AK-14
