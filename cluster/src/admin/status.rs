@@ -143,7 +143,10 @@ fn warnings(node: &NodeShared) -> Vec<String> {
     let is_prepared = node.replica().is_some_and(|replica| replica.is_shutting_down());
     let prepared = is_prepared
         .then(|| "this node is prepared for a shutdown of the cluster until it restarts".to_owned());
-    down.into_iter().chain(prepared).chain(node.formation.warnings()).collect()
+    let has_left = node.storage.identity().is_some_and(|identity| identity.left);
+    let left = has_left
+        .then(|| "this node has left its cluster, and serves alone without that cluster's data".to_owned());
+    down.into_iter().chain(prepared).chain(left).chain(node.formation.warnings()).collect()
 }
 
 fn without_cluster(node: &NodeShared) -> ClusterStatus {

@@ -52,7 +52,16 @@ pub(crate) fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) ->
         Hearing::LeadsMajority => replica.is_leading(),
         hearing => matches!(hearing, Hearing::Majority(_)),
     };
-    not_loaded(replica, tables).is_empty() && stopped_by(node, replica).is_none() && is_led()
+    not_loaded(replica, tables).is_empty()
+        && stopped_by(node, replica).is_none()
+        && is_led()
+        && has_caught_up(replica)
+}
+
+/// Whether this node has applied all that was committed before it started: it leads, or has applied the entry that
+/// announces its incarnation.
+fn has_caught_up(replica: &Replica) -> bool {
+    replica.is_leading() || replica.own_status().is_some()
 }
 
 /// The given tables that cannot be read here; for an empty list, those of all tables that this node holds.
@@ -65,12 +74,14 @@ pub(crate) fn not_loaded(replica: &Replica, tables: &[&str]) -> Vec<TableName> {
     tables.iter().filter_map(|name| TableName::new(name).ok()).filter(|name| !is_ready(name)).collect()
 }
 
-/// Why writes have no leader here; `None` when they have.
+/// Why this node is not ready, tables aside; `None` when it is.
 pub(crate) async fn reason(node: &NodeShared, replica: &Replica) -> Option<String> {
     if let Some(why) = stopped_by(node, replica) {
         return Some(why);
     }
-    why_unled(replica).await
+    let is_behind =
+        || (!has_caught_up(replica)).then(|| "this node has not caught up with the log yet".to_owned());
+    why_unled(replica).await.or_else(is_behind)
 }
 
 /// What keeps this node from participating in Raft.

@@ -61,3 +61,23 @@ async fn a_voter_whose_disk_hangs_does_not_count_and_does_not_lead() {
     drop(held);
     cluster[2].node().await_safe_to_stop(PATIENCE).await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_returns_is_ready_only_with_the_newest_records_and_one_that_has_left_says_so() {
+    let small =
+        |config: &mut NodeConfig| (config.checkpoint_bytes, config.log_keep_bytes) = (100_000, 100_000);
+    let mut cluster = TestCluster::builder(3).config(small).start().await;
+    cluster.create::<DiscWord>().await;
+    eventually("three nodes vote", PATIENCE, || cluster[0].node().voters().len() == 3).await;
+    cluster.stop(2).await;
+    let words = cluster[0].node().table::<DiscWord>().unwrap();
+    for key in 0..200 {
+        words.insert(&DiscWord::new(key, "x".repeat(100_000))).await.unwrap();
+    }
+    cluster.restart(2).await;
+    cluster[2].node().wait_for_tables(&[], PATIENCE).await.unwrap();
+    assert_eq!(cluster[2].node().table::<DiscWord>().unwrap().count().unwrap(), 200);
+
+    cluster[2].run(|node| async move { node.leave().await }).await.unwrap();
+    until_status(&cluster[2], "it warns", |status, _| status.warnings.concat().contains("has left")).await;
+}

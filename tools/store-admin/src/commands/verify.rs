@@ -1,6 +1,7 @@
 //! `verify`
 
-use tabularaft::admin::VerifyReport;
+use tabularaft::NodeName;
+use tabularaft::admin::{NodeState, VerifyReport};
 
 use crate::args::{GlobalArgs, VerifyArgs};
 use crate::failure::{Failure, Outcome};
@@ -22,23 +23,32 @@ pub(super) async fn run(global: &GlobalArgs, args: &VerifyArgs) -> Outcome {
     } else {
         output::print(&output::verdict_text(&report))?;
     }
-    judge(&report)
+    if report.unreachable.is_empty() {
+        return judge(&report, &[]);
+    }
+    let nodes = client.status().await.map(|status| status.nodes).unwrap_or_default();
+    let running = nodes.into_iter().filter(|node| node.state == NodeState::Running);
+    judge(&report, &running.map(|node| node.name).collect::<Vec<_>>())
 }
 
-fn judge(report: &VerifyReport) -> Outcome {
+fn judge(report: &VerifyReport, running: &[NodeName]) -> Outcome {
     let different: Vec<&str> =
         report.tables.iter().filter(|table| !table.equal).map(|table| table.table.as_str()).collect();
     if !different.is_empty() {
         return Err(Failure::new(format_args!("the copies of {} differ", different.join(", "))));
     }
-    if !report.unreachable.is_empty() {
-        let nodes: Vec<&str> = report.unreachable.iter().map(|node| node.as_str()).collect();
-        return Err(Failure::new(format_args!(
-            "the copies on {} could not be compared; start these nodes or remove them from the cluster",
-            nodes.join(", ")
-        )));
-    }
-    Ok(())
+    let advice = |is_running: bool, advice: &str| {
+        let nodes = report.unreachable.iter().filter(|node| running.contains(node) == is_running);
+        let nodes: Vec<&str> = nodes.map(NodeName::as_str).collect();
+        (!nodes.is_empty())
+            .then(|| format!("the copies on {} could not be compared; {advice}", nodes.join(", ")))
+    };
+    let missing = [
+        advice(true, "these nodes run and are catching up: verify again when `cluster status` shows no lag"),
+        advice(false, "start these nodes or remove them from the cluster"),
+    ];
+    let missing: Vec<String> = missing.into_iter().flatten().collect();
+    if missing.is_empty() { Ok(()) } else { Err(Failure::new(missing.join("; "))) }
 }
 
 #[cfg(test)]
@@ -57,10 +67,15 @@ mod tests {
 
     #[test]
     fn tables_that_differ_and_nodes_that_were_not_reached_are_failures_that_name_them() {
-        assert!(judge(&report(true, &[])).is_ok());
-        let Err(Failure::Said(message)) = judge(&report(false, &[])) else { panic!("differs") };
+        assert!(judge(&report(true, &[]), &[]).is_ok());
+        let Err(Failure::Said(message)) = judge(&report(false, &[]), &[]) else { panic!("differs") };
         assert_eq!(message, "the copies of route differ");
-        let Err(Failure::Said(message)) = judge(&report(true, &["n2@h"])) else { panic!("incomplete") };
-        assert!(message.contains("n2@h"), "{message}");
+        let Err(Failure::Said(message)) = judge(&report(true, &["n2@h"]), &[]) else { panic!("incomplete") };
+        assert!(message.contains("n2@h could not be compared; start"), "{message}");
+        let behind = judge(&report(true, &["n2@h"]), &["n2@h".parse().unwrap()]).unwrap_err();
+        assert!(
+            behind.message().contains("catching up") && !behind.message().contains("remove"),
+            "{behind:?}"
+        );
     }
 }
