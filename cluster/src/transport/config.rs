@@ -9,6 +9,7 @@ use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 #[cfg(any(test, feature = "test-hooks"))]
 use super::Links;
 use super::Secret;
+use super::dial::Resolutions;
 use super::known_addresses::KnownAddresses;
 use super::network::Network;
 
@@ -38,7 +39,7 @@ pub(crate) struct TransportConfig {
     /// How many requests of one connection may be without a reply; beyond it the client waits before it sends, and
     /// the server stops reading. Default: 4,096.
     pub(crate) max_unanswered: usize,
-    /// How long name resolution and the TCP connection may take. Default: 5 s.
+    /// How long the TCP connection may take, once the name is resolved. Default: 5 s.
     pub(crate) connect_timeout: Duration,
     /// How long the handshake may take once TCP is connected. Default: 5 s.
     pub(crate) handshake_timeout: Duration,
@@ -60,6 +61,8 @@ pub(crate) struct TransportConfig {
     pub(crate) backoff_max: Duration,
     /// Addresses of members, as this node learns them. Clones of this configuration share them.
     pub(crate) known_addresses: Arc<KnownAddresses>,
+    /// What host names have resolved to. Clones of this configuration share that.
+    pub(crate) resolutions: Arc<Resolutions>,
     /// Faults of links, for tests. Default: none.
     #[cfg(any(test, feature = "test-hooks"))]
     pub(crate) links: Option<Arc<Links>>,
@@ -103,6 +106,7 @@ impl Default for TransportConfig {
             backoff_initial: Duration::from_millis(20),
             backoff_max: Duration::from_secs(1),
             known_addresses: Arc::default(),
+            resolutions: Arc::default(),
             #[cfg(any(test, feature = "test-hooks"))]
             links: None,
             network: None,

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::future::Future;
+use std::net::SocketAddr;
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -68,7 +69,8 @@ impl Connection {
         config: &TransportConfig,
     ) -> Result<Self, ConnectError> {
         let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
-        let stream = runtime::within(config.connect_timeout, connect(addr, &hello, config))
+        let targets = resolve(addr, config).await?;
+        let stream = runtime::within(config.connect_timeout, connect(addr, &targets, &hello, config))
             .await
             .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
         let (halves, accepted) =
@@ -295,13 +297,9 @@ impl Drop for Link {
     }
 }
 
-async fn connect(addr: &str, hello: &Hello, config: &TransportConfig) -> Result<Stream, ConnectError> {
-    links::passable(config, &hello.from, addr)
-        .await
-        .map_err(|error| ConnectError::Unreachable { addr: addr.to_owned(), error: Arc::new(error) })?;
-    let resolved = socket::resolve(addr).await;
-    let mut targets =
-        resolved.map_err(|error| ConnectError::Resolve { addr: addr.to_owned(), error: Arc::new(error) })?;
+async fn resolve(addr: &str, config: &TransportConfig) -> Result<Vec<SocketAddr>, ConnectError> {
+    let resolved = config.resolutions.resolve(addr, socket::resolve(addr.to_owned())).await;
+    let mut targets = resolved.map_err(|error| ConnectError::Resolve { addr: addr.to_owned(), error })?;
     if config.secret.is_none() {
         targets.retain(|target| target.ip().to_canonical().is_loopback());
         if targets.is_empty() {
@@ -309,6 +307,16 @@ async fn connect(addr: &str, hello: &Hello, config: &TransportConfig) -> Result<
         }
     }
     targets.iter().for_each(|target| config.known_addresses.note(target.ip()));
-    let connected = socket::connect(&targets, config).await;
-    connected.map_err(|error| ConnectError::Unreachable { addr: addr.to_owned(), error: Arc::new(error) })
+    Ok(targets)
+}
+
+async fn connect(
+    addr: &str,
+    targets: &[SocketAddr],
+    hello: &Hello,
+    config: &TransportConfig,
+) -> Result<Stream, ConnectError> {
+    let unreachable = |error| ConnectError::Unreachable { addr: addr.to_owned(), error: Arc::new(error) };
+    links::passable(config, &hello.from, addr).await.map_err(unreachable)?;
+    socket::connect(targets, config).await.map_err(unreachable)
 }

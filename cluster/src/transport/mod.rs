@@ -21,6 +21,7 @@ mod config;
 mod connection;
 #[cfg(feature = "test-hooks")]
 mod decoders;
+mod dial;
 mod error;
 mod frame;
 mod handshake;

@@ -43,7 +43,7 @@ pub(crate) enum Acceptor {
 }
 
 /// All addresses that `addr` (host and port) resolves to.
-pub(crate) async fn resolve(addr: &str) -> io::Result<Vec<SocketAddr>> {
+pub(crate) async fn resolve(addr: String) -> io::Result<Vec<SocketAddr>> {
     Ok(tokio::net::lookup_host(addr).await?.collect())
 }
 
@@ -52,7 +52,7 @@ pub(crate) async fn connect(targets: &[SocketAddr], config: &TransportConfig) ->
     if let (Some(network), Some(target)) = (&config.network, targets.first()) {
         return network.connect(*target).await.map(simulated_stream);
     }
-    let stream = TcpStream::connect(targets).await?;
+    let stream = super::dial::first_to_answer(targets, TcpStream::connect).await?;
     tune(&stream)?;
     Ok(tcp_stream(stream))
 }
@@ -64,7 +64,7 @@ pub(crate) async fn listen(addr: &str, config: &TransportConfig) -> Result<Accep
         _ => TransportError::Bind { listen: addr.to_owned(), error },
     };
     let loopback_only = config.secret.is_none();
-    let targets = resolve(addr).await.map_err(refused)?;
+    let targets = resolve(addr.to_owned()).await.map_err(refused)?;
     if let Some(listen) =
         targets.iter().find(|target| loopback_only && !target.ip().to_canonical().is_loopback())
     {
