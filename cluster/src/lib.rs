@@ -80,6 +80,8 @@ mod text;
 mod transaction;
 mod write;
 
+#[doc(hidden)]
+pub use tabularaft_discovery::text_file;
 pub use tabularaft_schema as schema;
 pub use tabularaft_schema::{
     Boot, CopyMode, CopyModes, Module, NodeId, NodeName, Record, TableDef, TableKind, TableName,

@@ -47,8 +47,7 @@ pub(crate) fn checked_list(
 }
 
 /// One address a line. `#` starts a comment.
-pub(crate) fn parse_lines(source: &str, bytes: &[u8]) -> Result<Vec<String>, DiscoveryError> {
-    let text = String::from_utf8_lossy(bytes);
+pub(crate) fn parse_lines(source: &str, text: &str) -> Result<Vec<String>, DiscoveryError> {
     let lines = text.lines().filter_map(|line| line.split('#').next()).map(str::trim);
     checked_list(source, lines.filter(|line| !line.is_empty()).map(str::to_owned))
 }

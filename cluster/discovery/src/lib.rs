@@ -13,7 +13,6 @@
 //! ```
 
 mod address;
-mod bounded_read;
 mod config;
 mod discovery;
 #[cfg(feature = "dns")]
@@ -27,6 +26,8 @@ mod kubernetes;
 mod lists;
 mod multicast;
 mod open;
+#[doc(hidden)]
+pub mod text_file;
 
 pub use config::{
     CommandConfig, DiscoveryConfig, DnsConfig, DnsRecords, EtcdConfig, FileConfig, Form, KubernetesConfig,

@@ -1,10 +1,10 @@
 //! Names of nodes that do not come from the membership.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
 use std::path::Path;
 
 use serde::Deserialize;
+use tabularaft_discovery::text_file;
 use tokio::sync::watch;
 
 use crate::system_tables::limits::check_name;
@@ -93,16 +93,8 @@ impl AddressBook {
     ///
     /// As [`AddressBook::load_str`], and if the file cannot be read.
     pub fn load(&self, path: impl AsRef<Path>) -> Result<(), BookError> {
-        let mut text = String::new();
-        let loaded = match std::fs::File::open(&path)
-            .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text))
-        {
-            Ok(bytes) if bytes as u64 > FILE_BYTES_MAX => {
-                Err(format!("it has more than {FILE_BYTES_MAX} bytes"))
-            }
-            Ok(_) => self.load_str(&text).map_err(|error| error.0),
-            Err(error) => Err(error.to_string()),
-        };
+        let text = text_file::read_path(path.as_ref(), FILE_BYTES_MAX).map_err(|error| error.to_string());
+        let loaded = text.and_then(|text| self.load_str(&text).map_err(|error| error.0));
         loaded.map_err(|why| BookError(format!("{}: {why}", path.as_ref().display())))
     }
 

@@ -9,6 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use rand::TryRng;
 use rand::rngs::SysRng;
+use tabularaft_discovery::text_file;
 use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 
@@ -98,9 +99,11 @@ impl Secret {
         let unreadable = |error| SecretError::Read { path: path.to_owned(), error };
         let file = File::open(path).map_err(unreadable)?;
         check_private(path, &file)?;
-        let mut text = Zeroizing::new(String::new());
-        file.take(FILE_BYTES_MAX).read_to_string(&mut text).map_err(unreadable)?;
-        Self::parse(&text).map_err(|what| SecretError::Format { path: path.to_owned(), what })
+        let mut bytes = Zeroizing::new(Vec::with_capacity(2 * FILE_BYTES_MAX as usize));
+        file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+        let text = text_file::decode(&bytes, FILE_BYTES_MAX).map_err(|error| error.to_string());
+        let secret = text.and_then(|text| Self::parse(&Zeroizing::new(text)));
+        secret.map_err(|what| SecretError::Format { path: path.to_owned(), what })
     }
 
     /// Writes the secret to a new file that only its owner may read.
@@ -126,11 +129,8 @@ impl Secret {
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        let encoded = text
-            .trim_start_matches('\u{feff}')
-            .trim_end()
-            .strip_prefix(PREFIX)
-            .ok_or_else(|| format!("it does not start with `{PREFIX}`"))?;
+        let encoded =
+            text.trim().strip_prefix(PREFIX).ok_or_else(|| format!("it does not start with `{PREFIX}`"))?;
         let decoded = Zeroizing::new(
             STANDARD.decode(encoded).map_err(|_| "what follows the prefix is not base64".to_owned())?,
         );

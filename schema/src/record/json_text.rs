@@ -44,6 +44,9 @@ pub fn read_json(text: &[u8]) -> serde_json::Result<Json> {
 fn encoding(text: &[u8], error: Error) -> Error {
     let is_utf16 = matches!(text, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..]);
     match std::str::from_utf8(text) {
+        _ if text.starts_with(b"\x1f\x8b") => {
+            Error::custom("the text is compressed with gzip: unpack it first")
+        }
         _ if is_utf16 => Error::custom("the text is in UTF-16: save it as UTF-8"),
         Err(_) => Error::custom("the text is not in UTF-8: save it as UTF-8"),
         Ok(_) => error,

@@ -194,10 +194,13 @@ impl Default for MetricsSettings {
     }
 }
 
+/// The limit of the settings, and of files of certificates and keys.
+pub(crate) const FILE_BYTES_MAX: u64 = 16 << 20;
+
 impl Config {
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let text =
-            std::fs::read_to_string(path).map_err(|error| format!("cannot read the settings: {error}"));
+        let text = tabularaft::text_file::read_path(path, FILE_BYTES_MAX)
+            .map_err(|error| format!("cannot read the settings: {error}"));
         text.and_then(|text| Self::parse(&text)).map_err(|why| format!("{}: {why}", path.display()))
     }
 

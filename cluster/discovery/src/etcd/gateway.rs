@@ -7,10 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use hyper::Request;
 use serde_json::{Value, json};
 
-use crate::bounded_read::read_file;
 use crate::config::{EtcdConfig, ServerUrl};
 use crate::discovery::DiscoveryError;
 use crate::http::{Response, Server, TlsFiles};
+use crate::text_file::read_file;
 
 /// Refusals which say that the call has nothing left to do: it may have reached another server before.
 const ALREADY_DONE: [(&str, &str); 2] =
@@ -78,7 +78,7 @@ impl Gateway {
             return Ok(known);
         };
         let password = read_file(password_file).await?;
-        let body = json!({"name": user, "password": String::from_utf8_lossy(&password).trim_end_matches(['\r', '\n'])});
+        let body = json!({"name": user, "password": password.trim_end_matches('\n')});
         let response = post(server, "auth/authenticate", &body, None).await?;
         match response.body.get("token").and_then(Value::as_str) {
             Some(token) => Ok(Some(self.token().insert(token.to_owned()).clone())),

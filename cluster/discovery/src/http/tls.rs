@@ -12,7 +12,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use crate::bounded_read::read_file;
+use crate::text_file::read_file;
 
 /// The files rotate, so they are read for each connection.
 #[derive(Clone)]
@@ -50,8 +50,10 @@ impl TlsFiles {
 }
 
 async fn read_pem<T: PemObject>(path: &Path, kind: &str) -> io::Result<Vec<T>> {
-    let bytes = read_file(path).await.map_err(io::Error::other)?;
-    let items =
-        T::pem_slice_iter(&bytes).collect::<Result<Vec<T>, _>>().ok().filter(|items| !items.is_empty());
+    let text = read_file(path).await.map_err(io::Error::other)?;
+    let items = T::pem_slice_iter(text.as_bytes())
+        .collect::<Result<Vec<T>, _>>()
+        .ok()
+        .filter(|items| !items.is_empty());
     items.ok_or_else(|| io::Error::other(format!("{} has no {kind} in PEM", path.display())))
 }

@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use super::slices::{Port, address_of, addresses_in};
 use crate::address::{checked_list, checked_port};
-use crate::bounded_read::read_file;
 use crate::config::{KubernetesConfig, ServerUrl};
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
 use crate::http::{Response, Server, TlsFiles};
+use crate::text_file::read_file;
 
 const SLICES_PER_PAGE: usize = 50;
 /// The most requests in one round.
@@ -83,7 +83,7 @@ impl Kubernetes {
     }
 
     async fn account_file(&self, name: &str) -> Result<String, DiscoveryError> {
-        Ok(String::from_utf8_lossy(&read_file(&self.0.account_dir.join(name)).await?).trim().to_owned())
+        Ok(read_file(&self.0.account_dir.join(name)).await?.trim().to_owned())
     }
 }
 

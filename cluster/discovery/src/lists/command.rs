@@ -8,9 +8,9 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::{Child, Command};
 
 use crate::address::{excerpt, parse_lines};
-use crate::bounded_read::read_all;
 use crate::config::CommandConfig;
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
+use crate::text_file::{decode, read_all};
 
 pub(crate) struct CommandList(pub(crate) CommandConfig);
 
@@ -30,7 +30,7 @@ impl Discovery for CommandList {
 }
 
 impl CommandList {
-    async fn run(&self, node: &LocalNode) -> io::Result<Vec<u8>> {
+    async fn run(&self, node: &LocalNode) -> io::Result<String> {
         let mut group = Command::new("sh")
             .args(["-c", &self.0.line])
             .env("TABULARAFT_DISCOVERY_CLUSTER", &node.cluster_name)
@@ -46,7 +46,7 @@ impl CommandList {
         let (output, errors) = tokio::try_join!(read_all(stdout), read_all(stderr))?;
         let status = group.0.wait().await?;
         if status.success() {
-            return Ok(output);
+            return decode(&output, u64::MAX);
         }
         Err(io::Error::other(match String::from_utf8_lossy(&errors).trim().lines().next_back() {
             Some(last) => format!("{status}: {}", excerpt(last)),

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use crate::address::parse_lines;
-use crate::bounded_read::read_file;
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
+use crate::text_file::read_file;
 
 pub(crate) struct FileList {
     path: PathBuf,

@@ -6,13 +6,16 @@ use std::path::Path;
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
-use tabularaft::Node;
+use tabularaft::{Node, text_file};
 use tokio::sync::Semaphore;
 
 use crate::config::Auth;
 use crate::mqtt::packet::Connect;
 use crate::mqtt::reason::Reason;
 use crate::store;
+
+/// Enough for a million users.
+const USERS_BYTES_MAX: u64 = 128 << 20;
 
 pub(crate) struct Passwords {
     allow_anonymous: bool,
@@ -69,10 +72,14 @@ pub(crate) fn hash(password: &[u8]) -> Result<String, String> {
 
 /// Reads lines of `NAME:HASH`. Empty lines and those that start with `#` are skipped.
 pub(crate) fn read_users(path: &Path) -> Result<BTreeMap<String, String>, String> {
-    let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    let text = text_file::read_path(path, USERS_BYTES_MAX)
+        .map_err(|error| format!("{}: {error}", path.display()))?;
     let lines =
         text.lines().map(str::trim).zip(1..).filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
-    let user = |(line, number): (&str, u64)| match line.rsplit_once(':') {
+    let user = |(line, number): (&str, u64)| match line
+        .rsplit_once(':')
+        .map(|(name, hash)| (name.trim_end(), hash.trim_start()))
+    {
         Some((name, hash)) if hash.starts_with("$argon2") && PasswordHash::new(hash).is_ok() => {
             Ok((name.to_owned(), hash.to_owned()))
         }
@@ -82,4 +89,16 @@ pub(crate) fn read_users(path: &Path) -> Result<BTreeMap<String, String>, String
         )),
     };
     lines.map(user).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mark_line_ends_and_spaces_do_not_change_the_names_of_users() {
+        let (file, hash) = (tempfile::NamedTempFile::new().unwrap(), hash(b"word").unwrap());
+        std::fs::write(&file, format!("\u{feff}anna:{hash}\r bert : {hash} \r\n")).unwrap();
+        assert_eq!(Vec::from_iter(read_users(file.path()).unwrap().into_keys()), ["anna", "bert"]);
+    }
 }

@@ -1,10 +1,13 @@
 //! TLS for a listener, and the user that a client certificate names.
 
 use std::fmt::Display;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use tabularaft::text_file;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -14,7 +17,7 @@ use tokio_rustls::rustls::{self, RootCertStore, ServerConfig};
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
-use crate::config::TlsSettings;
+use crate::config::{FILE_BYTES_MAX, TlsSettings};
 use crate::connection::wire::Stream;
 use crate::mqtt::reason::Reason;
 
@@ -22,7 +25,7 @@ pub(super) fn acceptor(settings: &TlsSettings) -> Result<TlsAcceptor, String> {
     let TlsSettings { certificate_file, key_file, client_ca_file, require_client_certificate } = settings;
     let chain = certificates(certificate_file)?;
     chain.iter().take(1).try_for_each(check_expiry).map_err(in_file(certificate_file))?;
-    let key = PrivateKeyDer::from_pem_file(key_file)
+    let key = PrivateKeyDer::from_pem_slice(read_pem(key_file)?.as_bytes())
         .map_err(|error| format!("it has no private key as PEM: {error}"))
         .map_err(in_file(key_file))?;
     #[allow(deprecated, reason = "ring has no post-quantum algorithms, but the store links it already")]
@@ -86,9 +89,16 @@ fn check_expiry(certificate: &CertificateDer<'_>) -> Result<(), String> {
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all: Vec<_> =
-        CertificateDer::pem_file_iter(file).and_then(Iterator::collect).map_err(in_file(file))?;
+    let all: Vec<_> = CertificateDer::pem_slice_iter(read_pem(file)?.as_bytes())
+        .collect::<Result<_, _>>()
+        .map_err(in_file(file))?;
     if all.is_empty() { Err(in_file(file)("it has no certificate as PEM")) } else { Ok(all) }
+}
+
+fn read_pem(file: &Path) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    let read = File::open(file).and_then(|opened| opened.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    read.and_then(|_| text_file::decode(&bytes, FILE_BYTES_MAX)).map_err(in_file(file))
 }
 
 fn in_file<E: Display>(file: &Path) -> impl Fn(E) -> String {

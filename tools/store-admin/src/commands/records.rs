@@ -1,20 +1,19 @@
 //! `put`, `get`, `delete`
 
-use std::io::Read;
-
 use bytes::Bytes;
 use serde_json::Value;
+use tabularaft::text_file;
 
 use crate::args::{DeleteArgs, GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::ndjson::RecordReader;
+use crate::files::ndjson::{RecordReader, line_bytes_max};
 use crate::output;
 use crate::session::OpenTable;
 
 /// Writes one record.
 pub(super) async fn put(global: &GlobalArgs, args: &PutArgs) -> Outcome {
     let table = OpenTable::open_to_write(global, &args.table).await?;
-    let text = if args.record == "-" { read_stdin()? } else { args.record.clone() };
+    let text = if args.record == "-" { read_stdin(&table)? } else { args.record.clone() };
     let record =
         RecordReader::new(&table.info).record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
     table.client.put_many(&table.reference, vec![Bytes::from(record)]).await?;
@@ -29,10 +28,9 @@ fn not_written(args: &PutArgs, why: &str) -> Failure {
     Failure::new(format_args!("table {}: {why}{hint}; nothing was written", args.table))
 }
 
-fn read_stdin() -> Outcome<String> {
-    let mut text = String::new();
-    std::io::stdin().read_to_string(&mut text).context("cannot read the record from stdin")?;
-    Ok(text)
+fn read_stdin(table: &OpenTable) -> Outcome<String> {
+    let bytes_max = line_bytes_max(table.info.record_bytes_max);
+    text_file::read(std::io::stdin(), bytes_max).context("cannot read the record from stdin")
 }
 
 /// Prints the record under a key, or in a bag all records under it.

@@ -1,7 +1,5 @@
 //! `services list|info|call|watch`, `needs`
 
-use std::io::Read;
-
 use serde_json::{Value, json};
 use tabularaft::Record;
 use tabularaft::admin::protocol::JsonCall;
@@ -50,12 +48,8 @@ async fn call(global: &GlobalArgs, args: CallArgs) -> Result<Result<Value, Value
 }
 
 fn read_stdin() -> Result<String, AdminError> {
-    let mut text = String::new();
-    match std::io::stdin().take(REQUEST_BYTES_MAX as u64 + 1).read_to_string(&mut text) {
-        Ok(..=REQUEST_BYTES_MAX) => Ok(text),
-        Ok(_) => Err(AdminError::invalid(format!("the request has more than {REQUEST_BYTES_MAX} bytes"))),
-        Err(error) => Err(AdminError::invalid(format!("cannot read the request from stdin: {error}"))),
-    }
+    let read = tabularaft::text_file::read(std::io::stdin(), REQUEST_BYTES_MAX as u64);
+    read.map_err(|error| AdminError::invalid(format!("cannot read the request from stdin: {error}")))
 }
 
 fn report(json: bool, result: Result<Result<Value, Value>, AdminError>) -> Outcome {

@@ -19,6 +19,9 @@ const LINE_BYTES_PER_RECORD_BYTE: u64 = 8;
 /// Bytes that a line may have beyond that.
 const LINE_BYTES_FIXED: u64 = 1 << 16;
 
+/// No record of any table is larger, since no request is.
+pub(crate) const RECORD_BYTES_MAX: u32 = 18 * 1024 * 1024;
+
 /// Encodes records from JSON text.
 pub(crate) struct RecordReader {
     shape: RecordShape,
@@ -131,7 +134,7 @@ impl<R: BufRead> Batches<R> {
 
 /// The longest line that a record of this many bytes needs.
 pub(crate) fn line_bytes_max(record_bytes_max: u32) -> u64 {
-    u64::from(record_bytes_max) * LINE_BYTES_PER_RECORD_BYTE + LINE_BYTES_FIXED
+    u64::from(record_bytes_max.min(RECORD_BYTES_MAX)) * LINE_BYTES_PER_RECORD_BYTE + LINE_BYTES_FIXED
 }
 
 /// Lines of bounded length, counted from 1. Empty ones are skipped.

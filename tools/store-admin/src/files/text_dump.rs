@@ -25,12 +25,9 @@ use tabularaft::{BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWr
 use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::ndjson::{Lines, line_bytes_max, without_line};
+use crate::files::ndjson::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
 
 const FORMAT: u32 = 1;
-
-/// No record of any table is larger, since no request is.
-const RECORD_BYTES_MAX: u32 = 18 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
