@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use futures::{StreamExt as _, stream};
 use hickory_resolver::TokioResolver;
-use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig};
+use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig, ResolverOpts};
 use hickory_resolver::net::NetError;
-use hickory_resolver::proto::rr::{IntoName, RData};
+use hickory_resolver::proto::rr::{Name, RData};
 
 use crate::address::{checked_list, checked_port};
 use crate::config::{DnsConfig, DnsRecords};
@@ -46,13 +46,40 @@ impl Discovery for Dns {
 }
 
 impl Dns {
+    /// Asks the name servers in their order, as the system does: the next one only if this one gives no answer. Asked
+    /// together, a public server would be the first to say that a name of the site does not exist.
     async fn look_up(&self, port: u16) -> Result<Vec<String>, NetError> {
-        let resolver = &self.resolver()?;
+        let (config, options) = self.settings()?;
+        let (domain, search, servers) = config.into_parts();
+        let (mut outcome, last) = (Err(NetError::NoConnections), servers.len());
+        let share = Duration::from_millis(self.config.timeout_ms / last.max(1) as u64);
+        for (number, server) in (1..).zip(servers) {
+            let config = ResolverConfig::from_parts(domain.clone(), search.clone(), vec![server]);
+            let mut builder = TokioResolver::builder_with_config(config, Default::default());
+            *builder.options_mut() = options.clone();
+            let resolver = builder.build()?;
+            let patience = if number == last { Duration::MAX } else { share };
+            let answer = tokio::time::timeout(patience, self.look_up_at(&resolver, port)).await;
+            outcome = answer.unwrap_or(Err(NetError::Timeout));
+            if outcome.as_ref().err().is_none_or(|error| error.is_nx_domain() || error.is_no_records_found())
+            {
+                break;
+            }
+        }
+        outcome
+    }
+
+    async fn look_up_at(&self, resolver: &TokioResolver, port: u16) -> Result<Vec<String>, NetError> {
+        if let Ok(ip) = self.config.name.parse() {
+            return Ok(vec![SocketAddr::new(ip, port).to_string()]);
+        }
+        // As a host name it could not have `_` in it, which Docker Swarm puts into the names of services.
+        let name = Name::from_ascii(&self.config.name)?;
         if !self.srv {
-            return addresses_of(resolver, self.config.name.clone(), port).await;
+            return addresses_of(resolver, name, port).await;
         }
         let mut targets = Vec::new();
-        for record in resolver.srv_lookup(self.config.name.clone()).await?.answers() {
+        for record in resolver.srv_lookup(name).await?.answers() {
             // The target "." says that the service is not offered.
             if let RData::SRV(srv) = &record.data
                 && !srv.target.is_root()
@@ -68,21 +95,21 @@ impl Dns {
         Ok(lookups.buffer_unordered(CONCURRENT_LOOKUPS).concat().await)
     }
 
-    /// Each round has its own resolver, so that it sees changes of the system's settings.
-    fn resolver(&self) -> Result<TokioResolver, NetError> {
-        let mut builder = if self.config.servers.is_empty() {
-            TokioResolver::builder_tokio()?
+    /// Each round reads them again, so that it sees changes of the system's settings.
+    fn settings(&self) -> Result<(ResolverConfig, ResolverOpts), NetError> {
+        let (config, mut options) = if self.config.servers.is_empty() {
+            hickory_resolver::system_conf::read_system_conf()?
         } else {
             let servers = self.config.servers.iter().map(name_server).collect();
-            TokioResolver::builder_with_config(ResolverConfig::from_name_servers(servers), Default::default())
+            (ResolverConfig::from_name_servers(servers), ResolverOpts::default())
         };
-        builder.options_mut().cache_size = 0;
-        builder.options_mut().ip_strategy = match self.config.records {
+        options.cache_size = 0;
+        options.ip_strategy = match self.config.records {
             DnsRecords::A => LookupIpStrategy::Ipv4Only,
             DnsRecords::Aaaa => LookupIpStrategy::Ipv6Only,
             DnsRecords::Both => LookupIpStrategy::Ipv4AndIpv6,
         };
-        builder.build()
+        Ok((config, options))
     }
 }
 
@@ -94,10 +121,6 @@ fn name_server(address: &SocketAddr) -> NameServerConfig {
     server
 }
 
-async fn addresses_of(
-    resolver: &TokioResolver,
-    host: impl IntoName,
-    port: u16,
-) -> Result<Vec<String>, NetError> {
+async fn addresses_of(resolver: &TokioResolver, host: Name, port: u16) -> Result<Vec<String>, NetError> {
     Ok(resolver.lookup_ip(host).await?.iter().map(|ip| SocketAddr::new(ip, port).to_string()).collect())
 }

@@ -82,6 +82,8 @@ impl Gateway {
         let response = post(server, "auth/authenticate", &body, None).await?;
         match response.body.get("token").and_then(Value::as_str) {
             Some(token) => Ok(Some(self.token().insert(token.to_owned()).clone())),
+            // Clients get their passwords before authentication is switched on.
+            None if response.problem().contains("authentication is not enabled") => Ok(None),
             None => Err(server.error(&format!("login as `{user}`: {}", response.problem()))),
         }
     }
@@ -101,5 +103,12 @@ async fn post(
     if let Some(token) = token {
         request = request.header("authorization", token);
     }
-    server.send(request, body.to_string()).await
+    let response = server.send(request, body.to_string()).await?;
+    // The gateway's own "not found" is a JSON object.
+    if response.status == 404 && !response.body.is_object() {
+        let problem = response.problem();
+        return Err(server
+            .error(&format!("{problem}: it has no JSON gateway; set `enable-grpc-gateway: true` in etcd")));
+    }
+    Ok(response)
 }

@@ -28,7 +28,9 @@ impl TlsFiles {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let connector = TlsConnector::from(Arc::new(self.load().await?));
         let stream = connector.connect(name, TcpStream::connect(address).await?).await;
-        stream.map_err(|error| io::Error::other(format!("TLS with the CA in {}: {error}", self.ca.display())))
+        stream.map_err(|error| {
+            io::Error::other(format!("TLS with the CA in {}: {}", self.ca.display(), explained(&error)))
+        })
     }
 
     async fn load(&self) -> io::Result<ClientConfig> {
@@ -45,8 +47,21 @@ impl TlsFiles {
         let key = read_pem(key, "private key").await?.pop().expect("read_pem refuses an empty file");
         builder
             .with_client_auth_cert(read_pem(certificate, "certificate").await?, key)
-            .map_err(|error| io::Error::other(format!("{}: {error}", certificate.display())))
+            .map_err(|error| io::Error::other(format!("{}: {}", certificate.display(), explained(&error))))
     }
+}
+
+/// Adds the way out for the certificates that etcd's own client accepts and rustls does not.
+fn explained(error: &dyn std::fmt::Display) -> String {
+    let error = error.to_string();
+    let way_out = if error.contains("UnsupportedCertVersion") {
+        "the certificate is of X.509 version 1; issue it again with extensions (`openssl x509 -req -extfile`)"
+    } else if error.contains("CaUsedAsEndEntity") {
+        "the server's certificate is itself a CA; sign one with a separate CA, or make it with `basicConstraints=CA:FALSE`"
+    } else {
+        return error;
+    };
+    format!("{error}: {way_out}")
 }
 
 async fn read_pem<T: PemObject>(path: &Path, kind: &str) -> io::Result<Vec<T>> {

@@ -1,7 +1,10 @@
 //! Reads addresses from an EndpointSliceList. The API writes an empty array as `null`, or leaves it out.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
+use crate::address::checked_list;
 use crate::discovery::DiscoveryError;
 
 #[derive(Clone, Copy)]
@@ -10,18 +13,60 @@ pub(super) enum Port<'a> {
     Named(&'a str),
 }
 
-/// Pods that are not ready are included: they may be waiting for the cluster.
-pub(super) fn addresses_in(list: &Value, port: Port<'_>) -> Result<Vec<String>, DiscoveryError> {
-    let mut addresses = Vec::new();
-    for slice in array(list, "items") {
-        let hosts = array(slice, "endpoints")
-            .filter(|endpoint| endpoint.pointer("/conditions/terminating") != Some(&Value::Bool(true)))
-            .filter_map(|endpoint| array(endpoint, "addresses").next()?.as_str());
-        for host in hosts {
-            addresses.push(address_of(host, port_in(slice, port)?));
+/// What the pages of a list hold.
+#[derive(Default)]
+pub(super) struct Slices {
+    count: usize,
+    /// By the `addressType` of their slices.
+    addresses: BTreeMap<String, Vec<String>>,
+    /// Whether a pod lacks the named port. The controller puts such pods into slices of their own.
+    lacks_port: bool,
+}
+
+impl Slices {
+    /// Pods that are not ready are included: they may be waiting for the cluster.
+    pub(super) fn add(&mut self, list: &Value, port: Port<'_>) -> Result<(), DiscoveryError> {
+        for slice in array(list, "items") {
+            self.count += 1;
+            let family = slice.get("addressType").and_then(Value::as_str).unwrap_or_default();
+            let mut hosts = array(slice, "endpoints")
+                .filter(|endpoint| endpoint.pointer("/conditions/terminating") != Some(&Value::Bool(true)))
+                .filter_map(|endpoint| array(endpoint, "addresses").next()?.as_str());
+            let Some(port) = port_in(slice, port) else {
+                self.lacks_port |= hosts.next().is_some();
+                continue;
+            };
+            let known = self.addresses.entry(family.to_owned()).or_default();
+            *known =
+                checked_list("Kubernetes", known.drain(..).chain(hosts.map(|host| address_of(host, port))))?;
         }
+        Ok(())
     }
-    Ok(addresses)
+
+    /// One address for each pod. A dual-stack service lists each in both families; that of the node's own address counts.
+    pub(super) fn addresses(
+        mut self,
+        service: &str,
+        port: Port<'_>,
+        own: &str,
+    ) -> Result<Vec<String>, DiscoveryError> {
+        if self.count == 0 {
+            return Err(DiscoveryError(format!(
+                "Kubernetes has no EndpointSlice of the service `{service}`; check discovery.kubernetes.service and namespace"
+            )));
+        }
+        self.addresses.retain(|_, addresses| !addresses.is_empty());
+        if let (Port::Named(name), true) = (port, self.lacks_port && self.addresses.is_empty()) {
+            return Err(DiscoveryError(format!(
+                "the service has no port `{name}`; check discovery.kubernetes.port_name"
+            )));
+        }
+        let (wanted, other) = if own.starts_with('[') { ("IPv6", "IPv4") } else { ("IPv4", "IPv6") };
+        if self.addresses.contains_key(wanted) {
+            self.addresses.remove(other);
+        }
+        checked_list("Kubernetes", self.addresses.into_values().flatten())
+    }
 }
 
 /// `host:port`, with an IPv6 address in brackets.
@@ -29,17 +74,13 @@ pub(super) fn address_of(host: &str, port: impl std::fmt::Display) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-fn port_in(slice: &Value, port: Port<'_>) -> Result<u64, DiscoveryError> {
+fn port_in(slice: &Value, port: Port<'_>) -> Option<u64> {
     match port {
-        Port::Number(number) => Ok(number.into()),
+        Port::Number(number) => Some(number.into()),
         Port::Named(name) => array(slice, "ports")
-            .find(|port| port.get("name").is_some_and(|listed| listed == name))
-            .and_then(|port| port.get("port")?.as_u64())
-            .ok_or_else(|| {
-                DiscoveryError(format!(
-                    "the service has no port `{name}`; check discovery.kubernetes.port_name"
-                ))
-            }),
+            .find(|port| port.get("name").is_some_and(|listed| listed == name))?
+            .get("port")?
+            .as_u64(),
     }
 }
 

@@ -3,8 +3,8 @@
 use hyper::Request;
 use serde_json::Value;
 
-use super::slices::{Port, address_of, addresses_in};
-use crate::address::{checked_list, checked_port};
+use super::slices::{Port, Slices, address_of};
+use crate::address::checked_port;
 use crate::config::{KubernetesConfig, ServerUrl};
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
 use crate::http::{Response, Server, TlsFiles};
@@ -24,7 +24,7 @@ impl Discovery for Kubernetes {
                 (None, Some(number)) => Port::Number(number),
                 (None, None) => Port::Number(checked_port("the node's address", &node.address)?),
             };
-            let mut addresses = self.list(port).await?;
+            let mut addresses = self.list(port).await?.addresses(&self.0.service, port, &node.address)?;
             addresses.sort();
             Ok(addresses)
         })
@@ -32,23 +32,22 @@ impl Discovery for Kubernetes {
 }
 
 impl Kubernetes {
-    async fn list(&self, port: Port<'_>) -> Result<Vec<String>, DiscoveryError> {
+    async fn list(&self, port: Port<'_>) -> Result<Slices, DiscoveryError> {
         let (server, first_page) = (self.server()?, self.first_page().await?);
-        let (mut page, mut addresses, mut restarted) = (first_page.clone(), Vec::new(), false);
+        let (mut page, mut slices, mut restarted) = (first_page.clone(), Slices::default(), false);
         for _ in 0..MAX_PAGES {
             let token = self.account_file("token").await?;
             let request = Request::get(&page).header("authorization", format!("Bearer {token}"));
             let response = server.send(request, String::new()).await?;
             // The version that the earlier pages came from has expired.
             if response.status == 410 && !restarted {
-                (page, addresses, restarted) = (first_page.clone(), Vec::new(), true);
+                (page, slices, restarted) = (first_page.clone(), Slices::default(), true);
                 continue;
             }
             let list = slice_list(response).map_err(|problem| server.error(&problem))?;
-            addresses.extend(addresses_in(&list, port)?);
-            addresses = checked_list("Kubernetes", addresses)?;
+            slices.add(&list, port)?;
             match list.pointer("/metadata/continue").and_then(Value::as_str) {
-                None | Some("") => return Ok(addresses),
+                None | Some("") => return Ok(slices),
                 Some(next) => page = format!("{first_page}&continue={}", percent_encoded(next)),
             }
         }

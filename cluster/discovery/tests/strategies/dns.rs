@@ -62,3 +62,21 @@ async fn a_silent_name_server_is_an_error() {
     let settings = format!("dns = {{servers = ['{}'], timeout_ms = 50}}", silent.local_addr().unwrap());
     assert_fails(discover(&open("dns:a.db.test.", &settings)).await, "in 50 ms");
 }
+
+#[tokio::test]
+async fn name_servers_are_asked_in_their_order_and_a_name_may_have_an_underscore() {
+    if lacks("dnsmasq") {
+        return;
+    }
+    let (silent, site, public) = (UdpSocket::bind("127.0.0.1:0").unwrap(), free_address(), free_address());
+    let _site = dnsmasq(site, "--host-record=tasks.shop_store.db.test,10.0.0.1").await;
+    let _public = dnsmasq(public, "").await;
+    let asking = |servers: &[SocketAddr]| {
+        let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
+        open("dns:tasks.shop_store.db.test.", &format!("dns.servers = {servers:?}"))
+    };
+    for servers in [&[site, public][..], &[silent.local_addr().unwrap(), site]] {
+        assert_eq!(discover(&asking(servers)).await.unwrap(), ["10.0.0.1:7000"]);
+    }
+    assert_fails(discover(&asking(&[public, site])).await, "NXDOMAIN");
+}

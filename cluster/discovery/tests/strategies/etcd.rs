@@ -159,3 +159,21 @@ async fn one_side_gets_the_lease_for_forty_seconds() {
     server.process = None;
     assert_fails(acquire("red", loser).await, "refused");
 }
+
+#[tokio::test]
+async fn a_user_works_before_authentication_is_enabled() {
+    let Some(server) = EtcdServer::started().await else { return };
+    let password = server.dir.path().join("password");
+    std::fs::write(&password, "word\n").unwrap();
+    let settings = format!("{PATIENT}\netcd.user = 'app'\netcd.password_file = '{}'", password.display());
+    assert_eq!(discover(&open(&server.flag(), &settings)).await, Ok(vec![]));
+}
+
+#[tokio::test]
+async fn an_etcd_without_its_gateway_is_named_as_such() {
+    let Some(mut server) = EtcdServer::new() else { return };
+    server.start("http", "--enable-grpc-gateway=false");
+    let etcd = open(&server.flag(), PATIENT);
+    let is_named = async || discover(&etcd).await.is_err_and(|error| error.0.contains("enable-grpc-gateway"));
+    wait_until("the gateway is named", is_named).await;
+}

@@ -88,3 +88,18 @@ async fn pages_are_followed_and_an_expired_list_starts_again() {
     assert_eq!(api.paths[2], api.paths[0]);
     assert!(api.paths[3].ends_with("&continue=a%2Bb%3D"));
 }
+
+#[tokio::test]
+async fn each_pod_with_the_port_is_listed_once_and_a_service_without_slices_is_named() {
+    let Some(mut api) = ApiServer::start(&format!("{PATIENT}\nport_name = 'raft'")).await else { return };
+    let slice = |family, host, port| json!({"addressType": family, "endpoints": [{"addresses": [host]}], "ports": [{"name": port, "port": 9}]});
+    let list = |items: &[Value]| json!({"kind": "EndpointSliceList", "items": items}).to_string();
+    let slices = [
+        slice("IPv6", "fd00::1", "raft"),
+        slice("IPv4", "10.0.0.2", "web"),
+        slice("IPv4", "10.0.0.1", "raft"),
+    ];
+    assert_eq!(api.round(&[(200, &list(&slices))]).await.unwrap(), ["10.0.0.1:9"]);
+    assert_eq!(api.round(&[(200, &list(&slices[..2]))]).await.unwrap(), ["[fd00::1]:9"]);
+    assert_fails(api.round(&[(200, &list(&[]))]).await, "no EndpointSlice of the service `db`");
+}
