@@ -56,7 +56,7 @@ pub enum SecretError {
         /// The file.
         path: PathBuf,
     },
-    /// Other users of the machine can read the file.
+    /// Users outside the group of the file can read it, or others than its owner can write it.
     #[error("the secret file {path} is open to other users (mode {mode:03o}); run `chmod 600 {path}`")]
     Exposed {
         /// The file.
@@ -75,6 +75,9 @@ pub enum SecretError {
     /// The operating system has no random numbers.
     #[error("the operating system gives no random numbers: {0}")]
     Random(String),
+    /// The text is something else.
+    #[error("this is not a secret: {0}; make one with `store-admin secret new`")]
+    Text(String),
 }
 
 impl Secret {
@@ -145,6 +148,15 @@ impl Secret {
     }
 }
 
+/// Reads the content of a secret file, for a secret that comes from the environment or a vault.
+impl std::str::FromStr for Secret {
+    type Err = SecretError;
+
+    fn from_str(text: &str) -> Result<Self, SecretError> {
+        Self::parse(text).map_err(SecretError::Text)
+    }
+}
+
 /// A keyed hash of `purpose`, which reveals nothing of the secret. Without a secret the key is all zeros.
 pub(crate) fn derived_key(secret: Option<&Secret>, purpose: &str) -> [u8; 32] {
     use blake2::digest::Mac;
@@ -171,7 +183,8 @@ fn check_private(path: &Path, file: &File) -> Result<(), SecretError> {
 
     let metadata = file.metadata().map_err(|error| SecretError::Read { path: path.to_owned(), error })?;
     let mode = metadata.permissions().mode() & 0o777;
-    if mode & 0o077 == 0 { Ok(()) } else { Err(SecretError::Exposed { path: path.to_owned(), mode }) }
+    // Kubernetes lets a pod that is not root read a Secret through the group of the file.
+    if mode & 0o027 == 0 { Ok(()) } else { Err(SecretError::Exposed { path: path.to_owned(), mode }) }
 }
 
 #[cfg(not(unix))]

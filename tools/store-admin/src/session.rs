@@ -1,5 +1,7 @@
 //! What most commands need first: a connection to a node, and a table's definition.
 
+use std::path::Path;
+
 use bytes::Bytes;
 use serde_json::Value;
 use tabularaft::Secret;
@@ -10,6 +12,8 @@ use tabularaft::schema::TableName;
 use crate::args::GlobalArgs;
 use crate::failure::{Context, Failure, Outcome};
 
+const SECRET_VARIABLE: &str = "STORE_SECRET";
+
 /// Connects to the node at `--node`.
 ///
 /// # Cancel safety
@@ -19,10 +23,18 @@ pub async fn connect(global: &GlobalArgs) -> Outcome<AdminClient> {
     Ok(AdminClient::connect(&global.node, secret, global.timeout).await?)
 }
 
-/// The secret of `--secret-file`, if that is given.
+/// The secret of `--secret-file`, or else of the environment.
 pub fn read_secret(global: &GlobalArgs) -> Outcome<Option<Secret>> {
-    let Some(path) = &global.secret_file else { return Ok(None) };
-    Secret::load(path).map(Some).map_err(|error| Failure::of(&error))
+    secret_in(global.secret_file.as_deref())
+}
+
+/// The secret in this file, or without one that in `STORE_SECRET`, if that is set.
+pub fn secret_in(file: Option<&Path>) -> Outcome<Option<Secret>> {
+    if let Some(file) = file {
+        return Secret::load(file).map(Some).map_err(|error| Failure::of(&error));
+    }
+    let text = std::env::var_os(SECRET_VARIABLE);
+    text.map(|text| text.to_string_lossy().parse::<Secret>().context(SECRET_VARIABLE)).transpose()
 }
 
 /// A table of the connected node, with the definition that converts its records from and to JSON.

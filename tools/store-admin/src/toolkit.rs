@@ -6,4 +6,4 @@ pub use crate::commands::demo::{NodeProcess, Steps, interrupted, log_tail, until
 pub use crate::commands::node::discovery;
 pub use crate::failure::{Context, Failure, Outcome, exit_code};
 pub use crate::output::{Columns, duration, print, print_json, reason_not_ready, word};
-pub use crate::session::{connect, read_secret};
+pub use crate::session::{connect, read_secret, secret_in};

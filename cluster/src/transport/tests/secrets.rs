@@ -28,14 +28,14 @@ fn a_secret_file_that_others_can_read_is_refused_with_the_way_out() {
     let path = dir.path().join("secret");
     Secret::generate().unwrap().save_new(&path).unwrap();
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-    for mode in [0o640, 0o604, 0o660] {
+    for mode in [0o644, 0o604, 0o660] {
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
         let error = Secret::load(&path).unwrap_err();
         assert!(matches!(error, SecretError::Exposed { mode: actual, .. } if actual == mode), "{error}");
         assert!(error.to_string().contains("chmod 600"), "{error}");
     }
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o400)).unwrap();
-    Secret::load(&path).unwrap();
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o440)).unwrap();
+    assert_eq!(Secret::load(&path).unwrap(), fs::read_to_string(&path).unwrap().parse().unwrap());
 }
 
 #[test]

@@ -6,8 +6,9 @@ use std::io::Write;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use store_admin::toolkit::secret_in;
 use tabularaft::services::{Offer, Service};
-use tabularaft::{Node, Secret, StopCause};
+use tabularaft::{Node, StopCause};
 use tokio::net::TcpSocket;
 use tokio::task::JoinSet;
 
@@ -88,8 +89,8 @@ fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Erro
     if let Some(address) = advertise {
         builder = builder.advertise(address);
     }
-    if let Some(file) = secret_file {
-        builder = builder.secret(Secret::load(file)?);
+    if let Some(secret) = secret_in(secret_file.as_deref()).map_err(|failure| failure.message().to_owned())? {
+        builder = builder.secret(secret);
     }
     Ok(builder)
 }

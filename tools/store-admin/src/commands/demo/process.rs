@@ -117,7 +117,7 @@ fn command(arguments: &[&OsStr], path: &Path) -> Outcome<Command> {
     let log = log.context(format_args!("cannot write {}", path.display()))?;
     let mut command = Command::new(program);
     command.args(arguments);
-    for variable in ["STORE_NODE", "STORE_SECRET_FILE", "STORE_TIMEOUT"] {
+    for variable in ["STORE_NODE", "STORE_SECRET", "STORE_SECRET_FILE", "STORE_TIMEOUT"] {
         command.env_remove(variable);
     }
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).process_group(0);
