@@ -3,5 +3,6 @@
 
 mod backups;
 mod disk_use;
+mod process;
 mod status;
 mod support;

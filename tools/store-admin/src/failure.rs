@@ -2,10 +2,13 @@
 
 use std::error::Error;
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io;
 use std::process::ExitCode;
 
 use tabularaft::admin::AdminError;
+
+use crate::log_output::end_log;
+use crate::output::escaped;
 
 /// What the command prints after `error: `.
 #[derive(Debug)]
@@ -22,7 +25,7 @@ pub enum Failure {
 pub type Outcome<T = ()> = Result<T, Failure>;
 
 impl Failure {
-    /// A failure with this message; line breaks in it become spaces.
+    /// A failure with this message; line breaks in it become spaces, and other control characters are escaped.
     pub fn new(message: impl Display) -> Self {
         Self::Said(one_line(&message.to_string()))
     }
@@ -74,11 +77,13 @@ impl From<AdminError> for Failure {
 /// Prints the `error:` line of a failure, and returns the exit code.
 pub fn exit_code(outcome: Outcome) -> ExitCode {
     let failure = match outcome {
-        Ok(()) | Err(Failure::BrokenPipe) => return ExitCode::SUCCESS,
+        Ok(()) | Err(Failure::BrokenPipe) => {
+            end_log("");
+            return ExitCode::SUCCESS;
+        }
         Err(failure) => failure,
     };
-    // stderr may be closed; the exit code reports the failure too.
-    let _ = writeln!(io::stderr(), "error: {}", failure.message());
+    end_log(&format!("error: {}\n", failure.message()));
     match failure {
         Failure::Usage(_) => ExitCode::from(2),
         _ => ExitCode::FAILURE,
@@ -98,7 +103,7 @@ impl<T, E: Display> Context<T> for Result<T, E> {
 }
 
 fn one_line(text: &str) -> String {
-    text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
+    escaped(&text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" "))
 }
 
 #[cfg(test)]

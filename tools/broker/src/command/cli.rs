@@ -1,6 +1,5 @@
 //! The commands of `broker`.
 
-use std::io::Write;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -37,8 +36,8 @@ pub async fn main() -> ExitCode {
         Command::Ctl(args) => return ctl::run(*args).await,
         Command::Run { config } => async { server::run(Config::read(&config)?).await }.await,
     };
-    let Err(error) = outcome else { return ExitCode::SUCCESS };
-    // stderr may be closed; the exit code reports the failure too.
-    let _ = writeln!(std::io::stderr(), "error: {error}");
-    ExitCode::FAILURE
+    store_admin::toolkit::end_log(
+        &outcome.as_ref().err().map(|error| format!("error: {error}\n")).unwrap_or_default(),
+    );
+    if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -2,11 +2,10 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::io::Write;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use store_admin::toolkit::secret_in;
+use store_admin::toolkit::{ignore_hangup, say, secret_in};
 use tabularaft::services::{Offer, Service};
 use tabularaft::{Node, StopCause};
 use tokio::net::TcpSocket;
@@ -31,6 +30,7 @@ const BACKLOG: u32 = 8_192;
 /// Runs a broker until SIGTERM or SIGINT.
 pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
     store_admin::log_to_stderr();
+    ignore_hangup()?;
     let (passwords, ports) = (Passwords::new(&config.auth)?, listener::bind_all(&config.listeners)?);
     let (status, running) = (Arc::new(Status::new(config.partition.policy)), Arc::new(OnceLock::new()));
     let mut tasks = JoinSet::new();
@@ -47,14 +47,7 @@ pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
         open(&broker, ports, &mut tasks).await?;
         warn_if_nobody_can_connect(&broker);
         let _ = running.set(broker);
-        // The process that started the broker may not read its stdout.
-        let _ = writeln!(
-            std::io::stdout(),
-            "ready name={} listen={} {}",
-            node.name(),
-            node.listen_address(),
-            urls.join(" ")
-        );
+        say(&format!("ready name={} listen={} {}", node.name(), node.listen_address(), urls.join(" ")));
         tasks.join_next().await;
         Err::<Infallible, Box<dyn Error>>("a task of the broker has failed; see the log".into())
     };

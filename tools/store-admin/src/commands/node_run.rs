@@ -9,8 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::args::{GlobalArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::node_file;
-use crate::log_output::log_to_stderr;
-use crate::output;
+use crate::log_output::{ignore_hangup, log_to_stderr, say};
 use crate::session::read_secret;
 
 /// How often a node that is not ready checks what it waits for.
@@ -27,6 +26,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     if args.join.as_ref().is_some_and(|peer| *peer == args.listen || Some(peer) == args.advertise.as_ref()) {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
+    ignore_hangup().context("cannot listen for signals")?;
     let mut signals = Signals::new()?;
     let node = tokio::select! {
         started = start(global, &args) => started?,
@@ -51,7 +51,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
 async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
     let mut pause = JOIN_PAUSE_MIN;
     let mut waiting: Option<String> = None;
-    let mut say = tokio::time::interval(SAY_EVERY);
+    let mut reminder = tokio::time::interval(SAY_EVERY);
     loop {
         let starting = builder(global, args)?.start();
         tokio::pin!(starting);
@@ -60,7 +60,7 @@ async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
                 // The start is polled in place, and a missed tick is made up for later.
                 biased;
                 started = &mut starting => break started,
-                _ = say.tick(), if waiting.is_some() => waiting.iter().for_each(|why| tracing::warn!("{why}")),
+                _ = reminder.tick(), if waiting.is_some() => waiting.iter().for_each(|why| tracing::warn!("{why}")),
             }
         };
         match started {
@@ -68,7 +68,7 @@ async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
             Err(StartError::Join { peer, source }) if source.is_retryable() => {
                 let why = format!("waiting for {peer}, to join its cluster: {source}; it is tried again");
                 if waiting.replace(why).is_none() {
-                    say.reset_immediately();
+                    reminder.reset_immediately();
                 }
             }
             Err(error) => return Err(Failure::of(&error)),
@@ -117,14 +117,14 @@ async fn tell_readiness(node: &Node) -> Infallible {
         let who = format!("name={} listen={}", node.name(), node.listen_address());
         let line = match (readiness, node.incarnation()) {
             (Ok(()), Some(incarnation)) => {
-                say(&format!("ready {who} incarnation={incarnation}\n"));
+                say(&format!("ready {who} incarnation={incarnation}"));
                 return std::future::pending().await;
             }
             (Ok(()), None) => continue,
             (Err(not_ready), Some(incarnation)) => {
-                format!("waiting for {} {who} incarnation={incarnation}\n", waits_for(&not_ready))
+                format!("waiting for {} {who} incarnation={incarnation}", waits_for(&not_ready))
             }
-            (Err(not_ready), None) => format!("waiting for a cluster: {} {who}\n", not_ready.why),
+            (Err(not_ready), None) => format!("waiting for a cluster: {} {who}", not_ready.why),
         };
         if line != logged {
             say(&line);
@@ -142,13 +142,6 @@ fn waits_for(not_ready: &NotReady) -> String {
         }
         (_, [_, ..]) => format!("the tables {}: {}", tables.join(", "), not_ready.why),
         _ => format!("a leader: {}", not_ready.why),
-    }
-}
-
-/// The process that started the node may not read its stdout; the node keeps serving its clients.
-fn say(line: &str) {
-    if output::print(line).is_err() {
-        tracing::warn!(line = line.trim_end(), "a line could not be written to stdout");
     }
 }
 

@@ -1,5 +1,7 @@
 //! Aligned columns.
 
+use super::escaped;
+
 /// Rows of text under a heading, each column as wide as its widest cell.
 pub struct Columns {
     rows: Vec<Vec<String>>,
@@ -9,7 +11,7 @@ pub struct Columns {
 impl Columns {
     /// An empty table with this heading.
     pub fn new<'a>(heading: impl IntoIterator<Item = &'a str>) -> Self {
-        Self { rows: vec![heading.into_iter().map(String::from).collect()], right: Vec::new() }
+        Self { rows: vec![heading.into_iter().map(escaped).collect()], right: Vec::new() }
     }
 
     /// Aligns these columns, counted from 0, to the right: numbers.
@@ -20,7 +22,7 @@ impl Columns {
 
     /// Adds a row.
     pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
-        self.rows.push(cells.into_iter().collect());
+        self.rows.push(cells.into_iter().map(|cell| escaped(&cell)).collect());
     }
 
     /// True when there is nothing under the heading.

@@ -3,6 +3,8 @@
 mod backup;
 mod columns;
 mod coordination;
+mod escape;
+mod lossy;
 mod members;
 mod progress;
 mod size;
@@ -21,6 +23,8 @@ pub use columns::Columns;
 pub(crate) use coordination::{
     lock_text, locks_text, needs_text, placement_text, providers_text, services_text, singletons_text,
 };
+pub(crate) use escape::escaped;
+pub(crate) use lossy::LossyLines;
 pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
 pub use size::duration;
@@ -30,11 +34,11 @@ pub(crate) use status::{status_json, status_text};
 pub(crate) use tables::{TableDocument, index_text, info_text, list_text};
 pub(crate) use verdict::verdict_text;
 
-/// Prints text to stdout as it is.
+/// Prints lines to stdout, with control characters escaped.
 pub fn print(text: &str) -> Outcome {
     let mut stdout = io::stdout().lock();
     stdout
-        .write_all(text.as_bytes())
+        .write_all(escape::escaped_lines(text).as_bytes())
         .and_then(|()| stdout.flush())
         .map_err(|error| Failure::on_stdout(&error))
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus, StatusDetails};
 
-use super::{Columns, bytes, count, duration};
+use super::{Columns, bytes, count, duration, escaped};
 use crate::failure::{Failure, Outcome};
 
 /// One document: the fields of the details follow those of the status, and so do those of each member.
@@ -38,7 +38,7 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
     text.push_str(&nodes(status, details).text());
     for node in &status.nodes {
         if let Some(note) = &node.note {
-            text.push_str(&format!("note: {}: {note}\n", node.name));
+            text.push_str(&format!("note: {}: {}\n", node.name, escaped(note)));
         }
         if let Some(view) = details.node(&node.name).and_then(|node| node.oldest_view.as_ref()) {
             let (name, at, age) = (&node.name, view.log_index, duration(Duration::from_millis(view.held_ms)));
