@@ -54,13 +54,27 @@ fn lines_with_one_key_keep_their_order_and_a_bad_line_is_named_while_others_trav
     assert!(node.done(&["get", "fruit", "late 999"]).contains("999"));
     node.refused(&["get", "fruit", "late 1000"]);
 
-    // The node rejects what the table does not accept, and each batch is all or nothing.
+    // The node rejects what the table does not accept.
     node.done(&["table", "set", "fruit", "--records-max", "9000"]);
     let others: String = lines.lines().take(9_000).map(|line| line.replace("once", "new") + "\n").collect();
     std::fs::write(&file, others).unwrap();
     let why = node.refused(&["load", "fruit", path]);
+    assert!(why.contains(" line ") && why.contains("is full") && why.contains("written"), "{why}");
+}
+
+#[test]
+fn a_line_that_the_node_refuses_is_named_with_the_lines_that_are_in_the_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = NodeProcess::start("n1@localhost", &dir.path().join("data"), "127.0.0.1:0", &[]);
+    let create = "table create u --kind set --copy ram --field k:u64 --field v:u64 --key k --unique-index v";
+    node.done(&create.split(' ').collect::<Vec<_>>());
+    let line = |k: u64| format!("{{\"k\":{k},\"v\":{}}}\n", if k == 1_501 { 1_003 } else { k });
+    let file = dir.path().join("lines");
+    std::fs::write(&file, (1..=2_000).map(line).collect::<String>()).unwrap();
+    let why = node.refused(&["load", "u", file.to_str().unwrap()]);
     assert!(
-        why.contains("lines ") && why.contains("is full") && why.contains("of other lines were written"),
+        why.contains(" line 1501: ") && why.ends_with("written: 1,500 records of lines 1 to 1500\n"),
         "{why}"
     );
+    assert_eq!(node.done(&["scan", "u"]).lines().count(), 1_500);
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
-use tabularaft::admin::AdminError;
+use tabularaft::admin::{AdminError, AdminErrorKind};
 use tabularaft::schema::{TableDef, TableKind};
 use tokio::task::JoinSet;
 
@@ -43,36 +43,69 @@ pub(super) struct Sent {
     pub(super) written: u64,
     /// The end of the last written batch in the input.
     pub(super) input_bytes: u64,
-    /// The first refused batch, in the order of the lines.
-    pub(super) refused: Option<Refused>,
+    /// The first and the last line of each written batch.
+    lines: BTreeMap<u64, u64>,
+    /// The batches that the node has not confirmed, by their first lines.
+    failed: BTreeMap<u64, (Batch, AdminError)>,
 }
 
-/// A batch that the node did not write.
-pub(super) struct Refused {
-    first_line: u64,
-    last_line: u64,
-    error: AdminError,
-}
+impl Sent {
+    pub(super) fn has_failed(&self) -> bool {
+        !self.failed.is_empty()
+    }
 
-impl Refused {
-    /// The failure to report, given how many other records were written.
-    pub(super) fn failure(&self, file: &Path, written: u64) -> Failure {
-        let Self { first_line, last_line, error } = self;
-        Failure::new(format_args!(
-            "{} lines {first_line} to {last_line}: {error}; {} of other lines were written",
-            file.display(),
-            output::records(written)
-        ))
+    /// Why the load has ended early, and which lines are in the table.
+    pub(super) fn failure(&self, file: &Path) -> Option<Failure> {
+        let (first, error) = self.failed.values().next()?;
+        let at = match first.lines.as_slice() {
+            [line] => format!("line {line}"),
+            _ => lines([(first.first_line, first.last_line)]),
+        };
+        let written = match self.written {
+            0 => "no line was written".to_owned(),
+            records => {
+                let ranges = lines(self.lines.iter().map(|(first, last)| (*first, *last)));
+                format!("written: {} of {ranges}", output::records(records))
+            }
+        };
+        let unknown = self.failed.values().filter(|(_, error)| error.kind == AdminErrorKind::Unknown);
+        let unknown: Vec<_> = unknown.map(|(batch, _)| (batch.first_line, batch.last_line)).collect();
+        let perhaps =
+            if unknown.is_empty() { String::new() } else { format!("; perhaps written: {}", lines(unknown)) };
+        Some(Failure::new(format_args!("{} {at}: {error}; {written}{perhaps}", file.display())))
+    }
+
+    fn note(&mut self, (batch, written): Arrived) {
+        match written {
+            Ok(()) => {
+                self.written += batch.records.len() as u64;
+                self.input_bytes = self.input_bytes.max(batch.input_bytes);
+                self.lines.insert(batch.first_line, batch.last_line);
+            }
+            Err(error) => drop(self.failed.insert(batch.first_line, (batch, error))),
+        }
     }
 }
 
-/// The outcome of one batch.
-struct Arrived {
-    first_line: u64,
-    last_line: u64,
-    input_bytes: u64,
-    records: u64,
-    written: Result<(), AdminError>,
+/// Ascending ranges of lines as text, with neighbours joined.
+fn lines(ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
+    let mut joined: Vec<(u64, u64)> = Vec::new();
+    for (first, last) in ranges {
+        match joined.last_mut() {
+            Some((_, end)) if *end + 1 == first => *end = last,
+            _ => joined.push((first, last)),
+        }
+    }
+    let ranges: Vec<String> = joined.iter().map(|(first, last)| format!("{first} to {last}")).collect();
+    format!("lines {}", ranges.join(", "))
+}
+
+/// A batch with its outcome.
+type Arrived = (Batch, Result<(), AdminError>);
+
+async fn write(table: Arc<OpenTable>, batch: Batch) -> Arrived {
+    let written = table.client.put_many(&table.reference, batch.records.clone()).await.map(drop);
+    (batch, written)
 }
 
 pub(super) struct InFlight {
@@ -96,16 +129,10 @@ impl InFlight {
         {
             self.arrive().await;
         }
-        if self.sent.refused.is_some() {
-            return;
+        if !self.sent.has_failed() {
+            self.keys.insert(batch.first_line, keys);
+            self.batches.spawn(write(Arc::clone(&self.table), batch));
         }
-        let Batch { first_line, last_line, input_bytes, records: encoded } = batch;
-        self.keys.insert(first_line, keys);
-        let (table, records) = (Arc::clone(&self.table), encoded.len() as u64);
-        self.batches.spawn(async move {
-            let written = table.client.put_many(&table.reference, encoded).await.map(drop);
-            Arrived { first_line, last_line, input_bytes, records, written }
-        });
     }
 
     /// Waits for all batches in flight.
@@ -113,25 +140,31 @@ impl InFlight {
         while !self.batches.is_empty() {
             self.arrive().await;
         }
+        self.find_refused_line().await;
         self.sent
     }
 
     async fn arrive(&mut self) {
         let Some(arrived) = self.batches.join_next().await else { return };
         let arrived = arrived.expect("sending does not panic");
-        let Arrived { first_line, last_line, input_bytes, records, written } = arrived;
-        self.keys.remove(&first_line);
-        match written {
-            Ok(()) => {
-                self.sent.written += records;
-                self.sent.input_bytes = self.sent.input_bytes.max(input_bytes);
-            }
-            Err(error) => {
-                let is_first = self.sent.refused.as_ref().is_none_or(|known| first_line < known.first_line);
-                if is_first {
-                    self.sent.refused = Some(Refused { first_line, last_line, error });
+        self.keys.remove(&arrived.0.first_line);
+        self.sent.note(arrived);
+    }
+
+    /// The node refuses a batch as a whole. Its halves are sent until one line is left, which writes the lines before it.
+    async fn find_refused_line(&mut self) {
+        let Some((_, (mut batch, mut error))) = self.sent.failed.pop_first() else { return };
+        while matches!(error.kind, AdminErrorKind::Refused | AdminErrorKind::Invalid)
+            && let Some(second) = batch.split_off_half()
+        {
+            match write(Arc::clone(&self.table), batch).await {
+                (first, Err(refusal)) => (batch, error) = (first, refusal),
+                written => {
+                    self.sent.note(written);
+                    batch = second;
                 }
             }
         }
+        self.sent.note((batch, Err(error)));
     }
 }

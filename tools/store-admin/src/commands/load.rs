@@ -40,7 +40,7 @@ async fn all(global: &GlobalArgs, file: &Path, args: &LoadArgs) -> Outcome {
     restore::from(global, &backup, "load", &args.existing.options(), args.existing.json).await
 }
 
-/// Writes the records of a file in batches. Each batch is atomic.
+/// Writes the records of a file in batches.
 pub(super) async fn one(global: &GlobalArgs, name: &TableName, file: &Path) -> Outcome {
     let input = Input::open(file)?;
     let table = OpenTable::open_to_write(global, name).await?;
@@ -62,15 +62,15 @@ async fn load(table: OpenTable, file: &Path, input: Input, bar: &mut Bar) -> Out
         }
         let Sent { written, input_bytes, .. } = in_flight.sent;
         bar.show(Progress { records: written, records_total: 0, bytes: input_bytes, bytes_total });
-        if in_flight.sent.refused.is_some() {
+        if in_flight.sent.has_failed() {
             break;
         }
     }
-    let Sent { written, refused, .. } = in_flight.end().await;
-    match (refused, bad) {
-        (Some(refused), _) => Err(refused.failure(file, written)),
-        (None, Some(bad)) => Err(bad_line(file, &bad, written)),
-        (None, None) => Ok(written),
+    let sent = in_flight.end().await;
+    match (sent.failure(file), bad) {
+        (Some(failure), _) => Err(failure),
+        (None, Some(bad)) => Err(bad_line(file, &bad, sent.written)),
+        (None, None) => Ok(sent.written),
     }
 }
 

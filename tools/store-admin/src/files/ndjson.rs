@@ -83,8 +83,21 @@ pub(crate) struct Batch {
     pub(crate) first_line: u64,
     pub(crate) last_line: u64,
     pub(crate) records: Vec<Bytes>,
+    /// The line of each record.
+    pub(crate) lines: Vec<u64>,
     /// Bytes of the input read so far, including earlier batches.
     pub(crate) input_bytes: u64,
+}
+
+impl Batch {
+    /// The second half of the records; `None` if there is only one.
+    pub(crate) fn split_off_half(&mut self) -> Option<Self> {
+        let half = Some(self.records.len() / 2).filter(|half| *half > 0)?;
+        let (records, lines) = (self.records.split_off(half), self.lines.split_off(half));
+        let first_line = *lines.first()?;
+        let last_line = std::mem::replace(&mut self.last_line, first_line - 1);
+        Some(Self { first_line, last_line, records, lines, input_bytes: self.input_bytes })
+    }
 }
 
 /// The first invalid line of a batch.
@@ -119,6 +132,7 @@ impl<R: BufRead> Batches<R> {
             let Some(record) = record else { break };
             bytes += record.len();
             batch.records.push(Bytes::from(record));
+            batch.lines.push(self.lines.line);
         }
         (batch.last_line, batch.input_bytes) = (self.lines.line, self.lines.input_bytes);
         Ok((!batch.records.is_empty()).then_some(batch))
