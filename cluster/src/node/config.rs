@@ -34,7 +34,7 @@ pub struct NodeConfig {
     /// leader whose process is gone is detected by its broken connection, without waiting. Default 1,200, at least
     /// 3 × `heartbeat_ms` and more than 3 × the round trip between nodes.
     pub election_ms: u64,
-    /// The largest record with its key. Default 1 MiB, at most 8 MiB. A table may set a lower limit.
+    /// The largest record with its key. Default 1 MiB, at most 8 MiB. A table may set another limit.
     pub record_bytes_max: u32,
     /// How long a write may take if the caller gives no deadline. Default 10,000.
     pub write_timeout_ms: u64,

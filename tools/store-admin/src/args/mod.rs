@@ -68,7 +68,7 @@ pub struct GlobalArgs {
         global = true
     )]
     pub node: String,
-    /// The cluster's secret; not needed on loopback
+    /// The cluster's secret; not needed on loopback, or if STORE_SECRET holds it
     #[arg(long, value_name = "FILE", env = "STORE_SECRET_FILE", global = true)]
     pub secret_file: Option<PathBuf>,
     /// How long to wait for an answer; a long operation may take longer as long as its node answers
