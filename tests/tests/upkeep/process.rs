@@ -64,3 +64,12 @@ fn control_characters_of_a_file_reach_no_terminal() {
     node.done(&["put", "t", r#"{"k":"a","v":"\u009b2J"}"#]);
     assert_eq!(node.done(&["get", "t", "a"]), "{\"k\":\"a\",\"v\":\"\\u009b2J\"}\n");
 }
+
+#[test]
+fn a_record_whose_index_entries_would_take_gigabytes_is_refused() {
+    let (node, dir) = node_with_table(["string", "list<u64>"], "--index each:v");
+    let line = |items: Vec<u64>| serde_json::json!({"k": "k".repeat(64_000), "v": items}).to_string();
+    let why = node.refused(&["load", "t", &file(&dir, "wide", line((0..10_000).collect()))]);
+    assert!(why.contains("shorten the key or the list"), "{why}");
+    node.done(&["load", "t", &file(&dir, "repeated", line(vec![7; 10_000]))]);
+}
