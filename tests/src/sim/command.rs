@@ -22,7 +22,7 @@ usage: cargo xtask sim [--seed N | --seeds A..B | --minutes M | --mutations [BUG
   --minutes M     runs one seed after the other for so long, from a seed that the clock gives
   --mutations     puts one known bug after the other back, or only the one named, and looks whether it is found
                   within 300 seeds, counted from the first of --seeds
-  --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, lossy-hour, lossy-day;
+  --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, upkeep, lossy-hour, lossy-day;
                   or as one of `cargo xtask services`: services (its `faults`), leaders, singleton
   --history FILE  writes the requests of clients and their outcomes, as JSON lines
   --trace         says what was done to the cluster, also when nothing was found

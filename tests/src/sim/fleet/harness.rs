@@ -66,6 +66,7 @@ impl Fleet {
     pub(super) fn advance(&mut self, ms: u64) -> Result<(), String> {
         for _ in 0..ms.div_ceil(LOOK_EVERY_MS) {
             self.world.wait(LOOK_EVERY_MS, |_| false);
+            self.start_again_after_failed_lookups();
             for machine in self.world.machines() {
                 if let Some(why) = machine.start_error() {
                     return Err(format!("{} does not start: {why}", machine.name));
@@ -87,6 +88,16 @@ impl Fleet {
             }
         }
         self.observer.observed().violation.clone().map_or(Ok(()), Err)
+    }
+
+    /// As a supervisor would. Any other failure of a start fails the run.
+    fn start_again_after_failed_lookups(&mut self) {
+        for host in 0..self.world.machines().len() {
+            if self.world.machine(host).start_error().is_some_and(|why| why.contains("lookup failed")) {
+                self.world.machine(host).kill();
+                self.start(host);
+            }
+        }
     }
 
     /// Returns how long it took.

@@ -5,6 +5,7 @@ mod observer;
 mod registry;
 pub(super) mod service_trials;
 pub(super) mod trials;
+mod upkeep_trial;
 
 #[cfg(test)]
 mod downing_tests;

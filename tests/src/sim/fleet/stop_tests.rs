@@ -33,6 +33,13 @@ fn any_number_of_voters_that_give_up_their_votes_may_stop_together() {
 }
 
 #[test]
+fn the_cluster_writes_through_joint_stops_hung_disks_failed_lookups_and_drifted_settings() {
+    for seed in 0..2 {
+        super::upkeep_trial::run(seed).unwrap();
+    }
+}
+
+#[test]
 fn a_diskless_member_that_stops_cleanly_is_removed() {
     let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.diskless());
     stop_together(&mut fleet, &[0]);

@@ -42,6 +42,8 @@ struct State {
     locks: BTreeMap<PathBuf, Arc<AtomicBool>>,
     full: bool,
     fail_next_sync: bool,
+    /// How many lookups of a name or of a directory's content succeed before one fails.
+    fail_lookup_after: Option<u64>,
     /// How many of the next changes of the data directory itself succeed, and how many fail after them.
     fail_in_data_dir: (u64, u64),
     power: Power,
@@ -124,6 +126,7 @@ impl SimDisk {
             locks: BTreeMap::new(),
             full: false,
             fail_next_sync: false,
+            fail_lookup_after: None,
             fail_in_data_dir: (0, 0),
             power: Power::Lasts,
             tally: EventCounts::default(),
@@ -144,6 +147,11 @@ impl SimDisk {
     /// Makes the next sync of any file fail, or no longer.
     pub fn fail_next_sync(&self, fails: bool) {
         self.state().fail_next_sync = fails;
+    }
+
+    /// Makes one lookup of a name or of a directory's content fail, after this many have succeeded; `None` cancels it.
+    pub fn fail_lookup_after(&self, lookups: Option<u64>) {
+        self.state().fail_lookup_after = lookups;
     }
 
     /// Of the syncs, writes and renames by which data is retired and restored, the next `after` succeed and then

@@ -25,6 +25,17 @@ impl Mounted {
         Arc::new(OpenFile { mounted: self.clone(), content, lock })
     }
 
+    fn for_lookup(&self) -> io::Result<MutexGuard<'_, State>> {
+        let mut state = self.state()?;
+        let fails = state.fail_lookup_after == Some(0);
+        state.fail_lookup_after = state.fail_lookup_after.and_then(|left| left.checked_sub(1));
+        if fails {
+            state.tally.count("lookup that failed");
+            return Err(io::Error::other("the lookup failed (simulated)"));
+        }
+        Ok(state)
+    }
+
     fn before_sync(&self) -> io::Result<()> {
         let mut state = self.state()?;
         match state.power {
@@ -80,14 +91,14 @@ impl FileSystem for Mounted {
     }
 
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>> {
-        let state = self.state()?;
+        let state = self.for_lookup()?;
         let inside = state.names.keys().filter(|name| name.parent() == Some(dir));
         Ok(inside.filter_map(|name| name.file_name().map(OsString::from)).collect())
     }
 
     fn kind(&self, path: &Path) -> io::Result<Option<FileKind>> {
         let kind = |item: &Item| if matches!(item, Item::Dir) { FileKind::Directory } else { FileKind::File };
-        Ok(self.state()?.names.get(path).map(kind))
+        Ok(self.for_lookup()?.names.get(path).map(kind))
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
