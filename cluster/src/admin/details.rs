@@ -31,6 +31,8 @@ pub struct NodeDetails {
     pub oldest_view: Option<HeldView>,
     /// For how long an fsync of its log has not returned, if its disk counts as hung.
     pub fsync_pending_ms: Option<u64>,
+    /// How many tasks are alive on its runtime, those of the application included.
+    pub tasks: Option<u64>,
 }
 
 /// A view that a scan, a backup, a copy or the application holds. It keeps the space of all that was overwritten since.
@@ -52,6 +54,13 @@ impl StatusDetails {
 
 impl NodeDetails {
     pub(crate) fn unknown(name: NodeName) -> Self {
-        Self { name, version: None, feature_level_max: None, oldest_view: None, fsync_pending_ms: None }
+        Self {
+            name,
+            version: None,
+            feature_level_max: None,
+            oldest_view: None,
+            fsync_pending_ms: None,
+            tasks: None,
+        }
     }
 }

@@ -6,15 +6,17 @@ use std::time::Duration;
 use super::cluster::{leader_of, start_cluster};
 use super::detection::{self, HangReport, StarveReport};
 use super::formation::{self, Freeze};
-use super::rolling;
+use super::{rolling, soak};
 
 const USAGE: &str = "\
 usage: cargo xtask form [form|rolling|hang|starve] [--runs N] [--nodes 3..10] [--seconds S] [--frozen-runs N]
+       cargo xtask soak [--minutes M]
 Real store-admin processes at default settings. Run it on an idle machine.
   form     20 runs of 10 nodes with expect(N) and a random discovery, and 5 with one node frozen for 20 s: one cluster
   rolling  3 rolling restarts of 5 nodes under load: no failed write, no gap of writes over 500 ms
   hang     10 times one of 5 nodes hangs for 5 s: unreachable to all within 3 s, back as the same incarnation
   starve   2 times one of 5 nodes has 5 % of a processor for 60 s, by cgroup and by signals: it suspects nobody
+  soak     3 nodes for 30 minutes under overwrites, restarts and clients that go away: what they use levels off
 ";
 
 const GAP_MAX: Duration = Duration::from_millis(500);
@@ -27,7 +29,7 @@ struct Plan {
     runs: usize,
     frozen_runs: usize,
     nodes: usize,
-    /// How long a node is frozen, hung or starved.
+    /// How long a node is frozen, hung or starved, or the soak lasts.
     length: Duration,
 }
 
@@ -52,6 +54,7 @@ fn parse(arguments: &[String]) -> Option<(Trial, Plan)> {
         Some("rolling") => (roll, 3, 5, 0),
         Some("hang") => (hang, 10, 5, 5),
         Some("starve") => (starve, 2, 5, 60),
+        Some("soak") => (soak, 1, 3, 1_800),
         Some(_) => return None,
     };
     let mut plan = Plan { runs, frozen_runs: 5, nodes, length: Duration::from_secs(seconds) };
@@ -62,6 +65,7 @@ fn parse(arguments: &[String]) -> Option<(Trial, Plan)> {
             "--frozen-runs" => plan.frozen_runs = number.into(),
             "--nodes" if (3..=10).contains(&number) => plan.nodes = number.into(),
             "--seconds" => plan.length = Duration::from_secs(number.into()),
+            "--minutes" => plan.length = Duration::from_secs(60 * u64::from(number)),
             _ => return None,
         }
     }
@@ -125,6 +129,12 @@ fn starve(plan: &Plan) -> bool {
         suspecting
     });
     suspicions.sum::<usize>() == 0
+}
+
+fn soak(plan: &Plan) -> bool {
+    let (first, last) = soak::run(plan.length);
+    println!("peaks of the first and of the last third (limit: 25 % more)");
+    last.are_level_with(&first)
 }
 
 /// Prints the range and the median, and returns the maximum.

@@ -8,6 +8,7 @@
 //! | `node.rs`, `child.rs` | a node over all its starts; a process that ends with its handle |
 //! | `cluster.rs` | starting several nodes, and waiting until they agree |
 //! | `formation.rs`, `rolling.rs`, `detection.rs` | the trials |
+//! | `soak/` | the long trial of `cargo xtask soak` |
 //! | `writer.rs`, `throttle.rs` | write load; CPU starvation |
 //! | `command.rs` | the command line, and the limits |
 
@@ -18,6 +19,7 @@ pub mod detection;
 pub mod formation;
 mod node;
 pub mod rolling;
+pub mod soak;
 mod throttle;
 mod writer;
 

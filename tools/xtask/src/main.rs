@@ -28,6 +28,7 @@ usage: cargo xtask COMMAND
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
   chaos   [--minutes M] [--seed N] [--history DIR]: real node processes, killed, paused, cut off under load; all checked
   form    [form|rolling|hang|starve] [--runs N]: real node processes form a cluster, restart, hang or starve; with figures
+  soak    [--minutes M]: three node processes under overwrites and restarts; disk, memory, descriptors and tasks level off
   services TRIAL: names, calls, locks and singletons on real node processes; lists its trials without one
   broker  [--release]: the MQTT broker's scenarios at full size, and with clients in C, Python and JavaScript; with figures
           chaos [--minutes M] [--seed N]: three brokers killed, paused, cut off, drained under load; all checked
@@ -48,6 +49,7 @@ fn main() -> ExitCode {
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["chaos", words @ ..] => trials::run("chaos", words),
         ["form", words @ ..] => trials::form(words),
+        words @ ["soak", ..] => trials::form(words),
         ["services", words @ ..] => trials::run("services", words),
         ["broker", words @ ..] => broker::run(words),
         ["sim", words @ ..] => trials::run("simulate", words),

@@ -1,5 +1,5 @@
-//! `cargo xtask sim`, `chaos`, `form` and `services`: seeds of simulated clusters and faults on real ones, optimised,
-//! since a run is mostly computing, and with overflow checks.
+//! `cargo xtask sim`, `chaos`, `form`, `soak` and `services`: seeds of simulated clusters and faults on real ones,
+//! optimised, since a run is mostly computing, and with overflow checks.
 
 use crate::step;
 
