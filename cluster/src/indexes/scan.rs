@@ -196,7 +196,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
                 return Ok(());
             }
             page.records.push(R::decode(record)?);
-            last = entry.as_bytes().to_vec();
+            last = entry.to_bytes();
             Ok(())
         })?;
         Ok(page)

@@ -12,9 +12,15 @@ use crate::write::Space;
 
 /// A record that a transaction has written, and its entry in the index.
 struct OwnEntry {
-    entry: Vec<u8>,
-    value_bytes: usize,
+    value: Vec<u8>,
+    key: Bytes,
     record: Bytes,
+}
+
+impl OwnEntry {
+    fn entry(&self) -> IndexEntry<'_> {
+        IndexEntry::of(&self.value, &self.key)
+    }
 }
 
 /// Called for each entry, with its encoded value, the storage key and the record.
@@ -61,16 +67,15 @@ impl Reading<'_> {
                 (None, None) => return Ok(None),
                 (Some(_), None) => false,
                 (None, Some(_)) => true,
-                (Some(stored), Some(own)) => (own.entry.as_slice() < stored.as_bytes()) != span.reverse,
+                (Some(stored), Some(own)) => own.entry().cmp_bytes(stored).is_lt() != span.reverse,
             };
             let (entry, next) = if own_is_first {
-                let Some(OwnEntry { entry, value_bytes, record }) = own.next() else { continue };
-                let next = visit(IndexEntry::new(&entry, value_bytes), &record);
-                (entry, next)
+                let Some(own) = own.next() else { continue };
+                (own.entry().to_bytes(), visit(own.entry(), &own.record))
             } else {
                 let Some(entry) = stored.next() else { continue };
                 let Some(next) = self.visit_stored(entry, visit)? else { continue };
-                (entry.as_bytes().to_vec(), next)
+                (entry.to_bytes(), next)
             };
             if next?.is_break() {
                 return Ok(Some(entry));
@@ -99,13 +104,16 @@ impl Reading<'_> {
             let Some(record) = self.changed(&mut state.borrow_mut(), &key, &own)? else { continue };
             self.copy.index_values(index, &record, &mut values);
             for value in values.iter() {
-                let entry = [value, key.as_ref()].concat();
-                if span.bounds.contain(&entry) {
-                    entries.push(OwnEntry { entry, value_bytes: value.len(), record: record.clone() });
+                if span.bounds.contain(&IndexEntry::of(value, &key).to_bytes()) {
+                    entries.push(OwnEntry {
+                        value: value.to_vec(),
+                        key: key.clone(),
+                        record: record.clone(),
+                    });
                 }
             }
         }
-        entries.sort_by(|a, b| a.entry.cmp(&b.entry));
+        entries.sort_by(|a, b| a.entry().cmp_bytes(&b.entry()));
         if span.reverse {
             entries.reverse();
         }

@@ -11,7 +11,7 @@ use super::record_version::{
 };
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Op;
-use super::size::{KEY_BYTES_MAX, check_index_entries, check_schema};
+use super::size::{KEY_BYTES_MAX, check_schema};
 use super::unique_index::check_index_change;
 use super::update::Update;
 
@@ -210,7 +210,7 @@ fn check_size(
     let limit = copy.def().options.record_bytes_max.map_or(pending.rules.record_bytes_max, u64::from);
     let bytes = (key.len() + value.len()) as u64;
     if bytes <= limit {
-        return check_values(copy, value).and_then(|()| check_index_entries(copy, key, value));
+        return check_values(copy, value);
     }
     Err(Rejection::RecordTooLarge { table: name(copy), bytes, limit })
 }

@@ -5,11 +5,10 @@
 //! deletions, or only writes within the other limits, never exceed it: a deletion names its records and does not
 //! hold them.
 
-use tabularaft_schema::{IndexValues, Schema};
+use tabularaft_schema::Schema;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
-use tabularaft_store::{RESTORING_PREFIX, TableView};
 
-use super::rejection::{Rejection, not_applicable};
+use super::rejection::Rejection;
 
 /// An entry is closed once its effects have this many bytes.
 pub(crate) const ENTRY_BYTES: usize = 1024 * 1024;
@@ -26,8 +25,6 @@ pub(crate) const KEY_BYTES_MAX: usize = 256 * 1024;
 const SCHEMA_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The largest record that a migration may produce: no setting allows larger ones.
 pub(crate) const MIGRATED_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// The most memory that the entries of one record may take in one index, each of which holds the record's key.
-const INDEXED_KEY_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Keys and values in messages are cut to this many bytes.
 const TEXT_BYTES_MAX: usize = 512;
 
@@ -39,29 +36,6 @@ pub(super) fn check_schema(next: &Schema) -> Result<(), Rejection> {
             "all definitions together would have {bytes} bytes, at most {SCHEMA_BYTES_MAX} are possible: drop tables"
         ))),
     }
-}
-
-/// Rejects a record whose index entries could exhaust the memory of every node, again at each start. A restore is
-/// exempt: a cluster has held its records.
-pub(super) fn check_index_entries(copy: &TableView, key: &[u8], record: &[u8]) -> Result<(), Rejection> {
-    // Each item takes at least a byte of the record.
-    if key.len() * record.len() <= INDEXED_KEY_BYTES_MAX || copy.def().name.starts_with(RESTORING_PREFIX) {
-        return Ok(());
-    }
-    let mut values = IndexValues::default();
-    for (index, keys) in copy.indexes().iter().filter_map(|index| Some((index, index.keys()?))) {
-        keys.values(&copy.def().shape, record, &mut values).map_err(|error| not_applicable(copy, error))?;
-        if key.len() * values.len() > INDEXED_KEY_BYTES_MAX {
-            let why = format!(
-                "index {} would hold the key of {} bytes {} times, more than {INDEXED_KEY_BYTES_MAX} bytes: shorten the key or the list",
-                index.def().name,
-                key.len(),
-                values.len()
-            );
-            return Err(not_applicable(copy, why));
-        }
-    }
-    Ok(())
 }
 
 /// The beginning of a text that may be as long as a record.

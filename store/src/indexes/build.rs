@@ -5,15 +5,16 @@ use std::sync::{Arc, PoisonError};
 use tabularaft_schema::{IndexValues, TableDef, TableId, Upgrade};
 
 use super::entries::values_of;
+use super::entry_set::{EntrySet, is_packed};
+use super::shared_keys::SharedKeys;
 use super::table_indexes::Begun;
 use crate::apply::writer_state::State;
 use crate::error::StoreError;
-use crate::maps::{OrderedBuilder, OrderedMap, leading_number};
+use crate::maps::{OrderedBuilder, leading_number};
 use crate::os::drop_thread::Garbage;
 use crate::os::threads::{Step, Worker};
 use crate::store_shared::Shared;
 use crate::table::bounds::ALL_KEYS;
-use crate::table::disk_overlay::Overlay;
 use crate::table::row::RowRef;
 use crate::table::state::TableState;
 use crate::table::view::Records;
@@ -127,7 +128,7 @@ fn next(shared: &Shared) -> Option<Job> {
 }
 
 /// The entries of all records; `None` if reading was stopped.
-fn read(job: &Job, is_stopped: impl Fn() -> bool) -> Result<Option<OrderedMap>, StoreError> {
+fn read(job: &Job, is_stopped: impl Fn() -> bool) -> Result<Option<EntrySet>, StoreError> {
     let mut unsorted = Unsorted::default();
     let mut values = IndexValues::default();
     for (number, record) in (0..).zip(job.records.range(ALL_KEYS, false, None)) {
@@ -146,7 +147,7 @@ fn read(job: &Job, is_stopped: impl Fn() -> bool) -> Result<Option<OrderedMap>, 
 
 /// Applies the changes made meanwhile: in rounds without the lock, until so few are left that the last round hardly
 /// delays the writer.
-fn hand_over(shared: &Shared, job: &Job, mut entries: OrderedMap) {
+fn hand_over(shared: &Shared, job: &Job, mut entries: EntrySet) {
     for round in 0.. {
         let mut state = shared.lock();
         let Some(table) = state.tables.get_mut(&job.table) else { return };
@@ -159,26 +160,18 @@ fn hand_over(shared: &Shared, job: &Job, mut entries: OrderedMap) {
         }
         let changes = table.indexes.take_changes(job.begun.ticket).unwrap_or_default();
         drop(state);
-        take_over(&mut entries, changes);
+        changes.apply_to(&mut entries);
     }
 }
 
 /// Applies the changes that are left, and makes the index readable.
-fn finish(state: &mut State, job: &Job, mut entries: OrderedMap) {
+fn finish(state: &mut State, job: &Job, mut entries: EntrySet) {
     let Some(table) = state.tables.get_mut(&job.table) else { return };
-    take_over(&mut entries, table.indexes.take_changes(job.begun.ticket).unwrap_or_default());
+    table.indexes.take_changes(job.begun.ticket).unwrap_or_default().apply_to(&mut entries);
     let given_up = table.indexes.built(job.begun.ticket, entries);
     table.view = None;
     state.garbage.extend(given_up.map(|entries| Box::new(entries) as Garbage));
     state.note_changed(job.table);
-}
-
-fn take_over(entries: &mut OrderedMap, changes: Overlay) {
-    if changes.is_whole() {
-        *entries = OrderedMap::new();
-    }
-    changes.deleted_keys().for_each(|entry| drop(entries.remove(entry)));
-    changes.puts().iter().for_each(|(entry, row)| drop(entries.insert(entry, row)));
 }
 
 /// Entries in the order of the records, side by side in one allocation.
@@ -186,6 +179,8 @@ fn take_over(entries: &mut OrderedMap, changes: Overlay) {
 struct Unsorted {
     bytes: Vec<u8>,
     places: Vec<Slice>,
+    /// Those of long keys, which need no sorting.
+    shared: Option<Box<SharedKeys>>,
 }
 
 /// The place of an entry in the bytes.
@@ -199,6 +194,9 @@ struct Slice {
 
 impl Unsorted {
     fn push(&mut self, value: &[u8], storage_key: &[u8]) {
+        if !is_packed(storage_key) {
+            return self.shared.get_or_insert_default().insert(value, storage_key);
+        }
         let start = self.bytes.len();
         self.bytes.extend_from_slice(value);
         self.bytes.extend_from_slice(storage_key);
@@ -206,7 +204,7 @@ impl Unsorted {
     }
 
     /// Sorting first builds a map several times faster than inserting in any order, and as small as it can be.
-    fn sorted(mut self) -> OrderedMap {
+    fn sorted(mut self) -> EntrySet {
         let bytes = &self.bytes;
         let at = |place: &Slice| bytes.get(place.start..place.end).unwrap_or_default();
         let shared = self.places.first().map_or(0, |first| {
@@ -225,6 +223,6 @@ impl Unsorted {
             let pushed = builder.push(at(place), RowRef::EMPTY);
             debug_assert!(pushed.is_ok(), "entries are distinct");
         }
-        builder.finish()
+        EntrySet { packed: builder.finish(), shared: self.shared }
     }
 }

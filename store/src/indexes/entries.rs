@@ -26,10 +26,3 @@ pub(crate) fn values_of(
         tracing::debug!(%error, table = %def.name, "a record that cannot be read is not indexed");
     }
 }
-
-/// Writes the key of an entry over what `entry` held.
-pub(crate) fn write_entry(entry: &mut Vec<u8>, value: &[u8], storage_key: &[u8]) {
-    entry.clear();
-    entry.extend_from_slice(value);
-    entry.extend_from_slice(storage_key);
-}

@@ -1,41 +1,53 @@
 //! Entries of an index, in order.
 
+use std::cmp::Ordering;
 use std::ops::{Bound, RangeBounds};
 
 use tabularaft_schema::{FieldType, Key};
 
+use super::entry_set::EntrySet;
+use super::shared_keys::SharedRange;
 use crate::maps::OrderedRange;
 
 /// One value of one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IndexEntry<'a> {
-    bytes: &'a [u8],
-    value_bytes: usize,
+    value: &'a [u8],
+    storage_key: &'a [u8],
 }
 
 impl<'a> IndexEntry<'a> {
-    /// An entry of an encoded value, which ends after `value_bytes` bytes, and a storage key.
+    /// An entry of an encoded value and a storage key.
     #[must_use]
-    pub fn new(bytes: &'a [u8], value_bytes: usize) -> Self {
-        Self { bytes, value_bytes }
+    pub fn of(value: &'a [u8], storage_key: &'a [u8]) -> Self {
+        Self { value, storage_key }
     }
 
     /// The encoded value.
     #[must_use]
     pub fn value(&self) -> &'a [u8] {
-        self.bytes.get(..self.value_bytes).unwrap_or_default()
+        self.value
     }
 
     /// The storage key of the record that has it.
     #[must_use]
     pub fn storage_key(&self) -> &'a [u8] {
-        self.bytes.get(self.value_bytes..).unwrap_or_default()
+        self.storage_key
     }
 
     /// Both, one after the other: a later read can resume after these bytes, see [`IndexBounds::after`].
     #[must_use]
-    pub fn as_bytes(&self) -> &'a [u8] {
-        self.bytes
+    pub fn to_bytes(&self) -> Vec<u8> {
+        [self.value, self.storage_key].concat()
+    }
+
+    /// The order of the index, which is that of [`to_bytes`](Self::to_bytes).
+    #[must_use]
+    pub fn cmp_bytes(&self, other: &IndexEntry<'_>) -> Ordering {
+        if self.value.len() == other.value.len() {
+            return (self.value, self.storage_key).cmp(&(other.value, other.storage_key));
+        }
+        self.value.iter().chain(self.storage_key).cmp(other.value.iter().chain(other.storage_key))
     }
 }
 
@@ -124,8 +136,34 @@ fn end_of(prefix: &[u8]) -> Bound<Vec<u8>> {
 #[derive(Clone)]
 pub struct IndexEntries<'a> {
     /// With the type of their values; `None` if the index has no content.
-    pub(super) entries: Option<(OrderedRange<'a>, &'a FieldType)>,
-    pub(super) reverse: bool,
+    packed: Option<(OrderedRange<'a>, &'a FieldType)>,
+    /// The packed entry that waits for earlier shared ones.
+    waiting: Option<IndexEntry<'a>>,
+    shared: Option<SharedRange<'a>>,
+    reverse: bool,
+}
+
+impl<'a> IndexEntries<'a> {
+    pub(super) fn new(
+        of: Option<(&'a EntrySet, &'a FieldType)>,
+        bounds: &IndexBounds,
+        reverse: bool,
+    ) -> Self {
+        Self {
+            packed: of.map(|(entries, value_type)| (entries.packed.range(bounds.as_bytes()), value_type)),
+            waiting: None,
+            shared: of.and_then(|(entries, _)| Some(entries.shared.as_ref()?.range(bounds, reverse))),
+            reverse,
+        }
+    }
+
+    #[inline]
+    fn next_packed(&mut self) -> Option<IndexEntry<'a>> {
+        let (entries, value_type) = self.packed.as_mut()?;
+        let (bytes, _) = if self.reverse { entries.next_back() } else { entries.next() }?;
+        let (value, storage_key) = value_type.split_key(bytes).unwrap_or((bytes, &[]));
+        Some(IndexEntry { value, storage_key })
+    }
 }
 
 impl<'a> Iterator for IndexEntries<'a> {
@@ -133,10 +171,15 @@ impl<'a> Iterator for IndexEntries<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<IndexEntry<'a>> {
-        let (entries, value_type) = self.entries.as_mut()?;
-        let (bytes, _) = if self.reverse { entries.next_back() } else { entries.next() }?;
-        let value_bytes = value_type.split_key(bytes).map_or(bytes.len(), |(value, _)| value.len());
-        Some(IndexEntry { bytes, value_bytes })
+        let packed = self.waiting.take().or_else(|| self.next_packed());
+        let Some(range) = &mut self.shared else { return packed };
+        let Some(shared) = range.peek() else { return packed };
+        if packed.is_some_and(|packed| packed.cmp_bytes(&shared).is_lt() != self.reverse) {
+            return packed;
+        }
+        range.advance();
+        self.waiting = packed;
+        Some(shared)
     }
 }
 

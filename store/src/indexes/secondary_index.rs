@@ -5,11 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tabularaft_schema::{IndexDef, IndexError, IndexKeys, TableDef};
 
+use super::entry_set::{EntryChanges, EntrySet};
 use super::view::{IndexView, ViewedEntries};
-use crate::maps::OrderedMap;
-use crate::table::disk_overlay::Overlay;
-use crate::table::record_change::RecordChange;
-use crate::table::row::RowRef;
 
 /// An index with its entries, which may still have to be built.
 pub(crate) struct SecondaryIndex {
@@ -23,7 +20,7 @@ pub(crate) struct SecondaryIndex {
 /// The entries of an index.
 pub(crate) enum Content {
     /// Those of all records.
-    Ready(OrderedMap),
+    Ready(EntrySet),
     /// None yet: they have to be built from the records.
     Wanted,
     /// Being built from the records of an earlier view.
@@ -35,7 +32,7 @@ pub(crate) struct Building {
     /// Distinguishes this attempt from an earlier one that was cancelled.
     pub(crate) ticket: u64,
     /// How the entries have changed since that view, or since the builder last asked.
-    pub(crate) since: Overlay,
+    pub(crate) since: EntryChanges,
     pub(crate) progress: Arc<BuildProgress>,
 }
 
@@ -83,18 +80,18 @@ impl SecondaryIndex {
         }
     }
 
-    pub(crate) fn insert(&mut self, entry: &[u8]) {
+    pub(crate) fn insert(&mut self, value: &[u8], storage_key: &[u8], scratch: &mut Vec<u8>) {
         match &mut self.content {
-            Content::Ready(entries) => drop(entries.insert(entry, RowRef::EMPTY)),
-            Content::Building(building) => building.since.put(entry, RowRef::EMPTY),
+            Content::Ready(entries) => entries.insert(value, storage_key, scratch),
+            Content::Building(building) => building.since.insert(value, storage_key, scratch),
             Content::Wanted => {}
         }
     }
 
-    pub(crate) fn remove(&mut self, entry: &[u8]) {
+    pub(crate) fn remove(&mut self, value: &[u8], storage_key: &[u8], scratch: &mut Vec<u8>) {
         match &mut self.content {
-            Content::Ready(entries) => drop(entries.remove(entry)),
-            Content::Building(building) => building.since.delete(entry),
+            Content::Ready(entries) => entries.remove(value, storage_key, scratch),
+            Content::Building(building) => building.since.remove(value, storage_key, scratch),
             Content::Wanted => {}
         }
     }
@@ -102,8 +99,8 @@ impl SecondaryIndex {
     /// All records were deleted.
     pub(crate) fn clear(&mut self) {
         match &mut self.content {
-            Content::Building(building) => building.since.apply(RecordChange::Clear),
-            Content::Ready(_) | Content::Wanted => self.content = Content::Ready(OrderedMap::new()),
+            Content::Building(building) => building.since = EntryChanges::cleared(),
+            Content::Ready(_) | Content::Wanted => self.content = Content::Ready(EntrySet::default()),
         }
     }
 

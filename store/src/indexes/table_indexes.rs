@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, RecordShape, Table, TableDef, Upgrade};
 
-use super::entries::{values_of, write_entry};
+use super::entries::values_of;
+use super::entry_set::{EntryChanges, EntrySet};
 use super::secondary_index::{BuildProgress, Building, Content, SecondaryIndex};
 use super::view::IndexView;
-use crate::maps::OrderedMap;
-use crate::table::disk_overlay::Overlay;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
 
@@ -41,7 +40,7 @@ pub(crate) struct Begun {
 impl TableIndexes {
     /// The indexes of a table without records.
     pub(crate) fn empty(def: &TableDef) -> Self {
-        let ready = |index| SecondaryIndex::new(def, index, Content::Ready(OrderedMap::new()));
+        let ready = |index| SecondaryIndex::new(def, index, Content::Ready(EntrySet::default()));
         Self { all: def.indexes.iter().map(ready).collect(), scratch: Scratch::default() }
     }
 
@@ -75,12 +74,10 @@ impl TableIndexes {
                 continue;
             }
             for value in old.iter().filter(|value| !new.contains(value)) {
-                write_entry(entry, value, key);
-                index.remove(entry);
+                index.remove(value, key, entry);
             }
             for value in new.iter().filter(|value| !old.contains(value)) {
-                write_entry(entry, value, key);
-                index.insert(entry);
+                index.insert(value, key, entry);
             }
         }
     }
@@ -112,7 +109,7 @@ impl TableIndexes {
         before: &RecordShape,
         table: &Table,
         upgrade: Option<&Upgrade>,
-    ) -> Vec<OrderedMap> {
+    ) -> Vec<EntrySet> {
         let def = &table.def;
         let is_same = |index: &IndexDef| {
             let automatic = upgrade.is_some_and(Upgrade::is_automatic);
@@ -141,14 +138,14 @@ impl TableIndexes {
         let progress = Arc::new(BuildProgress::new(records));
         index.content = Content::Building(Building {
             ticket,
-            since: Overlay::default(),
+            since: EntryChanges::default(),
             progress: Arc::clone(&progress),
         });
         Some(Begun { name: index.def.name.clone(), ticket, keys, progress })
     }
 
     /// The changes since the building began or this was last called; `None` if it was cancelled.
-    pub(crate) fn take_changes(&mut self, ticket: u64) -> Option<Overlay> {
+    pub(crate) fn take_changes(&mut self, ticket: u64) -> Option<EntryChanges> {
         self.building(ticket).map(|building| std::mem::take(&mut building.since))
     }
 
@@ -158,7 +155,7 @@ impl TableIndexes {
     }
 
     /// The index is built. Returns the entries if the building was cancelled.
-    pub(crate) fn built(&mut self, ticket: u64, entries: OrderedMap) -> Option<OrderedMap> {
+    pub(crate) fn built(&mut self, ticket: u64, entries: EntrySet) -> Option<EntrySet> {
         let is_it = |index: &&mut SecondaryIndex| matches!(&index.content, Content::Building(building) if building.ticket == ticket);
         match self.all.iter_mut().find(is_it) {
             Some(index) => index.content = Content::Ready(entries),

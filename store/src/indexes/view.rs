@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tabularaft_schema::{FieldType, IndexDef, IndexError, IndexKeys};
 
 use super::entry::{IndexBounds, IndexEntries};
+use super::entry_set::EntrySet;
 use super::secondary_index::BuildProgress;
-use crate::maps::OrderedMap;
 
 /// A secondary index of a [`TableView`](crate::table::view::TableView), at the same log index as the records.
 #[derive(Debug, Clone)]
@@ -19,7 +19,7 @@ pub struct IndexView {
 
 #[derive(Debug, Clone)]
 pub(crate) enum ViewedEntries {
-    Ready(OrderedMap),
+    Ready(EntrySet),
     Building(Arc<BuildProgress>),
 }
 
@@ -125,7 +125,7 @@ impl IndexView {
     /// How many entries it has; a record has one for each of its values.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.ready().map_or(0, OrderedMap::len)
+        self.ready().map_or(0, EntrySet::len)
     }
 
     /// Whether it has no entry.
@@ -137,7 +137,7 @@ impl IndexView {
     /// Bytes of heap that it takes, as an estimate.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.ready().map_or(0, OrderedMap::heap_bytes)
+        self.ready().map_or(0, EntrySet::heap_bytes)
     }
 
     /// How its values are found in a record; `None` if this program cannot.
@@ -162,8 +162,7 @@ impl IndexView {
     /// [`TableView::index`](crate::table::view::TableView::index) gives only ready ones.
     #[must_use]
     pub fn entries(&self, bounds: &IndexBounds, reverse: bool) -> IndexEntries<'_> {
-        let range = self.ready().map(|entries| entries.range(bounds.as_bytes()));
-        IndexEntries { entries: range.zip(self.value_type()), reverse }
+        IndexEntries::new(self.ready().zip(self.value_type()), bounds, reverse)
     }
 
     /// The values that occur more than once, of which the first `limit` are listed. Looks at all entries.
@@ -174,7 +173,7 @@ impl IndexView {
         Duplicates::among(present.map(|entry| (entry.value(), entry.storage_key())), limit)
     }
 
-    fn ready(&self) -> Option<&OrderedMap> {
+    fn ready(&self) -> Option<&EntrySet> {
         match &self.entries {
             ViewedEntries::Ready(entries) => Some(entries),
             ViewedEntries::Building(_) => None,

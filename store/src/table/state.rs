@@ -11,8 +11,8 @@ use crate::copy::{LoadedRecords, LoadedTable};
 use crate::entry::effect::Effect;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
-use crate::indexes::TableIndexes;
-use crate::maps::{MemoryTable, OrderedMap};
+use crate::indexes::{EntrySet, TableIndexes};
+use crate::maps::MemoryTable;
 use crate::snapshot::retained_tables::RetainedTable;
 use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::dirty_keys::DirtyKeys;
@@ -210,7 +210,7 @@ impl TableState {
 
     /// Applies a changed definition. Returns entries of indexes that are no longer needed; `None` if nothing has
     /// changed.
-    pub(crate) fn follow_definition(&mut self, table: &Table) -> Option<Vec<OrderedMap>> {
+    pub(crate) fn follow_definition(&mut self, table: &Table) -> Option<Vec<EntrySet>> {
         // The former versions change with the definition, except when the last of them is dropped.
         let upgraded = self.upgrade.is_some() != table.former.is_empty();
         if Arc::ptr_eq(&self.def, &table.def) && upgraded && self.indexes.agree_with(&table.building) {

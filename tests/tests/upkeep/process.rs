@@ -66,10 +66,11 @@ fn control_characters_of_a_file_reach_no_terminal() {
 }
 
 #[test]
-fn a_record_whose_index_entries_would_take_gigabytes_is_refused() {
+fn a_long_key_is_found_by_each_item_of_its_long_list() {
     let (node, dir) = node_with_table(["string", "list<u64>"], "--index each:v");
-    let line = |items: Vec<u64>| serde_json::json!({"k": "k".repeat(64_000), "v": items}).to_string();
-    let why = node.refused(&["load", "t", &file(&dir, "wide", line((0..10_000).collect()))]);
-    assert!(why.contains("shorten the key or the list"), "{why}");
-    node.done(&["load", "t", &file(&dir, "repeated", line(vec![7; 10_000]))]);
+    let line = serde_json::json!({"k": "k".repeat(64_000), "v": (0..10_000).collect::<Vec<u64>>()});
+    node.done(&["load", "t", &file(&dir, "wide", line.to_string())]);
+    node.done(&["put", "t", r#"{"k":"z","v":[9999]}"#]);
+    let found = |item: &str| node.done(&["scan", "t", "--where", &format!("each:v={item}")]).lines().count();
+    assert_eq!([found("0"), found("9999"), found("10000")], [1, 2, 0]);
 }
