@@ -45,7 +45,7 @@ pub(crate) fn open(
         load_tables(&mut state, &loaded, options.threads.as_ref())?;
     }
     state.unsaved = Unsaved::default();
-    state.recorder = Recorder::new(options.history_bytes > 0);
+    state.recorder = Recorder::new(options.history_bytes);
     Ok(state)
 }
 

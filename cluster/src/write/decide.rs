@@ -58,12 +58,16 @@ impl Decider {
         }
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;
-        let PendingEffects { growth, effects: mut decided, rows, next_version, .. } = pending;
+        let PendingEffects { growth, effects: mut decided, rows, wiped, next_version, .. } = pending;
         // A migrated record keeps its version, so it does not conflict with transactions that have read it.
         let first_version = std::mem::replace(&mut self.next_version, next_version);
         let is_change = |effect: &&Effect| effect.version().is_some_and(|version| version >= first_version);
         decided.iter().filter(is_change).for_each(|effect| self.recent.note(effect));
         self.recent.note_entries(entries, next_version.saturating_sub(1));
+        for key in wiped {
+            self.recent.note_whole(key.0, next_version.saturating_sub(1));
+            self.overlay.wipe(entry, key);
+        }
         effects.append(&mut decided);
         for (table, growth) in growth {
             if let Some(copy) = view.table(table) {

@@ -4,14 +4,14 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{FieldType, TableDef, TableId};
+use tabularaft_schema::{FieldType, TableDef, TableId, TableKind};
 use tabularaft_store::{
-    Batch, Effect, Incarnation, MemberChange, OpResult, Position, Store, StoreOptions, View,
+    Batch, Effect, Incarnation, MemberChange, OpResult, Position, Store, StoreOptions, View, bag_storage_key,
 };
 
 use super::decide::Decider;
 use super::guard::{Guard, Space};
-use super::pending_effects::Rules;
+use super::pending_effects::{EMPTIED_LISTED_MAX, Rules};
 use super::rejection::Rejection;
 use super::request::{Op, Request};
 
@@ -25,17 +25,23 @@ struct Leader {
 }
 
 fn leader() -> Leader {
+    leader_of(TableKind::Set, |_| Vec::new())
+}
+
+fn leader_of(kind: TableKind, content: impl Fn(TableId) -> Vec<Effect>) -> Leader {
     let store = Store::open(StoreOptions::new("n1@localhost".parse().unwrap())).unwrap();
     let def = TableDef::builder("t").unwrap().field("id", FieldType::U64).field("n", FieldType::U64);
-    let def = def.key("id").build().unwrap();
-    let batch =
-        Batch { term: 1, decided: Vec::new(), effects: vec![Effect::Schema(def.into())], based_on: None };
-    let mut writer = store.writer();
-    writer.apply(Position::new(1, 1), &batch.encode(true)).unwrap();
-    writer.publish();
-    drop(writer);
+    let def = TableDef { kind, ..def.key("id").build().unwrap() };
+    let apply = |index, effects| {
+        let batch = Batch { term: 1, decided: Vec::new(), effects, based_on: None };
+        let mut writer = store.writer();
+        writer.apply(Position::new(1, index), &batch.encode(true)).unwrap();
+        writer.publish();
+    };
+    apply(1, vec![Effect::Schema(def.into())]);
+    let table = store.view().schema().table("t").unwrap().id;
+    apply(2, content(table));
     let view = store.view();
-    let table = view.schema().table("t").unwrap().id;
     let rules = Rules { record_bytes_max: 1_000, effects_bytes_max: 4_000, is_local: false };
     Leader { decider: Decider::new(&view, view.last_version() + 1, rules), view, table }
 }
@@ -143,4 +149,40 @@ fn one_request_replaces_a_member_by_another_one_of_its_name() {
     let remove = Op::Member(MemberChange::Remove { node: 2, reason: tabularaft_store::RemovalReason::Left });
     let replaced = Request::transaction(Vec::new(), vec![admit(2), remove, admit(3)], None);
     assert!(leader.decide(&replaced).is_ok());
+}
+
+#[test]
+fn the_deletion_of_a_large_key_of_a_bag_is_tracked_in_bounded_memory() {
+    let count = 2 * EMPTIED_LISTED_MAX as u64;
+    let value = |n: u64| Bytes::from(postcard::to_allocvec(&(1_u64, n)).unwrap());
+    let stored = |n: u64| bag_storage_key(&key(1), &value(n));
+    let mut leader = leader_of(TableKind::Bag, |table| {
+        (1..=count)
+            .map(|n| Effect::Put { table, key: stored(n), value: value(n), version: n, owner: None })
+            .collect()
+    });
+    let (table, at) = (leader.table, leader.view.last_version());
+    let last = (1..=count).max_by_key(|n| stored(*n)).unwrap();
+    let delete = || Op::Delete { table, key: key(1) };
+    let insert = |n| Op::InsertNew { table, key: key(1), value: value(n) };
+
+    let both = Request::transaction(Vec::new(), vec![delete(), insert(last)], None);
+    let results = leader.decide(&both).unwrap();
+    assert_eq!(results, [OpResult::Count(count), OpResult::Version(at + 2)], "the record is new");
+    assert_eq!(leader.decider.overlay.rows.len(), EMPTIED_LISTED_MAX + 1);
+    assert_eq!(leader.decide(&Request::one(delete())), Ok(vec![OpResult::Count(1)]));
+
+    let unlisted = (1..=count).filter(|n| *n != last).max_by_key(|n| stored(*n)).unwrap();
+    assert!(leader.check(Guard::Unchanged { table, key: stored(unlisted), version: unlisted }).is_err());
+    let only = Bound::Included(stored(unlisted));
+    assert!(
+        leader
+            .check(Guard::Range { table, space: Space::Primary, low: only.clone(), high: only, at })
+            .is_err()
+    );
+    assert_eq!(leader.decide(&Request::one(insert(unlisted))), Ok(vec![OpResult::Version(at + 4)]));
+
+    leader.decider.overlay.retire(0);
+    leader.put(2, 2);
+    assert!(leader.decider.overlay.get(table, &stored(unlisted)).is_none());
 }

@@ -80,7 +80,7 @@ fn put(
 fn require_absent(pending: &PendingEffects, table: TableId, key: &Bytes) -> Result<(), Rejection> {
     let copy = pending.writable(table)?;
     let version = match copy.def().kind {
-        TableKind::Bag => pending.keys_with_prefix(copy, key)?.first().map(|(_, version)| *version),
+        TableKind::Bag => pending.keys_with_prefix(copy, key).next().transpose()?.map(|(_, version)| version),
         _ => pending.version(copy, key)?,
     };
     version.map_or(Ok(()), |version| Err(Rejection::KeyExists { table: name(copy), version }))
@@ -95,15 +95,13 @@ fn delete(pending: &mut PendingEffects, table: TableId, key: &Bytes) -> Result<O
         }
         return Ok(OpResult::Count(u64::from(is_there)));
     }
-    let records: Vec<Bytes> =
-        pending.keys_with_prefix(copy, key)?.into_iter().map(|(record, _)| record).collect();
-    let count = records.len() as u64;
-    if pending.rules.is_local {
-        // Local content is in no log entry, where the size of its deletion would matter.
-        records.into_iter().try_for_each(|record| pending.delete(copy, record))?;
-    } else if count > 0 {
-        pending.delete_key(copy, key.clone(), records)?;
+    if !pending.rules.is_local {
+        return pending.delete_key(copy, key).map(OpResult::Count);
     }
+    // Local content is in no log entry, where the size of its deletion would matter.
+    let records: Vec<(Bytes, u64)> = pending.keys_with_prefix(copy, key).collect::<Result<_, _>>()?;
+    let count = records.len() as u64;
+    records.into_iter().try_for_each(|(record, _)| pending.delete(copy, record))?;
     Ok(OpResult::Count(count))
 }
 

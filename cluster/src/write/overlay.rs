@@ -28,6 +28,8 @@ pub(crate) struct Overlay {
     pub(super) rows: BTreeMap<RecordKey, Pending>,
     /// Invariant: holds exactly the keys of `rows`, once per entry that changed them.
     entries: VecDeque<(u64, Vec<RecordKey>)>,
+    /// Keys of bags whose deleted records are too many for `rows`, with their entries. Rows are newer than these.
+    wiped: VecDeque<(u64, RecordKey)>,
     /// The values of unique indexes that these changes claim.
     pub(super) claims: UniqueClaims,
     /// What tables with a limit hold, entries in flight included.
@@ -39,7 +41,14 @@ impl Overlay {
         if self.rows.is_empty() {
             return None;
         }
-        self.rows.get(&(table, key.clone()))
+        static WIPED: Pending = Pending { row: None, entry: 0 };
+        let is_wiped = || self.wiped.iter().any(|(_, wiped)| is_under(wiped, table, key));
+        self.rows.get(&(table, key.clone())).or_else(|| is_wiped().then_some(&WIPED))
+    }
+
+    /// All records of the view under this key are deleted. The same entry must [`set`](Self::set) at least one of them.
+    pub(crate) fn wipe(&mut self, entry: u64, key: RecordKey) {
+        self.wiped.push_back((entry, key));
     }
 
     pub(crate) fn set(&mut self, entry: u64, table: TableId, key: Bytes, row: Option<PendingRow>) {
@@ -67,6 +76,7 @@ impl Overlay {
     /// Drops the changes of entries up to `entry`: the view holds them now.
     pub(crate) fn retire(&mut self, entry: u64) {
         self.claims.retire(entry);
+        self.wiped.retain(|(of, _)| *of > entry);
         while self.entries.front().is_some_and(|(first, _)| *first <= entry) {
             let Some((retired, keys)) = self.entries.pop_front() else { return };
             for key in keys {
@@ -76,6 +86,11 @@ impl Overlay {
             }
         }
     }
+}
+
+/// Whether a storage key is that of a record under a key of a bag.
+pub(super) fn is_under((of, prefix): &RecordKey, table: TableId, key: &[u8]) -> bool {
+    *of == table && key.starts_with(prefix)
 }
 
 /// The changes of `table` whose keys start with `prefix`, in key order.

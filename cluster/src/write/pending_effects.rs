@@ -8,10 +8,13 @@ use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
 
 use super::decided_state::DecidedState;
 use super::lock_table::RecordKey;
-use super::overlay::{PendingRow, with_prefix};
+use super::overlay::{PendingRow, is_under, with_prefix};
 use super::quota::{Count, Growth, check_growth, check_writable, is_limited};
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Rewritten;
+
+/// Of the stored records that go with a key of a bag, this many are tracked one by one.
+pub(super) const EMPTIED_LISTED_MAX: usize = 1_024;
 
 /// The limits for all requests of one decider.
 #[derive(Debug, Clone, Copy)]
@@ -38,6 +41,8 @@ pub(super) struct PendingEffects<'a> {
     bytes: usize,
     /// The records that are deleted by the effect on a whole key.
     pub(super) emptied: Vec<RecordKey>,
+    /// The keys that had more records than are listed in `emptied` and `rows`.
+    pub(super) wiped: Vec<RecordKey>,
     /// The members as the request leaves them, if it changes them.
     pub(super) system: Option<SystemState>,
     /// The records that it changes, as it leaves them; `None`: deleted.
@@ -62,6 +67,7 @@ impl<'a> PendingEffects<'a> {
             effects: Vec::new(),
             bytes: 0,
             emptied: Vec::new(),
+            wiped: Vec::new(),
             system: None,
             rows: BTreeMap::new(),
             next_version,
@@ -97,7 +103,9 @@ impl<'a> PendingEffects<'a> {
         if self.rows.is_empty() {
             return None;
         }
-        self.rows.get(&(table, key.clone()))
+        static WIPED: Option<PendingRow> = None;
+        let is_wiped = || self.wiped.iter().any(|wiped| is_under(wiped, table, key));
+        self.rows.get(&(table, key.clone())).or_else(|| is_wiped().then_some(&WIPED))
     }
 
     /// Whether this request or an entry in flight changes the record.
@@ -105,26 +113,23 @@ impl<'a> PendingEffects<'a> {
         self.changed(table, key).is_some() || self.state.overlay.get(table, key).is_some()
     }
 
-    /// The storage keys and versions of all records whose keys start with `key`, as those of a bag do.
-    pub(super) fn keys_with_prefix(
-        &self,
-        copy: &TableView,
-        key: &Bytes,
-    ) -> Result<Vec<(Bytes, u64)>, Rejection> {
-        let mut keys = BTreeMap::new();
-        for found in copy.prefix(key) {
-            let stored = found.map_err(|error| not_applicable(copy, error))?;
-            keys.insert(Bytes::copy_from_slice(stored.key()), stored.version());
-        }
+    /// The storage keys and versions of all records whose keys start with `key`, as those of a bag do; in no order.
+    pub(super) fn keys_with_prefix<'b>(
+        &'b self,
+        copy: &'b TableView,
+        key: &'b Bytes,
+    ) -> impl Iterator<Item = Result<(Bytes, u64), Rejection>> + 'b {
+        let unchanged = stored_under(copy, key)
+            .filter(|found| !found.as_ref().is_ok_and(|(key, _)| self.is_changed_since_view(copy.id(), key)));
+        unchanged.chain(self.written_under(copy.id(), key).into_iter().map(Ok))
+    }
+
+    /// Those of them that this request or an entry in flight has written.
+    fn written_under(&self, table: TableId, key: &Bytes) -> Vec<(Bytes, u64)> {
         let in_flight =
-            with_prefix(&self.state.overlay.rows, copy.id(), key).map(|(key, pending)| (key, &pending.row));
-        for (key, row) in in_flight.chain(with_prefix(&self.rows, copy.id(), key)) {
-            match row {
-                Some(row) => keys.insert(key.clone(), row.version),
-                None => keys.remove(key),
-            };
-        }
-        Ok(keys.into_iter().collect())
+            with_prefix(&self.state.overlay.rows, table, key).map(|(key, pending)| (key, &pending.row));
+        let newest: BTreeMap<_, _> = in_flight.chain(with_prefix(&self.rows, table, key)).collect();
+        newest.into_iter().filter_map(|(key, row)| Some((key.clone(), row.as_ref()?.version))).collect()
     }
 
     /// The record as it is now: as this request left it, or else as everything decided before left it.
@@ -176,21 +181,32 @@ impl<'a> PendingEffects<'a> {
         Ok(())
     }
 
-    /// Deletes all records of a bag under a key, which are `records`.
-    pub(super) fn delete_key(
-        &mut self,
-        copy: &TableView,
-        key: Bytes,
-        records: Vec<Bytes>,
-    ) -> Result<(), Rejection> {
-        records.iter().try_for_each(|record| self.resize(copy, record, None))?;
-        let (table, version) = (copy.id(), self.take_version());
-        for record in records {
+    /// Deletes all records of a bag under a key, and returns their number.
+    pub(super) fn delete_key(&mut self, copy: &TableView, key: &Bytes) -> Result<u64, Rejection> {
+        let table = copy.id();
+        let mut listed: Vec<Bytes> =
+            self.written_under(table, key).into_iter().map(|(record, _)| record).collect();
+        listed.iter().try_for_each(|record| self.resize(copy, record, None))?;
+        let (mut count, listed_max) = (listed.len(), listed.len() + EMPTIED_LISTED_MAX);
+        for found in stored_under(copy, key) {
+            let (record, _) = found?;
+            if !self.is_changed_since_view(table, &record) {
+                self.resize(copy, &record, None)?;
+                count += 1;
+                listed.extend((count <= listed_max).then_some(record));
+            }
+        }
+        if count == 0 {
+            return Ok(0);
+        }
+        self.wiped.extend((count > listed_max).then(|| (table, key.clone())));
+        for record in listed {
             self.rows.insert((table, record.clone()), None);
             self.emptied.push((table, record));
         }
-        self.push(Effect::DeleteKey { table, key, version });
-        Ok(())
+        let version = self.take_version();
+        self.push(Effect::DeleteKey { table, key: key.clone(), version });
+        Ok(count as u64)
     }
 
     pub(super) fn clear(&mut self, copy: &TableView) {
@@ -253,4 +269,15 @@ impl<'a> PendingEffects<'a> {
         let row = copy.get(key).map_err(|error| not_applicable(copy, error))?;
         Ok(row.map(|row| row.value().len()))
     }
+}
+
+/// The storage keys and versions under a key in the view.
+fn stored_under<'a>(
+    copy: &'a TableView,
+    key: &'a Bytes,
+) -> impl Iterator<Item = Result<(Bytes, u64), Rejection>> {
+    copy.prefix(key).map(move |found| {
+        let stored = found.map_err(|error| not_applicable(copy, error))?;
+        Ok((Bytes::copy_from_slice(stored.key()), stored.version()))
+    })
 }

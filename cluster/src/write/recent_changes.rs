@@ -35,7 +35,7 @@ pub(crate) struct RecentChanges {
     /// the check of a range over many changes needs it, and writes should not pay for it.
     by_key: BTreeMap<ChangedKey, u64>,
     sorted: usize,
-    /// When tables were last emptied as a whole.
+    /// When tables were last emptied, or lost more records than are tracked one by one.
     cleared: BTreeMap<TableId, u64>,
     key_bytes: usize,
     changes_max: usize,
@@ -79,9 +79,14 @@ impl RecentChanges {
             Effect::Put { table, key, version, .. } | Effect::Delete { table, key, version } => {
                 self.note_change(*table, Space::Primary, key.clone(), *version);
             }
-            Effect::Clear { table, version } => drop(self.cleared.insert(*table, *version)),
+            Effect::Clear { table, version } => self.note_whole(*table, *version),
             _ => {}
         }
+    }
+
+    /// Remembers that any record of the table may have changed.
+    pub(super) fn note_whole(&mut self, table: TableId, version: u64) {
+        self.cleared.insert(table, version);
     }
 
     /// Remembers the entries that a request has changed, under `version`, the last one that the request uses.

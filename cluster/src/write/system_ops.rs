@@ -68,7 +68,8 @@ fn free_name(pending: &mut PendingEffects, copy: &TableView, new: &ServiceRecord
             return Err(Rejection::StaleToken { lock, token });
         }
     }
-    for (key, version) in pending.keys_with_prefix(copy, &name_key(&new.name).into_bytes().into())? {
+    let prefix = name_key(&new.name).into_bytes().into();
+    for (key, version) in pending.keys_with_prefix(copy, &prefix).collect::<Result<Vec<_>, _>>()? {
         let Some(row) = pending.row(copy, &key)? else { continue };
         let old: ServiceRecord = decode(copy, &row.value)?;
         if old.node == new.node || !(old.unique || new.unique) || simulation::has(Mutation::NamesUnchecked) {

@@ -17,7 +17,7 @@ use crate::indexes;
 use crate::replicated::member_change::MemberChange;
 use crate::store_shared::Shared;
 use crate::table::migrated_record::in_present_form;
-use crate::table::record_change::RecordChange;
+use crate::table::record_change::{RecordChange, on_records};
 
 /// The exclusive handle on the state. Its changes are staged: readers do not see them until
 /// [`publish`](Self::publish), which may be called on this handle or a later one.
@@ -286,10 +286,9 @@ impl State {
         if table.loading.is_some() {
             return self.apply_record(index, id, effect, false);
         }
-        for deletion in table.on_records(effect)? {
-            self.apply_record(index, id, deletion, false)?;
-        }
-        Ok(())
+        on_records(table.records_under(&effect), effect, |deletion| {
+            self.apply_record(index, id, deletion, false)
+        })
     }
 
     /// A copy was installed: the history covers the table from the entry of its installation on, or from the next

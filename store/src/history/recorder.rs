@@ -17,10 +17,14 @@ use crate::table::row::Row;
 #[derive(Default)]
 pub(crate) struct Recorder {
     on: bool,
+    /// The size of the history, which drops a larger entry as a whole.
+    bytes_max: usize,
     /// The term of the last applied entry, if one was applied since this was made.
     term: Option<u64>,
     /// Changes of the entry that is being applied.
     entry: Vec<Change>,
+    /// What its changes of records take.
+    entry_bytes: usize,
     staged: Staged,
     /// Copies that were completed, with the first log index whose changes are recorded; reported with the next
     /// entry from there on.
@@ -39,8 +43,8 @@ pub(crate) struct Staged {
 }
 
 impl Recorder {
-    pub(crate) fn new(on: bool) -> Self {
-        Self { on, ..Self::default() }
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        Self { on: bytes_max > 0, bytes_max, ..Self::default() }
     }
 
     /// Whether anything is recorded at all.
@@ -50,6 +54,9 @@ impl Recorder {
 
     /// A record has changed, or all records of a table.
     pub(crate) fn record(&mut self, def: &Arc<TableDef>, effect: Effect, old: Option<Row>) {
+        if self.entry_bytes > self.bytes_max {
+            return;
+        }
         let def = Arc::clone(def);
         let change = match effect {
             Effect::Put { table, key, value, version, owner } => {
@@ -64,6 +71,7 @@ impl Recorder {
             Effect::DeleteKey { .. } => return,
             Effect::Schema(_) | Effect::Member(_) | Effect::Barrier { .. } | Effect::Clock { .. } => return,
         };
+        self.entry_bytes += change.bytes();
         self.entry.push(change);
     }
 
@@ -124,6 +132,7 @@ impl Recorder {
 
     /// The entry at `position` is applied; its payload stays in memory with its changes.
     pub(crate) fn end_entry(&mut self, position: Position, payload_bytes: usize) {
+        self.entry_bytes = 0;
         let mut completed = Vec::new();
         self.loaded.retain(|&table, (next, def)| {
             if *next <= position.index {
@@ -146,6 +155,6 @@ impl Recorder {
 
     /// The state was replaced as a whole.
     pub(crate) fn reset(&mut self) {
-        *self = Self::new(self.on);
+        *self = Self::new(self.bytes_max);
     }
 }

@@ -1,10 +1,8 @@
 //! One table as the writer has it.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use tabularaft_schema::{CopyMode, Key, Table, TableDef, TableId, TableKind, Upgrade};
+use tabularaft_schema::{CopyMode, Table, TableDef, TableId, TableKind, Upgrade};
 
 use crate::checkpoint::{DiskTable, Generation, TableJob, TableWork, TablesFile};
 use crate::copy::{LoadedRecords, LoadedTable};
@@ -18,9 +16,8 @@ use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::Overlay;
 use crate::table::disk_records::DiskRecords;
-use crate::table::record_change::RecordChange;
+use crate::table::record_change::{RecordChange, on_records};
 use crate::table::row::Row;
-use crate::table::stored_record::StoredRecord;
 use crate::table::view::{CopyState, Records, TableView};
 
 /// A table that this node holds. Only the writer changes it; readers see the [`TableView`]s made of it.
@@ -240,28 +237,19 @@ impl TableState {
         let mut bytes = 0;
         let buffered = buffer.into_iter().flat_map(CatchUpBuffer::into_effects);
         for (_, effect, record_version) in buffered.filter(|(index, ..)| *index > at.0) {
-            for effect in self.on_records(effect)? {
+            on_records(self.records_under(&effect), effect, |effect| {
                 if let Some(change) = RecordChange::of(&effect, record_version) {
                     bytes += self.apply(change)?.unsaved_bytes;
                 }
-            }
+                Ok(())
+            })?;
         }
         Ok(bytes)
     }
 
-    /// Splits an effect into effects on single records: the deletion of a bag's key becomes that of each record
-    /// under it.
-    pub(crate) fn on_records(&self, effect: Effect) -> Result<Vec<Effect>, StoreError> {
-        let Effect::DeleteKey { table, key, version } = effect else { return Ok(vec![effect]) };
-        let end = Key::successor_of_prefix(&key);
-        let end = end.as_ref().map_or(Bound::Unbounded, |end| Bound::Excluded(end.as_bytes()));
-        let records = self.records();
-        let under = records.range((Bound::Included(&key), end), false, None);
-        let deletion = |stored: Result<StoredRecord<'_>, StoreError>| {
-            let key = Bytes::copy_from_slice(stored?.key());
-            Ok(Effect::Delete { table, key, version })
-        };
-        under.map(deletion).collect()
+    /// What [`on_records`] needs for this effect. Holding the records makes each change copy a page.
+    pub(crate) fn records_under(&self, effect: &Effect) -> Option<Records> {
+        matches!(effect, Effect::DeleteKey { .. }).then(|| self.records())
     }
 
     /// Replaces the records by those of `loaded`, whatever mode they were gathered for.
