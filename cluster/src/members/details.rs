@@ -10,6 +10,7 @@ use tokio::runtime::Handle;
 use crate::admin::NodeDetails;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
+use crate::replica::log_purge::is_nearly_full;
 use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call};
 
@@ -31,11 +32,20 @@ pub(crate) struct Reported {
     pub(crate) drained_at: Option<u64>,
     /// The index of the first entry that waits for its disk.
     pub(crate) first_pending: Option<u64>,
+    #[serde(default)]
+    pub(crate) is_nearly_full: bool,
 }
 
 impl Reported {
     fn only(details: NodeDetails) -> Self {
-        Self { details, of: None, settings: None, drained_at: None, first_pending: None }
+        Self {
+            details,
+            of: None,
+            settings: None,
+            drained_at: None,
+            first_pending: None,
+            is_nearly_full: false,
+        }
     }
 }
 
@@ -54,6 +64,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         settings: Some(node.join_checks.values()),
         drained_at: replica.and_then(|replica| drain_order(node, replica)),
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
+        is_nearly_full: replica.is_some_and(is_nearly_full),
     }
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod autopilot;
 pub(crate) mod config;
 pub(crate) mod details;
 pub(crate) mod event;
+pub(crate) mod full_volumes;
 pub(crate) mod leadership;
 pub(crate) mod own_status;
 pub(crate) mod ring;

@@ -13,6 +13,7 @@ use crate::error::StartError;
 use crate::indexes::IndexCompletion;
 use crate::locks::expiry::{LockSweep, SessionExpiry};
 use crate::members::autopilot::Autopilot;
+use crate::members::full_volumes::FullVolumes;
 use crate::members::own_status::OwnStatus;
 use crate::members::settings_drift;
 use crate::members::upgrade::LevelOnDisk;
@@ -52,7 +53,7 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 27] = [
+const TASKS: [(&str, When, Run); 28] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
@@ -81,6 +82,7 @@ const TASKS: [(&str, When, Run); 27] = [
     ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
     ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
+    ("full volumes", When::Leading, |node, replica| run(FullVolumes(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_failure::watch(node, replica).boxed()),
 ];
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod advertise;
 mod background;
+mod ballast;
 pub(crate) mod boot_tables;
 pub(crate) mod builder;
 pub(crate) mod config;

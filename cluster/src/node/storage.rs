@@ -75,6 +75,7 @@ impl NodeStorage {
         seams: StorageSeams,
     ) -> Result<Self, StartError> {
         let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disk))).transpose()?;
+        dir.iter().for_each(|dir| super::ballast::adjust(dir, &config));
         if let Some(dir) = &dir
             && let Some(retired) = dir.pending_retirement()?
         {

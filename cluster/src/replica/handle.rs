@@ -1,5 +1,6 @@
 //! The replica: its parts, how they start and stop, and how a write enters them.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -73,6 +74,8 @@ pub(crate) struct Replica {
     pub(super) pending_sync: Mutex<Option<(u64, Instant)>>,
     /// See `members::details::drain_order`.
     pub(crate) drained_at: Mutex<Option<u64>>,
+    /// Tells the sequencer to refuse records for the disk; see `members/full_volumes.rs`.
+    pub(crate) is_out_of_space: Arc<AtomicBool>,
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
@@ -139,6 +142,7 @@ impl Replica {
             held_views: HeldViews::default(),
             pending_sync: Mutex::default(),
             drained_at: Mutex::default(),
+            is_out_of_space: Arc::default(),
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),
@@ -227,6 +231,7 @@ impl Replica {
                 effects_bytes_max: EFFECTS_BYTES_MAX,
                 is_local: false,
             },
+            is_out_of_space: Arc::clone(&self.is_out_of_space),
             proofs: JoinSet::new(),
         };
         let _ = self.raft.set((raft, read_index));

@@ -8,7 +8,7 @@ use super::index_changes::changed_entries;
 use super::operations::operate;
 use super::overlay::Overlay;
 use super::pending_effects::{PendingEffects, Rules};
-use super::quota::Count;
+use super::quota::{Count, check_needs_no_space};
 use super::recent_changes::RecentChanges;
 use super::rejection::Rejection;
 use super::request::Request;
@@ -22,13 +22,15 @@ pub(crate) struct Decider {
     /// Invariant: greater than every version in the view and the overlay.
     next_version: u64,
     rules: Rules,
+    /// Whether tables on disk take only deletions.
+    pub(super) is_out_of_space: bool,
 }
 
 impl Decider {
     /// Begins with nothing in flight: the view shows all that has been decided.
     pub(crate) fn new(view: &View, next_version: u64, rules: Rules) -> Self {
         let recent = RecentChanges::since(view.last_version());
-        Self { overlay: Overlay::default(), recent, next_version, rules }
+        Self { overlay: Overlay::default(), recent, next_version, rules, is_out_of_space: false }
     }
 
     pub(super) fn state<'a>(&'a self, view: &'a View) -> DecidedState<'a> {
@@ -55,6 +57,9 @@ impl Decider {
         for op in &request.ops {
             results.push(operate(&mut pending, op)?);
             pending.check_bytes()?;
+        }
+        if self.is_out_of_space {
+            check_needs_no_space(view, &pending.effects)?;
         }
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;

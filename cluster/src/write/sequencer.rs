@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 use tabularaft_schema::{Schema, Table};
@@ -44,6 +45,7 @@ pub(crate) struct Sequencer {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) work: mpsc::Receiver<Work>,
     pub(crate) rules: Rules,
+    pub(crate) is_out_of_space: Arc<AtomicBool>,
     /// Tasks that confirm that this node led, each with the replies that depend on it.
     pub(crate) proofs: JoinSet<()>,
 }
@@ -261,6 +263,7 @@ impl Sequencer {
             Seen::No => {}
         }
         let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
+        decider.is_out_of_space = self.is_out_of_space.load(Ordering::Relaxed);
         let first_effect = effects.len();
         match decider.decide(&open.view, open.entry, id.incarnation, &request, effects) {
             // The guards of a request that only reads hold, which needs no entry.

@@ -1,7 +1,7 @@
 //! A node's files stay in proportion to its records.
 
 use tabularaft_tests::tables::{DiscOnlyWord, RamWord};
-use tabularaft_tests::{PATIENCE, TestCluster, TestNode, eventually};
+use tabularaft_tests::{PATIENCE, TestCluster, TestNode, eventually, retry};
 
 use crate::support::until_status;
 
@@ -95,4 +95,25 @@ async fn a_node_that_is_short_of_space_writes_a_checkpoint_and_keeps_no_log() {
     cluster[0].disk().report_free_bytes(50 * MIB);
     overwrite(&cluster[0], 1).await;
     eventually("the log is purged", PATIENCE, || log_bytes(&cluster[0]) < 20 * MIB).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nearly_full_volumes_take_deletions_and_no_records_until_a_majority_has_space() {
+    let cluster = TestCluster::start(3).await;
+    cluster.create::<DiscOnlyWord>().await;
+    cluster.create::<RamWord>().await;
+    let words = cluster[0].node().table::<DiscOnlyWord>().unwrap();
+    let insert = async || words.insert(&DiscOnlyWord::new("k", "x")).await;
+    insert().await.unwrap();
+    (0..3).for_each(|at| cluster[at].disk().report_free_bytes(MIB));
+    let refusal =
+        retry("a write is refused", PATIENCE, || async { insert().await.err().ok_or("none".to_owned()) })
+            .await;
+    assert!(refusal.to_string().contains("takes only deletions"), "{refusal}");
+    assert_eq!(words.delete("k").await.unwrap(), 1);
+    cluster[0].node().table::<RamWord>().unwrap().insert(&RamWord::new("k", "x")).await.unwrap();
+
+    let followers = (0..3).map(|at| &cluster[at]).filter(|node| !node.node().is_leader());
+    followers.for_each(|node| node.disk().report_free_bytes(1_000 * MIB));
+    retry("a write is taken", PATIENCE, || async { insert().await.map_err(|why| why.to_string()) }).await;
 }
