@@ -93,8 +93,10 @@ impl<W: Write> BackupWriter<W> {
         self.advance_to(table)?;
         let out_of_order = || BackupError::OutOfOrder { table, at: self.at, tables: self.tables.len() };
         let into = self.tables.get(table).filter(|table| table.has_records).ok_or_else(out_of_order)?;
+        // Not its size: the table's limit may have been lowered since it was written.
         into.def
-            .check_record(record)
+            .shape
+            .check(record)
             .map_err(|source| BackupError::Record { table: into.def.name.to_string(), source })?;
         self.chunk =
             postcard::to_extend(&RecordForm { version, owner, record }, std::mem::take(&mut self.chunk))
