@@ -14,6 +14,8 @@
 
 mod address;
 mod config;
+#[doc(hidden)]
+pub mod dial;
 mod discovery;
 #[cfg(feature = "dns")]
 mod dns;

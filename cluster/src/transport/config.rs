@@ -7,9 +7,10 @@ use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 #[cfg(any(test, feature = "test-hooks"))]
+use tabularaft_discovery::dial::Resolutions;
+
 use super::Links;
 use super::Secret;
-use super::dial::Resolutions;
 use super::known_addresses::KnownAddresses;
 use super::network::Network;
 

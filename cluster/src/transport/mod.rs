@@ -21,7 +21,6 @@ mod config;
 mod connection;
 #[cfg(feature = "test-hooks")]
 mod decoders;
-mod dial;
 mod error;
 mod frame;
 mod handshake;

@@ -52,7 +52,7 @@ pub(crate) async fn connect(targets: &[SocketAddr], config: &TransportConfig) ->
     if let (Some(network), Some(target)) = (&config.network, targets.first()) {
         return network.connect(*target).await.map(simulated_stream);
     }
-    let stream = super::dial::first_to_answer(targets, TcpStream::connect).await?;
+    let stream = tabularaft_discovery::dial::first_to_answer(targets, TcpStream::connect).await?;
     tune(&stream)?;
     Ok(tcp_stream(stream))
 }

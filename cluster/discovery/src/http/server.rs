@@ -9,7 +9,6 @@ use hyper_util::rt::TokioIo;
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 
 use super::tls::TlsFiles;
 use crate::address::excerpt;
@@ -42,7 +41,7 @@ impl Server {
             let request = request.header("host", address).header("accept", "application/json").body(body)?;
             match &self.tls {
                 Some(tls) => exchange(tls.connect(address).await?, request).await,
-                None => exchange(TcpStream::connect(address).await?, request).await,
+                None => exchange(crate::dial::connect(address).await?, request).await,
             }
         };
         match tokio::time::timeout(Duration::from_millis(self.timeout_ms), send).await {

@@ -27,7 +27,7 @@ impl TlsFiles {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let connector = TlsConnector::from(Arc::new(self.load().await?));
-        let stream = connector.connect(name, TcpStream::connect(address).await?).await;
+        let stream = connector.connect(name, crate::dial::connect(address).await?).await;
         stream.map_err(|error| {
             io::Error::other(format!("TLS with the CA in {}: {}", self.ca.display(), explained(&error)))
         })

@@ -3,15 +3,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::sync::watch;
-
-use crate::mutex::Mutex;
-use crate::runtime;
+use tokio::time::timeout;
 
 /// How long the first lookup of a name may take. glibc waits 5 s for each silent name server.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -25,7 +23,7 @@ type Resolution = Result<Vec<SocketAddr>, Arc<io::Error>>;
 
 /// What the names that this node dials have resolved to.
 #[derive(Default)]
-pub(crate) struct Resolutions(Mutex<BTreeMap<String, Name>>);
+pub struct Resolutions(Mutex<BTreeMap<String, Name>>);
 
 #[derive(Default)]
 struct Name {
@@ -36,7 +34,7 @@ struct Name {
 
 impl Resolutions {
     /// The addresses of `addr`: those that `look_up` finds, or if that fails or is slow, those that it found last.
-    pub(super) async fn resolve(
+    pub async fn resolve(
         self: &Arc<Self>,
         addr: &str,
         look_up: impl Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
@@ -46,11 +44,15 @@ impl Resolutions {
         }
         let (last_good, mut lookup) = self.begin(addr, look_up);
         let patience = if last_good.is_some() { STAGGER } else { LOOKUP_TIMEOUT };
-        let ended = runtime::within(patience, lookup.wait_for(Option::is_some)).await;
+        let ended = timeout(patience, lookup.wait_for(Option::is_some)).await.ok();
         let silence =
             || Err(Arc::new(io::Error::new(io::ErrorKind::TimedOut, "no name server has answered")));
         let resolution = ended.and_then(|ended| ended.ok()?.clone()).unwrap_or_else(silence);
         resolution.or_else(|error| last_good.ok_or(error))
+    }
+
+    fn names(&self) -> MutexGuard<'_, BTreeMap<String, Name>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn begin(
@@ -58,7 +60,7 @@ impl Resolutions {
         addr: &str,
         look_up: impl Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
     ) -> (Option<Vec<SocketAddr>>, watch::Receiver<Option<Resolution>>) {
-        let mut names = self.0.lock();
+        let mut names = self.names();
         if names.len() >= NAMES_MAX && !names.contains_key(addr) {
             names.pop_first();
         }
@@ -70,7 +72,7 @@ impl Resolutions {
         let ((sender, lookup), names, addr) = (watch::channel(None), Arc::clone(self), addr.to_owned());
         tokio::spawn(async move {
             let resolution = look_up.await.map_err(Arc::new);
-            if let Some(name) = names.0.lock().get_mut(&addr) {
+            if let Some(name) = names.names().get_mut(&addr) {
                 name.lookup = None;
                 name.last_good = resolution.clone().ok().or(name.last_good.take());
             }
@@ -80,8 +82,18 @@ impl Resolutions {
     }
 }
 
+/// Connects to a server of a discovery. A lookup that outlasts its request serves the next one.
+#[cfg(feature = "_http")]
+pub(crate) async fn connect(addr: &str) -> io::Result<tokio::net::TcpStream> {
+    static NAMES: std::sync::LazyLock<Arc<Resolutions>> = std::sync::LazyLock::new(Arc::default);
+    let name = addr.to_owned();
+    let targets = NAMES.resolve(addr, async { Ok(tokio::net::lookup_host(name).await?.collect()) }).await;
+    let targets = targets.map_err(|error| io::Error::new(error.kind(), error.to_string()))?;
+    first_to_answer(&targets, tokio::net::TcpStream::connect).await
+}
+
 /// The first connection that succeeds. Each attempt begins when one before it has failed, or after a short while.
-pub(super) async fn first_to_answer<T, F: Future<Output = io::Result<T>>>(
+pub async fn first_to_answer<T, F: Future<Output = io::Result<T>>>(
     targets: &[SocketAddr],
     connect: impl Fn(SocketAddr) -> F,
 ) -> io::Result<T> {
@@ -89,7 +101,7 @@ pub(super) async fn first_to_answer<T, F: Future<Output = io::Result<T>>>(
     let mut error = io::Error::new(io::ErrorKind::InvalidInput, "the name has no address");
     loop {
         attempts.extend(targets.next().map(&connect));
-        match runtime::within(STAGGER, attempts.next()).await {
+        match timeout(STAGGER, attempts.next()).await.ok() {
             Some(Some(Ok(connected))) => return Ok(connected),
             Some(Some(Err(failed))) => error = failed,
             Some(None) => return Err(error),
@@ -121,11 +133,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn silent_addresses_of_one_family_do_not_hide_a_working_one() {
-        let (targets, began) = (addresses("[::1]:1 [::2]:1 [::3]:1 127.0.0.1:1"), runtime::now());
+        let (targets, began) =
+            (addresses("[::1]:1 [::2]:1 [::3]:1 127.0.0.1:1"), tokio::time::Instant::now());
         let connect =
             |target: SocketAddr| async move { if target.is_ipv4() { Ok(target) } else { pending().await } };
         assert_eq!(first_to_answer(&targets, connect).await.unwrap(), targets[3]);
-        assert!(runtime::now() - began < 2 * STAGGER);
+        assert!(tokio::time::Instant::now() - began < 2 * STAGGER);
         let refuse = |_| ready(Err::<(), _>(io::ErrorKind::ConnectionRefused.into()));
         assert_eq!(
             first_to_answer(&targets, refuse).await.unwrap_err().kind(),
@@ -138,14 +151,14 @@ mod tests {
         let (names, [old, new]) =
             (Arc::new(Resolutions::default()), ["10.0.0.1:1", "10.0.0.2:1"].map(addresses));
         let slowly = |found: Vec<SocketAddr>| async {
-            runtime::sleep(Duration::from_secs(6)).await;
+            tokio::time::sleep(Duration::from_secs(6)).await;
             Ok(found)
         };
         let failure = || ready(Err(io::Error::other("no such name")));
         names.resolve("db:1", failure()).await.unwrap_err();
         assert_eq!(names.resolve("db:1", slowly(old.clone())).await.unwrap(), old);
         assert_eq!(names.resolve("db:1", slowly(new.clone())).await.unwrap(), old);
-        runtime::sleep(Duration::from_secs(6)).await;
+        tokio::time::sleep(Duration::from_secs(6)).await;
         assert_eq!(names.resolve("db:1", failure()).await.unwrap(), new);
     }
 }
