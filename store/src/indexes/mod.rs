@@ -10,6 +10,7 @@ mod entries;
 mod entry;
 mod entry_set;
 mod error;
+mod range;
 mod secondary_index;
 mod shared_keys;
 mod table_indexes;
@@ -17,8 +18,9 @@ mod view;
 
 pub(crate) use build::{start_wanted, start_wanted_of};
 pub(crate) use entries::values_of;
-pub use entry::{IndexBounds, IndexEntries, IndexEntry};
+pub use entry::{IndexBounds, IndexEntry};
 pub(crate) use entry_set::EntrySet;
 pub use error::IndexReadError;
+pub use range::IndexEntries;
 pub(crate) use table_indexes::TableIndexes;
 pub use view::{Duplicates, IndexState, IndexView};

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use tabularaft_schema::{FieldType, IndexDef, IndexError, IndexKeys};
 
-use super::entry::{IndexBounds, IndexEntries};
+use super::entry::IndexBounds;
 use super::entry_set::EntrySet;
+use super::range::IndexEntries;
 use super::secondary_index::BuildProgress;
 
 /// A secondary index of a [`TableView`](crate::table::view::TableView), at the same log index as the records.
