@@ -45,7 +45,7 @@ pub fn decode(bytes: &[u8], bytes_max: u64) -> io::Result<String> {
             return Err(invalid(&format!("it has more than {bytes_max} bytes")));
         }
         [0x1f, 0x8b, ..] => return Err(invalid("it is compressed with gzip: unpack it first")),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] => {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, 1..0x80, ..] | [1..0x80, 0, ..] => {
             return Err(invalid("it is in UTF-16: save it as UTF-8"));
         }
         _ => {}
