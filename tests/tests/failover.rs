@@ -58,15 +58,18 @@ async fn writes_continue_after_the_leader_is_killed_and_nothing_acknowledged_is_
 #[tokio::test(flavor = "multi_thread")]
 async fn every_leader_in_turn_may_die_while_others_write() {
     let mut cluster = cluster_with_tables().await;
-    let writers = Writers::start::<DiscEvent, DiscCount>(&cluster, &[0, 1, 2]);
+    let mut writers = vec![Writers::start::<DiscEvent, DiscCount>(&cluster, &[0, 1, 2])];
     for _ in 0..4 {
-        writers.wait_for_more(60).await;
+        writers.last().unwrap().wait_for_more(60).await;
         let leader = cluster.wait_leader().await;
         cluster.kill(leader).await;
         cluster.restart(leader).await;
         cluster.wait_ready().await;
+        // A writer ends with its node.
+        writers.push(Writers::start::<DiscEvent, DiscCount>(&cluster, &[leader]));
     }
-    check_all::<DiscEvent, DiscCount>(&cluster, &writers.stop().await).await;
+    let tallies = futures::future::join_all(writers.into_iter().map(Writers::stop)).await;
+    check_all::<DiscEvent, DiscCount>(&cluster, &tallies.into_iter().flatten().collect::<Vec<_>>()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

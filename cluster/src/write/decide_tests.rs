@@ -166,7 +166,8 @@ fn the_deletion_of_a_large_key_of_a_bag_is_tracked_in_bounded_memory() {
     let delete = || Op::Delete { table, key: key(1) };
     let insert = |n| Op::InsertNew { table, key: key(1), value: value(n) };
 
-    let both = Request::transaction(Vec::new(), vec![delete(), insert(last)], None);
+    let both =
+        Request { silent: false, ..Request::transaction(Vec::new(), vec![delete(), insert(last)], None) };
     let results = leader.decide(&both).unwrap();
     assert_eq!(results, [OpResult::Count(count), OpResult::Version(at + 2)], "the record is new");
     assert_eq!(leader.decider.overlay.rows.len(), EMPTIED_LISTED_MAX + 1);

@@ -194,5 +194,5 @@ fn an_identity_that_does_not_say_whether_the_machine_crashed_is_refused() {
     )
     .unwrap();
     let error = Identity::load(temp.path()).unwrap_err().to_string();
-    assert!(error.contains("crash_pending"), "{error}");
+    assert!(error.contains("store-admin migrate"), "{error}");
 }

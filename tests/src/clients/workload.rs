@@ -77,7 +77,7 @@ impl Writers {
         let writer = |(number, at): (usize, &usize)| {
             let node = cluster[*at].node();
             let writer = Writer::<E, C> {
-                tally: Tally::new(format!("writer {number} at {}", node.name())),
+                tally: Tally::new(format!("writer {number} at {} {:?}", node.name(), node.incarnation())),
                 events: node.table().expect("the table of events exists"),
                 counts: node.table().expect("the table of counts exists"),
                 acknowledged: Arc::clone(&acknowledged),

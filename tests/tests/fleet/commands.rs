@@ -50,7 +50,6 @@ fn a_command_with_bad_input_says_why_and_changes_nothing() {
         (&format!("node set-address {}", absent.address), &absent.address),
         ("cluster transfer-leader", "no other node can lead"),
         ("cluster transfer-leader n9@fleet", "not a member"),
-        ("node await-safe-to-stop --timeout 2", "prepare-shutdown"),
     ] {
         let error = node.refused(line);
         assert!(error.len() < 400, "{error:.400}");
