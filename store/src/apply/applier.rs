@@ -16,8 +16,9 @@ use crate::error::StoreError;
 use crate::indexes;
 use crate::replicated::member_change::MemberChange;
 use crate::store_shared::Shared;
+use crate::table::key_deletion::on_records;
 use crate::table::migrated_record::in_present_form;
-use crate::table::record_change::{RecordChange, on_records};
+use crate::table::record_change::RecordChange;
 
 /// The exclusive handle on the state. Its changes are staged: readers do not see them until
 /// [`publish`](Self::publish), which may be called on this handle or a later one.

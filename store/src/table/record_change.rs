@@ -1,14 +1,7 @@
 //! What an effect does to the records of one table.
 
-use std::ops::Bound;
-
-use bytes::Bytes;
-use tabularaft_schema::Key;
-
 use crate::entry::effect::Effect;
-use crate::error::StoreError;
 use crate::table::row::RowRef;
-use crate::table::view::Records;
 
 /// A change of one record, or of all.
 #[derive(Clone, Copy)]
@@ -21,7 +14,7 @@ pub(crate) enum RecordChange<'a> {
 impl<'a> RecordChange<'a> {
     /// What the effect does to a table whose records have this version now; `None` if it changes no record. The
     /// deletion of a bag's key has to be split first, see
-    /// [`on_records`].
+    /// [`on_records`](super::key_deletion::on_records).
     pub(crate) fn of(effect: &'a Effect, record_version: u32) -> Option<Self> {
         match effect {
             Effect::Put { key, value, version, owner, .. } => {
@@ -41,22 +34,4 @@ impl<'a> RecordChange<'a> {
             Self::Clear => 0,
         }
     }
-}
-
-/// Passes an effect on as effects on single records: the deletion of a bag's key becomes that of each of `records`
-/// under it, one at a time.
-pub(crate) fn on_records(
-    records: Option<Records>,
-    effect: Effect,
-    mut apply: impl FnMut(Effect) -> Result<(), StoreError>,
-) -> Result<(), StoreError> {
-    let (Some(records), &Effect::DeleteKey { table, ref key, version }) = (records, &effect) else {
-        return apply(effect);
-    };
-    let end = Key::successor_of_prefix(key);
-    let end = end.as_ref().map_or(Bound::Unbounded, |end| Bound::Excluded(end.as_bytes()));
-    for stored in records.range((Bound::Included(key), end), false, None) {
-        apply(Effect::Delete { table, key: Bytes::copy_from_slice(stored?.key()), version })?;
-    }
-    Ok(())
 }

@@ -16,7 +16,8 @@ use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::Overlay;
 use crate::table::disk_records::DiskRecords;
-use crate::table::record_change::{RecordChange, on_records};
+use crate::table::key_deletion::on_records;
+use crate::table::record_change::RecordChange;
 use crate::table::row::Row;
 use crate::table::view::{CopyState, Records, TableView};
 

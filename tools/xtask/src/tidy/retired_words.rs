@@ -90,6 +90,6 @@ mod tests {
         assert_eq!(found("a.rs", "let outdoor = amend(doorkeeper);"), 0);
         assert_eq!(found("a.rs", "fn put_aside(watch: DoorWatch) -> RestsOn { AILMENTS_MAX }"), 4);
         assert_eq!(found("docs/a.md", "It keeps the rest. On a restart"), 0);
-        assert_eq!(found("CHANGELOG.md", "built anew"), 0);
+        assert_eq!(found("src/former_names.rs", "built anew"), 0);
     }
 }
