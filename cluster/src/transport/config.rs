@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_discovery::dial::Resolutions;
 use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 #[cfg(any(test, feature = "test-hooks"))]
-use tabularaft_discovery::dial::Resolutions;
-
 use super::Links;
 use super::Secret;
 use super::known_addresses::KnownAddresses;
