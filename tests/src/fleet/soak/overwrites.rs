@@ -29,7 +29,7 @@ pub(super) struct Overwrites {
 }
 
 impl Overwrites {
-    /// Creates the tables, and begins to write through this node.
+    /// Creates the tables, begins to write through this node, and waits until the tables are filled.
     pub(super) fn start(node: &FleetNode) -> Self {
         for (table, copy) in TABLES {
             let fields = "--field id:u64 --field text:string --key id";
@@ -37,7 +37,11 @@ impl Overwrites {
         }
         let wanted = Arc::default();
         let (address, held) = (node.address.clone(), Arc::clone(&wanted));
-        Self { wanted, thread: std::thread::spawn(move || block_on(write(&address, &held))) }
+        let thread = std::thread::spawn(move || block_on(write(&address, &held)));
+        for (table, _) in TABLES {
+            node.await_text(&format!("get {table} {}", RECORDS - 1), "text");
+        }
+        Self { wanted, thread }
     }
 
     /// Returns how many records it has written. Panics if a write has failed.
