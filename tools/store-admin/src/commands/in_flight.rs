@@ -28,6 +28,11 @@ pub(super) struct KeyedBatch {
 /// The hashes of the records' keys. A bag keeps all records of a key, so there their order does not matter.
 pub(super) fn keys(def: &TableDef, records: &[Bytes]) -> HashSet<u64> {
     static HASHES: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    // Here the order decides which line is refused, so all batches share a hash and go one at a time.
+    let is_limited = def.options.records_max.or(def.options.bytes_max).is_some();
+    if is_limited || def.indexes.iter().any(|index| index.unique) {
+        return HashSet::from([0]);
+    }
     if def.kind == TableKind::Bag {
         return HashSet::new();
     }
