@@ -84,8 +84,8 @@ mod write;
 pub use tabularaft_discovery::text_file;
 pub use tabularaft_schema as schema;
 pub use tabularaft_schema::{
-    Boot, CopyMode, CopyModes, Module, NodeId, NodeName, Record, TableDef, TableKind, TableName,
-    register_module,
+    Boot, CopyMode, CopyModes, FieldShape, Layout, Module, NodeId, NodeName, Record, TableDef, TableKind,
+    TableName, register_module,
 };
 #[doc(hidden)]
 pub use tabularaft_store as store;
@@ -132,10 +132,12 @@ pub use progress::Progress;
 pub use query::Query;
 pub use shutdown::hooks::{HookFailed, ShutdownHook, ShutdownPhase};
 pub use table::record_iter::Records;
-pub use table::{Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, Versioned};
+pub use table::{BulkError, Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, TypedIndex, Versioned};
 #[doc(hidden)]
 pub use tables::functions::{AnyFunction, Registered};
 pub use tables::functions::{Function, Update};
+pub use tables::sequence::Sequence;
+pub use tables::versions::MemberVersions;
 pub use transaction::{
     ReadTable, ReadView, Scan, Transacted, TransactionError, TransactionOptions, Tx, TxError, TxTable,
 };

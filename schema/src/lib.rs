@@ -5,7 +5,9 @@
 //! |---|---|
 //! | make a Rust struct a table's record | [`Record`] and `#[derive(Record)]` |
 //! | define a table at run time | [`TableDef::builder`], [`FieldType`], [`Value`] |
-//! | read and write records without their Rust type | [`RecordShape`] |
+//! | give a record fields of the application's own types | [`FieldShape`] and `#[derive(FieldShape)]` |
+//! | name fields and indexes, checked by the compiler | [`Field`], [`IndexHandle`] |
+//! | read and write records without their Rust type | [`Layout`], [`RecordShape`] |
 //! | find records | [`Key`], [`KeyFor`], [`TableDef::parse_key`] |
 //! | know and change all tables of a cluster | [`Schema`], [`SchemaChange`] |
 //! | find records by other fields | [`IndexDef`], [`IndexKeys`], [`register_index_function!`] |
@@ -17,8 +19,11 @@
 mod catalog;
 mod error;
 mod former_names;
+mod handles;
 mod index;
 mod key;
+mod layout;
+mod logical;
 mod module;
 mod name;
 mod record;
@@ -34,13 +39,19 @@ pub use error::{
     Error, IndexError, InvalidFieldType, InvalidName, KeyError, MigrationError, MissingModules, ModuleError,
     RecordError, Result, SchemaError, TableDefError,
 };
+pub use handles::field::{Field, HasItems};
+pub use handles::filter::{Condition, Filter, Operand, Subject, by_index, field};
+pub use handles::index::IndexHandle;
+pub use handles::update::{FieldUpdate, Number};
+pub use handles::value::{Compound, Untyped, ValueFor};
 pub use index::definition::{IndexDef, IndexOn};
 pub use index::function::IndexFunction;
 pub use index::keys::IndexKeys;
 pub use index::values::IndexValues;
 pub use key::encoded::Key;
 pub use key::field_types::KeyField;
-pub use key::lookup::{CompoundKey, KeyFor};
+pub use key::lookup::{CompoundKey, KeyFor, KeyPrefix};
+pub use layout::table_layout::Layout;
 pub use module::boot_hook::Boot;
 pub use module::copy_hook::CopyModes;
 pub use module::fingerprint::{Fingerprint, fingerprint};
@@ -60,18 +71,34 @@ pub use table::difference::Difference;
 pub use table::options::{TableOption, TableOptions};
 pub use table::table_kind::TableKind;
 
+/// Makes a struct, an enum or a newtype a field of records; see [the trait](trait@FieldShape).
+pub use tabularaft_derive::FieldShape;
 /// Makes a struct the record of a table; see [the trait](trait@Record).
 pub use tabularaft_derive::Record;
 
 /// The id of a node in the Raft group. A node gets a new one each time it joins.
 pub type NodeId = u64;
 
-/// For the macros of this crate. Not public API.
+/// For the macros of this crate, and for the other crates of the store. Not public API.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::index::function::{gather as gather_index_values, value_type as index_value_type};
-    pub use crate::module::registry::Registration;
-    pub use crate::record::derive_support::{each_index, finish, function_index, index, table};
-    pub use crate::record::migration::migrate_records;
-    pub use inventory;
+    pub use crate::catalog::layout_change::LayoutChange;
+    pub use crate::handles::field::{Names, Nested};
+    pub use crate::handles::index::Handles;
+    pub use crate::handles::update::FieldChange;
+    pub use crate::index::function::{
+        FunctionTypes, gather as gather_index_values, types as index_function_types,
+        value_type as index_value_type,
+    };
+    pub use crate::layout::path::FieldPath;
+    pub use crate::logical::integer::Integer;
+    pub use crate::logical::logical_type::{LogicalType, Named};
+    pub use crate::module::registry::{Registration, boot_all};
+    pub use crate::record::declaration::{Declaration, Fit};
+    pub use crate::record::derive_support::migrate_records;
+    pub use crate::record::derive_support::{
+        ListOfKeys, declare, default_of, each_index, fields_index, finish, function_index, index,
+        indexed_path, named, null_if_read, table,
+    };
+    pub use {inventory, serde, serde_json};
 }

@@ -1,6 +1,6 @@
 //! Every later version reads what a released version wrote, and writes it again byte for byte.
 //!
-//! The files lie in `tests/fixtures/schema-v1`. `TABULARAFT_WRITE_FIXTURES=1` writes them again, which is right only before the
+//! The files lie in `tests/fixtures/schema-v1`, and those with layouts in `schema-v2`. `TABULARAFT_WRITE_FIXTURES=1` writes them again, which is right only before the
 //! release of the format.
 
 #![forbid(unsafe_code)]
@@ -12,9 +12,10 @@ use std::path::PathBuf;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
+use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{
-    CopyMode, FieldType, IndexDef, IndexOn, NodeName, RecordShape, Schema, SchemaChange, TableDef, TableKind,
-    TableName, TableOption, TableOptions,
+    CopyMode, FieldType, IndexDef, IndexOn, Layout, NodeName, RecordShape, Schema, SchemaChange, TableDef,
+    TableKind, TableName, TableOption, TableOptions,
 };
 
 fn path(file: &str) -> PathBuf {
@@ -176,4 +177,37 @@ fn records_and_keys_are_read() {
     let key = fixture("key.bin");
     assert_eq!(def.key_of_record(&bytes).unwrap().as_bytes(), key);
     assert_eq!(def.key_to_json(&key).unwrap(), json!(["é\0", 300, -0.5]));
+}
+
+#[test]
+fn changes_of_layouts_and_the_schemas_that_they_leave_are_read() {
+    let layout = |version: u32, oldest: u32, more: serde_json::Value| {
+        let home = json!({"struct": [{"name": "city", "type": "string"}, {"name": "zip", "type": "u16?"}]});
+        let fields = json!([{"name": "id", "type": "uuid"}, {"name": "home", "type": home}, more]);
+        let layout = json!({"version": version, "oldest": oldest, "record": "user", "fields": fields});
+        std::sync::Arc::new(serde_json::from_value::<Layout>(layout).unwrap())
+    };
+    let first = layout(1, 1, json!({"name": "score", "type": "u8"}));
+    let wider = json!({"name": "points", "type": "u128", "aliases": ["score"], "default": "7"});
+    let mut def = TableDef::builder("user").unwrap();
+    for field in first.shape(1).fields {
+        def = def.field(field.name, field.field_type);
+    }
+    let def = def
+        .key("id")
+        .add_index(IndexDef::new("city", IndexOn::Fields(vec!["home.city".into()])))
+        .build()
+        .unwrap();
+    let changes = vec![
+        LayoutChange::Create(Box::new(def.clone()), first),
+        LayoutChange::Expand(def.name.clone(), layout(2, 1, wider.clone())),
+        LayoutChange::Contract(def.name.clone(), layout(2, 2, wider)),
+        LayoutChange::Transform(def.name, layout(3, 3, json!({"name": "since", "type": "timestamp?"}))),
+    ];
+    let mut schemas = vec![Schema::default()];
+    for change in &changes {
+        schemas.push(schemas.last().unwrap().apply_layout(change).unwrap().unwrap());
+    }
+    check("../schema-v2/layout_changes", &changes);
+    check("../schema-v2/schemas", &schemas);
 }

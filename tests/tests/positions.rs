@@ -124,7 +124,7 @@ async fn a_node_that_is_behind_continues_from_a_position_once_it_is_there_and_re
     let change = tokio::time::timeout(PATIENCE, resumed.next()).await.unwrap().unwrap().unwrap();
     assert_eq!(change.new.unwrap().key, "next");
 
-    eventually("the node hears its leader", PATIENCE, || cluster[behind].node().leader().is_some()).await;
+    eventually("the node hears its leader", PATIENCE, || cluster[behind].node().leader_id().is_some()).await;
     let text = position.to_string();
     let index = format!("{:016x}", position.index().0);
     let future: ClusterPosition = text.replacen(&index, &format!("{:016x}", 1_u64 << 40), 1).parse().unwrap();

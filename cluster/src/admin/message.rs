@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::error::AdminError;
-use super::protocol::{ADMIN_VERSION, AdminReply, AdminRequest};
+use super::protocol::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest};
 use crate::rpc::confirmed;
 
 impl AdminRequest {
@@ -69,6 +69,7 @@ impl AdminRequest {
             Self::Control(_) => "control",
             Self::Coordination(_) => "coordination",
             Self::DetailedStatus => "detailed-status",
+            Self::Layouts(_) => "layouts",
         }
     }
 
@@ -81,6 +82,7 @@ impl AdminRequest {
             self,
             Self::Status
                 | Self::DetailedStatus
+                | Self::Layouts(LayoutRequest::Layout(_) | LayoutRequest::Versions(_))
                 | Self::Membership
                 | Self::Reachability
                 | Self::DiscoveryStatus

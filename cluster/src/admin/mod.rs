@@ -15,7 +15,10 @@ mod document;
 mod error;
 mod filter;
 mod indexes;
+mod layout_request;
+mod layouts;
 mod listings;
+mod local;
 mod members;
 mod message;
 pub(crate) mod operation_status;
@@ -43,6 +46,7 @@ pub use document::{
 };
 pub use error::{AdminError, AdminErrorKind};
 pub(crate) use filter::RecordFilter;
+pub(crate) use layouts::is_unknown_request;
 pub use scans::ScanPlan;
 
 pub(crate) use server::{answer, serve};

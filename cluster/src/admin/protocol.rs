@@ -6,7 +6,7 @@
 //! asks for [`Progress`](AdminRequest::Progress) until it is finished. So a broken connection does not end the
 //! operation.
 //!
-//! Records are sent as their encoded bytes. The client converts from and to JSON with the shape in [`TableInfo`],
+//! Records are sent as their encoded bytes. The client converts from and to JSON with the [`TableLayout`],
 //! which lets it name the line and the field that are wrong; the node checks every record again.
 
 use bytes::Bytes;
@@ -23,6 +23,7 @@ pub use super::coordination_request::{
 };
 use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary};
 use super::error::AdminError;
+pub use super::layout_request::{LayoutRequest, TableLayout};
 pub use super::operation_status::{OperationId, OperationStatus, Outcome};
 pub use super::scans::{
     Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan, ScanRequest,
@@ -39,6 +40,7 @@ use crate::failure_detector::reachability::Reachability;
 pub use crate::former_names::{OnLocalData, Progress, WatchPlace};
 use crate::members::snapshot::Membership;
 use crate::membership::LocalData;
+use crate::tables::versions::MemberVersions;
 
 /// Version of the bytes made here; the first byte of every request and reply.
 ///
@@ -286,6 +288,8 @@ pub enum AdminRequest {
     Coordination(CoordinationRequest),
     /// As [`AdminRequest::Status`], answered with [`AdminReply::DetailedStatus`]. Release 0.1.0 refuses it.
     DetailedStatus,
+    /// About the layout of a table, or with records of a known version. Release 0.1.0 refuses it.
+    Layouts(LayoutRequest),
 }
 
 /// What a node answers.
@@ -363,6 +367,10 @@ pub enum AdminReply {
         /// Its [`StatusDetails`](super::StatusDetails) in JSON.
         details: String,
     },
+    /// To [`LayoutRequest::Layout`].
+    Layout(TableLayout),
+    /// To [`LayoutRequest::Versions`].
+    Versions(Vec<MemberVersions>),
 }
 
 pub(super) type AdminResult = Result<AdminReply, AdminError>;

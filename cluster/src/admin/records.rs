@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Key, TableDef, TableKind};
+use tabularaft_schema::{Key, TableDef, TableKind, TableName};
 use tabularaft_store::{
     IndexBounds, IndexEntry, IndexView, KeyBounds, StoreError, StoredRecord, TableView, View,
 };
@@ -27,15 +27,32 @@ use crate::write::{Op, Request};
 /// caller times out.
 const LOOKED_AT_MAX: usize = 200_000;
 
-pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: Vec<Bytes>) -> AdminResult {
-    if records.len() > BATCH_RECORDS_MAX {
-        return Err(AdminError::invalid(format!(
-            "{} records in one request, at most {BATCH_RECORDS_MAX} are taken",
-            records.len()
-        )));
+fn check_count(count: usize) -> Result<(), AdminError> {
+    match count <= BATCH_RECORDS_MAX {
+        true => Ok(()),
+        false => Err(AdminError::invalid(format!(
+            "{count} records in one request, at most {BATCH_RECORDS_MAX} are taken"
+        ))),
     }
+}
+
+pub(super) fn reshaped(table: &TableName) -> String {
+    format!("table {table} has changed its shape meanwhile; run the command again")
+}
+
+/// `version` is that of the shape for which the records are encoded, if the client says it.
+pub(super) async fn put_many(
+    node: &Arc<NodeShared>,
+    table: &TableRef,
+    version: Option<u32>,
+    records: Vec<Bytes>,
+) -> AdminResult {
+    check_count(records.len())?;
     let replica = replica(node)?;
     let found = same_table(&replica, table)?;
+    if version.is_some_and(|version| version != found.def.shape.version) {
+        return Err(AdminError::not_ready(reshaped(&table.name)));
+    }
     let ops =
         records.into_iter().map(|record| put(&found.def, table, record)).collect::<Result<Vec<_>, _>>()?;
     let written = ops.len() as u64;
@@ -54,10 +71,12 @@ fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError
     Ok(Op::Put { table: table.id, key: key.into_bytes().into(), value: record })
 }
 
-pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, key: Bytes) -> AdminResult {
-    let replica = replica(node)?;
-    same_table(&replica, table)?;
-    Ok(written(&node.write_op(Op::Delete { table: table.id, key }).await?))
+pub(super) async fn delete(node: &Arc<NodeShared>, table: &TableRef, keys: Vec<Bytes>) -> AdminResult {
+    check_count(keys.len())?;
+    same_table(&*replica(node)?, table)?;
+    let ops = keys.into_iter().map(|key| Op::Delete { table: table.id, key }).collect();
+    let request = Request { silent: false, ..Request::transaction(Vec::new(), ops, None) };
+    Ok(written(&node.write(request, runtime::after(node.config.write_timeout())).await?))
 }
 
 pub(super) async fn get(
@@ -194,7 +213,7 @@ fn page(
 ) -> Result<Page, AdminError> {
     let log_index = held.view.applied_index().0;
     let copy = copy(&held.view, &scan.table)?;
-    let filter = RecordFilter::new(copy.def(), &scan.filters)?;
+    let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters)?;
     let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
     let (access, _) = Access::choose(copy, &filter).map_err(AdminError::internal)?;
     let prefix = match &access {
@@ -261,7 +280,7 @@ fn indexed<'a>(
 pub(super) fn explain(node: &NodeShared, scan: &ScanRequest) -> AdminResult {
     let view = replica(node)?.store.view();
     let copy = copy(&view, &scan.table)?;
-    let filter = RecordFilter::new(copy.def(), &scan.filters)?;
+    let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters)?;
     let plan = access::plan(copy, &filter).map_err(AdminError::internal)?;
     Ok(AdminReply::Plan(plan))
 }

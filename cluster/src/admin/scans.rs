@@ -2,8 +2,6 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-#[cfg(doc)]
-use tabularaft_schema::FieldType;
 use tabularaft_schema::IndexOn;
 
 use super::table_ref::TableRef;
@@ -70,7 +68,8 @@ impl ScanRequest {
 pub struct FieldFilter {
     /// The field, the list or the function; there need not be an index over it.
     pub on: IndexOn,
-    /// The value of the field, or one of the list or the function, as [`FieldType::from_text`] reads it.
+    /// The value of the field, or one of the list or the function, as plain text: what is a string in JSON
+    /// without its quotes, anything else as JSON.
     pub equals: String,
 }
 

@@ -8,7 +8,7 @@ use tabularaft_schema::SchemaChange;
 
 use super::protocol::{AdminReply, AdminRequest, AdminResult};
 use super::table_changes::{self, changed};
-use super::{backups, coordination, indexes, members, records, status, verify, watch};
+use super::{backups, coordination, indexes, layouts, members, records, status, verify, watch};
 use crate::membership::outcome::RemoveOptions;
 use crate::node::shared::NodeShared;
 use crate::runtime;
@@ -47,6 +47,7 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::DiscoveryStatus => Ok(AdminReply::DiscoveryStatus(node.formation.status.borrow().clone())),
             Ask::Control(request) => members::control(node, request),
             Ask::Coordination(request) => coordination::answer(node, request).await,
+            Ask::Layouts(request) => layouts::answer(node, request).await,
             Ask::TableList => status::tables(node).map(AdminReply::Tables),
             Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
             Ask::TableCreate { def } => table_changes::create(node, def).await,
@@ -66,9 +67,9 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::IndexAdd { table, index } => indexes::add(node, table, index),
             Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
             Ask::IndexList { table } => indexes::list(node, &table),
-            Ask::PutMany { table, records } => records::put_many(node, &table, records).await,
+            Ask::PutMany { table, records } => records::put_many(node, &table, None, records).await,
             Ask::Get { table, key, read } => records::get(node, &table, &key, read).await,
-            Ask::Delete { table, key } => records::delete(node, &table, key).await,
+            Ask::Delete { table, key } => records::delete(node, &table, vec![key]).await,
             Ask::Scan(scan) => records::scan(node, scan).await,
             Ask::Explain(scan) => records::explain(node, &scan),
             Ask::Watch(request) => watch::watch(node, request).await,

@@ -8,7 +8,9 @@ use super::AdminError;
 use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::{no_table, replica, start_operation, written};
 use super::verify::hex;
+use crate::error::TableError;
 use crate::node::shared::NodeShared;
+use crate::progress::OnProgress;
 use crate::tables::copies::{self, Copied};
 use crate::tables::transform;
 use crate::write::Op;
@@ -39,7 +41,7 @@ pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> AdminRe
     created(node, &name, node.create_reserved(def).await?)
 }
 
-fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
+pub(super) fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
     let id = replica(node)?.store.view().schema().table(name.as_str()).map(|table| table.id);
     let id = id.ok_or_else(|| AdminError::not_found(format!("table {name} was dropped at once")))?;
     Ok(AdminReply::TableCreated { id, new })
@@ -106,10 +108,22 @@ pub(super) fn transform(
     shape: RecordShape,
     now: bool,
 ) -> AdminResult {
+    reshape(node, table, now, |node, table, on_progress| async move {
+        transform::transform_shape(&node, &table, &shape, on_progress).await
+    })
+}
+
+/// Runs a transform as an operation; with `now` until all records are rewritten.
+pub(super) fn reshape<F: Future<Output = Result<(), TableError>> + Send>(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    now: bool,
+    change: impl FnOnce(Arc<NodeShared>, TableName, Arc<OnProgress<'static>>) -> F + Send + 'static,
+) -> AdminResult {
     start_operation(node, "checking the records", |node, reporter| async move {
         let (checking, checked) = (reporter.clone(), table.clone());
         let on_progress = Arc::new(move |progress| checking.working("checking", &checked, progress));
-        transform::transform(&node, &table, shape, on_progress).await?;
+        change(Arc::clone(&node), table.clone(), on_progress).await?;
         if now {
             let on_progress = |progress| reporter.working("rewriting", &table, progress);
             transform::transformed(&node, &table, &on_progress).await?;

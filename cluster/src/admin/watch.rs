@@ -126,7 +126,12 @@ fn watched(given: &SelectedChange, position: ClusterPosition) -> Result<WatchedC
         |error: &dyn std::fmt::Display| AdminError::internal(format!("a changed record: {error}"));
     let text =
         |record: AnyRecord| record.to_json().map(|json| json.to_string()).map_err(|error| unreadable(&error));
-    let key = given.change.def().zip(key).map(|(def, key)| def.key_to_json(&key));
+    let key = given
+        .change
+        .def()
+        .zip(given.change.layout())
+        .zip(key)
+        .map(|((def, layout), key)| layout.key_to_json(def, &key));
     let key = key.transpose().map_err(|error| unreadable(&error))?.map(|json| json.to_string());
     let (old, new) = (old.map(text).transpose()?, new.map(text).transpose()?);
     let (kind, member) = watched_kind(kind);

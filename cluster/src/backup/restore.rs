@@ -5,8 +5,9 @@
 //! tables serve; one entry of the log drops the old tables and names the new ones.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use tabularaft_schema::{TableDef, TableId, TableName, TableOption, TableOptions};
+use tabularaft_schema::{Layout, TableDef, TableId, TableName, TableOption, TableOptions};
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, ContentDigest, TableSummary};
 
 use super::RESTORING_PREFIX;
@@ -17,8 +18,8 @@ use super::load::Loader;
 use super::options::RestoreOptions;
 use super::plan::{Existing, How, Planned, plan};
 use super::report::{RestoreReport, Restored, RestoredTable};
-use crate::admin::AdminErrorKind;
-use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, TableRef, TableSwap};
+use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableRef, TableSwap};
+use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
 use crate::progress::Progress;
 
 /// Receives the progress.
@@ -28,6 +29,8 @@ pub(super) type OnProgress<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
 struct Restore<'a> {
     endpoint: Endpoint<'a>,
     planned: Vec<Planned>,
+    /// The layouts of the tables that have one, by their places in the backup.
+    layouts: BTreeMap<usize, Arc<Layout>>,
     /// Where the records of each planned table go, by its place in the backup.
     targets: BTreeMap<usize, TableRef>,
     summaries: BTreeMap<usize, TableSummary>,
@@ -42,9 +45,11 @@ pub(super) async fn restore(
     records_total: u64,
     on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
-    let Definitions { header, tables, first } = definitions(&mut items).await?;
+    let Definitions { header, tables, layouts, first } = definitions(&mut items).await?;
     let planned = plan(&tables, &existing(endpoint, &tables, options).await?, options)?;
-    let mut restore = Restore { endpoint, planned, targets: BTreeMap::new(), summaries: BTreeMap::new() };
+    let mut restore =
+        Restore { endpoint, planned, layouts, targets: BTreeMap::new(), summaries: BTreeMap::new() };
+    restore.check_merges().await?;
     if dry_run {
         // Without targets, loading only collects the summaries.
         restore.load(first, &mut items, records_total, on_progress).await?;
@@ -66,19 +71,21 @@ pub(super) async fn restore(
 struct Definitions {
     header: BackupHeader,
     tables: Vec<BackupTable>,
+    layouts: BTreeMap<usize, Arc<Layout>>,
     first: Option<BackupItem>,
 }
 
 async fn definitions(items: &mut Items) -> Result<Definitions, BackupFailure> {
     let mut tables = Vec::new();
-    let mut header = None;
+    let (mut header, mut layouts) = (None, BTreeMap::new());
     loop {
         match items.recv().await.transpose()? {
             Some(BackupItem::Header(found)) => header = Some(found),
             Some(BackupItem::Table(table)) => tables.push(table),
+            Some(BackupItem::Layout(layout)) => drop(layouts.insert(tables.len().saturating_sub(1), layout)),
             first => {
                 let header = header.ok_or(BackupFailure::Panicked)?;
-                return Ok(Definitions { header, tables, first });
+                return Ok(Definitions { header, tables, layouts, first });
             }
         }
     }
@@ -120,28 +127,73 @@ async fn existing(
 }
 
 impl Restore<'_> {
+    /// The plan has compared the shapes. Equal shapes may still hold different nested structs or enums.
+    async fn check_merges(&self) -> Result<(), BackupFailure> {
+        for Planned { position, def, .. } in
+            self.planned.iter().filter(|planned| matches!(planned.how, How::Merge { .. }))
+        {
+            let plain = || Arc::new(Layout::of_shape(&def.shape));
+            let present =
+                match self.endpoint.ask(AdminRequest::Layouts(LayoutRequest::Layout(def.name.clone()))).await
+                {
+                    Ok(AdminReply::Layout(found)) => found.layout,
+                    Ok(other) => return Err(unexpected(&other).into()),
+                    Err(error) if is_unknown_request(&error) => plain(),
+                    Err(error) => return Err(error.into()),
+                };
+            let layout = self.layouts.get(position).map_or_else(plain, Arc::clone);
+            if !present.encodes_as(&layout) {
+                return Err(BackupFailure::Definition {
+                    table: def.name.clone(),
+                    differences: present.differences(def, &layout, def),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates a table with its layout. `plain` is the request for one without, and for a node of release 0.1.0.
+    async fn create_table(
+        &self,
+        planned: &Planned,
+        def: TableDef,
+        plain: fn(TableDef) -> AdminRequest,
+    ) -> Result<AdminReply, AdminError> {
+        let Some(layout) = self.layouts.get(&planned.position) else {
+            return self.endpoint.ask(plain(def)).await;
+        };
+        let request =
+            LayoutRequest::Create { def: Box::new(def.clone()), layout: Arc::clone(layout), restores: true };
+        match self.endpoint.ask(AdminRequest::Layouts(request)).await {
+            Err(error) if is_unknown_request(&error) && layout.fits_its_shape() => {
+                self.endpoint.ask(plain(def)).await
+            }
+            outcome => outcome,
+        }
+    }
+
     /// Creates the hidden tables, and replaces those that an interrupted restore left behind.
     async fn create(&mut self) -> Result<(), BackupFailure> {
         for planned in &self.planned {
             let target = match planned.how {
                 How::DefinitionOnly { .. } => continue,
                 How::Merge { to, .. } => TableRef { name: planned.def.name.clone(), id: to },
-                How::Load { .. } | How::LoadIfEmpty { .. } => self.create_hidden(&planned.def).await?,
+                How::Load { .. } | How::LoadIfEmpty { .. } => self.create_hidden(planned).await?,
             };
             self.targets.insert(planned.position, target);
         }
         Ok(())
     }
 
-    async fn create_hidden(&self, def: &TableDef) -> Result<TableRef, BackupFailure> {
-        let name = hidden_name(&def.name);
+    async fn create_hidden(&self, planned: &Planned) -> Result<TableRef, BackupFailure> {
+        let (def, name) = (&planned.def, hidden_name(&planned.def.name));
         match self.endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
             Ok(_) => tracing::info!(table = %name, "what an interrupted restore left behind is dropped"),
             Err(error) if matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => {}
             Err(error) => return Err(error.into()),
         }
         let def = TableDef { name: name.clone(), options: while_loading(&def.options), ..def.clone() };
-        match self.endpoint.ask(AdminRequest::TableCreateReserved { def }).await? {
+        match self.create_table(planned, def, |def| AdminRequest::TableCreateReserved { def }).await? {
             AdminReply::TableCreated { id, .. } => Ok(TableRef { name, id }),
             other => Err(unexpected(&other).into()),
         }
@@ -206,7 +258,8 @@ impl Restore<'_> {
     async fn put_into_use(&self) -> Result<(), BackupFailure> {
         for planned in &self.planned {
             if planned.how == (How::DefinitionOnly { exists: false }) {
-                self.endpoint.ask(AdminRequest::TableCreate { def: planned.def.clone() }).await?;
+                self.create_table(planned, planned.def.clone(), |def| AdminRequest::TableCreate { def })
+                    .await?;
             }
         }
         let swaps: Vec<TableSwap> = self.planned.iter().filter_map(|planned| self.swap(planned)).collect();

@@ -8,7 +8,8 @@ use crate::calls::book::BookError;
 use crate::events::SubscribeError;
 use crate::needs::declaration::NeedsNotMet;
 use crate::node::reason::StopCause;
-use crate::transaction::TransactionError;
+use crate::transaction::{TransactionError, TxError};
+use crate::write::Rejection;
 
 /// Any error of this crate, for callers that do not distinguish them.
 #[derive(Debug, thiserror::Error)]
@@ -62,4 +63,58 @@ pub enum Error {
     /// See [`LockError`].
     #[error(transparent)]
     Lock(#[from] LockError),
+    /// Any other error of this crate; `downcast_ref` gives it back.
+    #[error(transparent)]
+    Other(Box<dyn std::error::Error + Send + Sync>),
+}
+
+macro_rules! impl_others {
+    ($($error:ty),+ $(,)?) => {$(
+        impl From<$error> for Error {
+            fn from(error: $error) -> Self {
+                Self::Other(Box::new(error))
+            }
+        }
+    )+};
+}
+
+impl_others!(
+    crate::admin::AdminError,
+    crate::backup::BackupFailure,
+    crate::events::InvalidPosition,
+    crate::recover::RecoverError,
+    crate::table::BulkError,
+    crate::table::InvalidCursor,
+    crate::transport::Closed,
+    crate::transport::ConnectError,
+    crate::transport::Refusal,
+    crate::transport::SecretError,
+    crate::transport::TransportError,
+    super::TooLarge,
+    tabularaft_discovery::DiscoveryError,
+    tabularaft_schema::Error,
+    tabularaft_schema::IndexError,
+    tabularaft_schema::InvalidFieldType,
+    tabularaft_schema::InvalidName,
+    tabularaft_schema::KeyError,
+    tabularaft_schema::MigrationError,
+    tabularaft_schema::MissingModules,
+    tabularaft_schema::ModuleError,
+    tabularaft_schema::RecordError,
+    tabularaft_schema::SchemaError,
+    tabularaft_schema::TableDefError,
+    tabularaft_store::BackupError,
+    tabularaft_store::IndexReadError,
+);
+
+impl From<Rejection> for Error {
+    fn from(rejection: Rejection) -> Self {
+        Self::Write(rejection.into())
+    }
+}
+
+impl From<TxError> for Error {
+    fn from(error: TxError) -> Self {
+        Self::Transaction(error.into())
+    }
 }

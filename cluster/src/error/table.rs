@@ -47,7 +47,7 @@ pub enum WriteError {
     #[error(transparent)]
     Record(#[from] RecordError),
     /// It did not happen: the table on this cluster is not the one the record type declares.
-    #[error("table {table} differs from its record type in: {}", joined(.differences, "; "))]
+    #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
     Definition {
         /// The table.
         table: TableName,
@@ -145,7 +145,7 @@ pub enum ReadError {
     #[error("the cursor is of another table, or of one that was dropped: begin again without a cursor")]
     Cursor,
     /// The table on this cluster is not the one the record type declares.
-    #[error("table {table} differs from its record type in: {}", joined(.differences, "; "))]
+    #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
     Definition {
         /// The table.
         table: TableName,

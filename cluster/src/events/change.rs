@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{Key, Record, RecordError, TableDef, TableName};
+use tabularaft_schema::{Key, Layout, Record, RecordError, TableDef, TableName};
 use tabularaft_store::{LogIndex, TableEvent};
 
 use super::feed::SelectedChange;
@@ -63,6 +63,7 @@ pub enum ChangeKind {
 #[derive(Clone, PartialEq, Eq)]
 pub struct AnyRecord {
     def: Arc<TableDef>,
+    layout: Arc<Layout>,
     bytes: Bytes,
 }
 
@@ -70,6 +71,11 @@ impl AnyRecord {
     /// The definition of its table at the time of the change.
     pub fn def(&self) -> &Arc<TableDef> {
         &self.def
+    }
+
+    /// The layout of its table at the time of the change.
+    pub fn layout(&self) -> &Arc<Layout> {
+        &self.layout
     }
 
     /// Its encoding.
@@ -83,7 +89,7 @@ impl AnyRecord {
     ///
     /// When it is no record of this type.
     pub fn decode<R: Record>(&self) -> Result<R, RecordError> {
-        R::decode(&self.bytes)
+        self.layout.decode(&self.def, &self.bytes)
     }
 
     /// The record as a JSON object.
@@ -92,7 +98,7 @@ impl AnyRecord {
     ///
     /// When the bytes do not fit the definition.
     pub fn to_json(&self) -> Result<serde_json::Value, RecordError> {
-        self.def.shape.to_json(&self.bytes)
+        self.layout.to_json(&self.bytes)
     }
 }
 
@@ -103,14 +109,22 @@ impl fmt::Debug for AnyRecord {
 }
 
 /// Decodes a record into the type that a subscriber receives.
-pub(crate) type Reading<R> = fn(&Arc<TableDef>, &[u8]) -> Result<R, ReadError>;
+pub(crate) type Reading<R> = fn(&Arc<TableDef>, &Arc<Layout>, &[u8]) -> Result<R, ReadError>;
 
-pub(super) fn as_type<R: Record>(_def: &Arc<TableDef>, bytes: &[u8]) -> Result<R, ReadError> {
-    Ok(R::decode(bytes)?)
+pub(super) fn as_type<R: Record>(
+    def: &Arc<TableDef>,
+    layout: &Arc<Layout>,
+    bytes: &[u8],
+) -> Result<R, ReadError> {
+    Ok(layout.decode(def, bytes)?)
 }
 
-pub(crate) fn as_any(def: &Arc<TableDef>, bytes: &[u8]) -> Result<AnyRecord, ReadError> {
-    Ok(AnyRecord { def: Arc::clone(def), bytes: Bytes::copy_from_slice(bytes) })
+pub(crate) fn as_any(
+    def: &Arc<TableDef>,
+    layout: &Arc<Layout>,
+    bytes: &[u8],
+) -> Result<AnyRecord, ReadError> {
+    Ok(AnyRecord { def: Arc::clone(def), layout: Arc::clone(layout), bytes: Bytes::copy_from_slice(bytes) })
 }
 
 impl<R> Change<R> {
@@ -118,9 +132,17 @@ impl<R> Change<R> {
         let change = &given.change;
         let def = change.def();
         let read = |record: Option<(&[u8], u64)>| {
-            let (Some(def), Some((bytes, _))) = (def, record) else { return Ok(None) };
-            reading(def, bytes).map(Some)
+            let (Some(def), Some(layout), Some((bytes, _))) = (def, change.layout(), record) else {
+                return Ok(None);
+            };
+            reading(def, layout, bytes).map(Some)
         };
+        if let Some(def) = def.filter(|_| change.has_unmigrated_record()) {
+            return Err(ReadError::Store(format!(
+                "this program lacks the migration for a replaced record of table {}",
+                def.name
+            )));
+        }
         Ok(Self {
             index: given.index,
             more: given.more,

@@ -146,6 +146,13 @@ impl Feed {
         }
     }
 
+    /// Resolves when an entry is applied after this call; with `false` if the replica has stopped.
+    pub(super) fn more(&self) -> impl Future<Output = bool> + Send + Sync + use<> {
+        let mut applied = self.applied.clone();
+        applied.borrow_and_update();
+        async move { applied.changed().await.is_ok() }
+    }
+
     /// The next change, if there is one already.
     pub(crate) fn try_next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
         while !self.ended {

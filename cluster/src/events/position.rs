@@ -4,6 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LogicalType;
+use tabularaft_schema::{FieldShape, FieldType, KeyField};
 use tabularaft_store::{LogIndex, Position, SystemState};
 
 /// The Raft group to whose log positions belong. There is one so far.
@@ -82,6 +84,27 @@ impl ClusterPosition {
 
     pub(super) fn entry(&self) -> Position {
         Position::new(self.term, self.index.0)
+    }
+}
+
+impl FieldShape for ClusterPosition {
+    const VERIFIED: bool = true;
+
+    fn field_type() -> FieldType {
+        FieldType::String
+    }
+
+    fn logical_type() -> LogicalType {
+        LogicalType::Position
+    }
+}
+
+/// Tokens are ordered as their positions are.
+impl KeyField for ClusterPosition {
+    const KEY_VERIFIED: bool = true;
+
+    fn append_to_key(&self, key: &mut Vec<u8>) {
+        self.to_string().append_to_key(key);
     }
 }
 

@@ -1,28 +1,33 @@
 //! What a subscriber holds.
 
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use futures::Stream;
 use tabularaft_store::View;
 
 use super::change::{Change, Reading};
 use super::error::SubscribeError;
 use super::feed::Feed;
 use super::position::ClusterPosition;
+use crate::error::ReadError;
 use crate::runtime;
+use crate::tables::record_types::InUse;
 
 /// How long a node that is behind may take to reach the position at which a subscription resumes.
 pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Changes after a view, in the order of the log, each exactly once. Created by [`Table::subscribe`] and similar
-/// methods for one table, and by [`Node::subscribe`] for all.
+/// methods for one table, and by [`Node::subscribe`] for all. It is a [`Stream`].
 ///
 /// A subscription reads from a bounded history that the node keeps anyway. So it costs the writers nothing, may be
 /// left unread or dropped at any time, and there may be any number of them. One that falls behind the history (see
 /// [`NodeConfig::history_bytes`]) gets [`SubscribeError::Compacted`] and continues with [`Subscription::resync`].
 ///
 /// It belongs to one incarnation of the node: when the node stops, or joins another cluster, it ends with
-/// [`ReadError::Stopped`](crate::ReadError::Stopped).
+/// [`ReadError::Stopped`].
 ///
 /// [`Table::subscribe`]: crate::Table::subscribe
 /// [`Node::subscribe`]: crate::Node::subscribe
@@ -30,11 +35,17 @@ pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Subscription<R> {
     pub(super) feed: Feed,
     reading: Reading<R>,
+    /// Keeps the table from being contracted under the subscriber.
+    pub(super) in_use: Option<InUse>,
+    /// What the stream waits for.
+    more: Option<Pin<Box<dyn Future<Output = bool> + Send + Sync>>>,
+    /// The stream has returned an error that would repeat.
+    has_failed: bool,
 }
 
 impl<R> Subscription<R> {
     pub(super) fn new(feed: Feed, reading: Reading<R>) -> Self {
-        Self { feed, reading }
+        Self { feed, reading, in_use: None, more: None, has_failed: false }
     }
 
     /// The next change, as soon as there is one. `None` once the table was dropped, or this node has deleted its
@@ -84,6 +95,7 @@ impl<R> Subscription<R> {
     /// Safe: dropping the future drops the subscription.
     pub async fn after(mut self, position: ClusterPosition) -> Result<Self, SubscribeError> {
         self.feed.resume(position, runtime::now() + RESUME_TIMEOUT).await?;
+        self.has_failed = false;
         Ok(self)
     }
 
@@ -91,7 +103,36 @@ impl<R> Subscription<R> {
     pub(super) fn go_to_newest_view(&mut self) -> Result<Arc<View>, SubscribeError> {
         let view = self.feed.store()?.view();
         self.feed.reposition(view.applied())?;
+        self.has_failed = false;
         Ok(view)
+    }
+}
+
+/// The changes of [`Subscription::next`]. The stream continues after a record that cannot be read. After any other error
+/// it ends, until the subscription is moved with `resync` or `after`.
+impl<R> Stream for Subscription<R> {
+    type Item = Result<Change<R>, SubscribeError>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let this = self.get_mut();
+        while !this.has_failed {
+            // Made before reading, so that an entry which is published meanwhile is not missed.
+            let more = this.more.get_or_insert_with(|| Box::pin(this.feed.more()));
+            let error = match this.feed.try_next() {
+                Ok(Some(given)) => {
+                    return Poll::Ready(Some(Change::of(&given, this.reading).map_err(Into::into)));
+                }
+                Ok(None) if this.feed.has_ended() => break,
+                Ok(None) if ready!(more.as_mut().poll(context)) => None,
+                Ok(None) => Some(ReadError::Stopped.into()),
+                Err(error) => Some(error),
+            };
+            (this.more, this.has_failed) = (None, error.is_some());
+            if let Some(error) = error {
+                return Poll::Ready(Some(Err(error)));
+            }
+        }
+        Poll::Ready(None)
     }
 }
 

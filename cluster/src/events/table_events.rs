@@ -3,7 +3,7 @@
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
-use tabularaft_schema::{KeyFor, Record, TableId};
+use tabularaft_schema::{KeyFor, KeyPrefix, Record, TableId};
 use tabularaft_store::View;
 
 use super::change::as_type;
@@ -81,7 +81,7 @@ impl<R: Record> Table<R> {
         key: impl KeyFor<R::Key>,
     ) -> Result<(Records<R>, Subscription<R>), SubscribeError> {
         let key = key.to_key();
-        self.follow(|table| table.under(key))
+        self.follow(|table| table.of_key(key))
     }
 
     /// As [`Table::subscribe`], for the records whose keys lie in a range.
@@ -105,6 +105,18 @@ impl<R: Record> Table<R> {
         self.follow(|table| table.prefix(prefix))
     }
 
+    /// As [`Table::subscribe`], for the records that [`Table::under`] returns.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::subscribe`].
+    pub fn subscribe_under(
+        &self,
+        fields: impl KeyPrefix<R::Key>,
+    ) -> Result<(Records<R>, Subscription<R>), SubscribeError> {
+        self.follow(|table| table.under(fields))
+    }
+
     fn follow(
         &self,
         records: impl FnOnce(&Self) -> Result<Records<R>, ReadError>,
@@ -120,7 +132,9 @@ impl<R: Record> Table<R> {
         check_followed(view, id)?;
         let selector = Selector::Table { id, bounds: bounds.clone() };
         let feed = Feed::begin(&replica, selector, view.applied())?;
-        Ok((records, Subscription::new(feed, as_type::<R>)))
+        let mut subscription = Subscription::new(feed, as_type::<R>);
+        subscription.in_use = Some(Arc::clone(&self.own));
+        Ok((records, subscription))
     }
 }
 

@@ -2,8 +2,9 @@
 //! rejected.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
-use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, TableDef, Upgrade};
+use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, TableDef, Upgrade};
 use tabularaft_store::{Duplicates, StoredRecord, TableView};
 
 use crate::write::{DUPLICATES_LISTED_MAX, Rejection, refuse_duplicates};
@@ -13,15 +14,18 @@ use crate::write::{DUPLICATES_LISTED_MAX, Rejection, refuse_duplicates};
 pub(crate) fn check_unique(
     copy: &TableView,
     next: &TableDef,
+    layout: &Arc<Layout>,
     upgrade: &Upgrade,
     after_version: u64,
 ) -> Result<(), Rejection> {
-    for index in copy.indexes().iter().filter(|index| index.is_enforced()).map(|index| index.def()) {
+    for present in copy.indexes().iter().filter(|index| index.is_enforced()).map(|index| index.def()) {
+        let Some(index) = next.index(&present.name) else { continue };
         // An index whose values do not change is unique already.
-        if upgrade.is_automatic() && index.on.is_same_in(&copy.def().shape, &next.shape) {
+        if upgrade.is_automatic() && present.on.keeps_entries(copy.layout(), layout) {
             continue;
         }
-        let keys = IndexKeys::new(next, index).map_err(|error| Rejection::Schema(error.to_string()))?;
+        let keys = IndexKeys::with_layout(next, layout, index)
+            .map_err(|error| Rejection::Schema(error.to_string()))?;
         Migrated { copy, next, upgrade, keys, index }.check(after_version)?;
     }
     Ok(())
@@ -60,7 +64,7 @@ impl Migrated<'_> {
         entries.sort_unstable();
         let in_order = entries.iter().map(|(value, key)| (value.as_slice(), key.as_slice()));
         let found = Duplicates::among(in_order, DUPLICATES_LISTED_MAX);
-        refuse_duplicates(self.copy, self.index, Some(self.keys.value_type()), &found)
+        refuse_duplicates(self.copy, self.index, Some(&self.keys), &found)
     }
 
     /// Gives the index values of the selected records, with their storage keys, to `take`. Skips records that
@@ -80,8 +84,6 @@ impl Migrated<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use bytes::Bytes;
     use tabularaft_schema::{FieldType, RecordShape, SchemaChange, Table, Value};
     use tabularaft_store::{Batch, Effect, Position, Store, StoreOptions};
@@ -132,7 +134,13 @@ mod tests {
 
     fn refused(numbers: &[u64], after_version: u64) -> Option<(u64, Vec<String>)> {
         let (copy, next) = table(numbers);
-        match check_unique(&copy, &next.def, &Upgrade::of(&next), after_version) {
+        match check_unique(
+            &copy,
+            &next.def,
+            &Arc::new(Layout::of_shape(&next.def.shape)),
+            &Upgrade::of(&next),
+            after_version,
+        ) {
             Ok(()) => None,
             Err(Rejection::Duplicates { values, first, .. }) => Some((values, first[0].keys.clone())),
             Err(other) => panic!("{other}"),

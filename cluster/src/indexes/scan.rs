@@ -2,14 +2,17 @@
 
 use std::ops::{Bound, ControlFlow, RangeBounds};
 
-use tabularaft_schema::{FieldType, Key, Record, Value};
+use tabularaft_schema::{Key, Record, Value};
+use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView, key_of_storage_key};
 
 use crate::error::ReadError;
-use crate::table::{Cursor, Page, Table};
+use crate::table::{Cursor, Page, Table, decode};
+use crate::text::joined;
 use crate::transaction::{Reading, Span};
 
-/// A scan through a secondary index: all records in the order of their values, unless narrowed. A record is
+/// A scan through a secondary index: all records in the order of their values, unless narrowed. Several
+/// bounds intersect. A record is
 /// returned once for each of its values within the bounds.
 ///
 /// Values may be given as anything that is a [`Value`]; numbers of any type will do for numeric fields, and `None`
@@ -38,7 +41,8 @@ use crate::transaction::{Reading, Span};
 pub struct IndexScan<'t, R> {
     source: Source<'t, R>,
     index: String,
-    wanted: Wanted,
+    /// All of these hold.
+    wanted: Vec<Wanted>,
     reverse: bool,
     limit: usize,
 }
@@ -54,7 +58,6 @@ enum Source<'t, R> {
 /// Which values are wanted.
 #[derive(Debug, Clone)]
 enum Wanted {
-    All,
     Values(Bound<Value>, Bound<Value>),
     Prefix(String),
 }
@@ -70,26 +73,26 @@ impl<'t, R: Record> IndexScan<'t, R> {
 
     fn new(source: Source<'t, R>, index: &str) -> Self {
         let index = index.to_owned();
-        Self { source, index, wanted: Wanted::All, reverse: false, limit: usize::MAX }
+        Self { source, index, wanted: Vec::new(), reverse: false, limit: usize::MAX }
     }
 
     /// Only records with this value.
     pub fn value(mut self, value: impl Into<Value>) -> Self {
         let value = value.into();
-        self.wanted = Wanted::Values(Bound::Included(value.clone()), Bound::Included(value));
+        self.wanted.push(Wanted::Values(Bound::Included(value.clone()), Bound::Included(value)));
         self
     }
 
     /// Only records with values in the range.
     pub fn range<V: Into<Value> + Clone>(mut self, range: impl RangeBounds<V>) -> Self {
         let value = |bound: Bound<&V>| bound.map(|value| value.clone().into());
-        self.wanted = Wanted::Values(value(range.start_bound()), value(range.end_bound()));
+        self.wanted.push(Wanted::Values(value(range.start_bound()), value(range.end_bound())));
         self
     }
 
     /// Only records with text values that start with `prefix`.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
-        self.wanted = Wanted::Prefix(prefix.into());
+        self.wanted.push(Wanted::Prefix(prefix.into()));
         self
     }
 
@@ -113,8 +116,8 @@ impl<'t, R: Record> IndexScan<'t, R> {
     /// type; or a record cannot be read.
     pub fn records(self) -> Result<Vec<R>, ReadError> {
         let mut records = Vec::new();
-        self.visit(None, &mut |_, _, record| {
-            records.push(R::decode(record)?);
+        self.visit(None, &mut |copy, _, record| {
+            records.push(decode(copy, record)?);
             Ok(())
         })?;
         Ok(records)
@@ -169,8 +172,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
             if values.last().is_some_and(|(last, _)| last == entry.value()) {
                 return Ok(());
             }
-            let value_type = copy.index(&index).ok().and_then(IndexView::value_type);
-            let value = value_type.and_then(|value_type| value_type.value_of_key(entry.value()));
+            let value = copy.index(&index).ok().and_then(|index| index.keys()?.readable(entry.value()));
             values.extend(value.map(|value| (entry.value().to_vec(), value)));
             Ok(())
         })?;
@@ -195,7 +197,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
                 page.next = Some(Cursor { table: copy.id(), reversed, index, key });
                 return Ok(());
             }
-            page.records.push(R::decode(record)?);
+            page.records.push(decode(copy, record)?);
             last = entry.to_bytes();
             Ok(())
         })?;
@@ -221,10 +223,10 @@ impl<'t, R: Record> IndexScan<'t, R> {
             if cursor.table != reading.copy.id() || cursor.index.as_ref() != Some(&self.index) {
                 return Err(ReadError::Cursor);
             }
-            bounds = bounds.after(&cursor.key, cursor.reversed);
+            bounds = bounds.and(IndexBounds::ALL.after(&cursor.key, cursor.reversed));
         }
         let mut left = self.limit;
-        if left == 0 {
+        if left == 0 || excludes_all(bounds.as_bytes()) {
             return Ok(());
         }
         let span = Span { bounds, reverse: self.reverse };
@@ -236,45 +238,39 @@ impl<'t, R: Record> IndexScan<'t, R> {
     }
 
     fn bounds(&self, copy: &TableView, index: &IndexView) -> Result<IndexBounds, ReadError> {
-        let Some(value_type) = index.value_type() else { return Ok(IndexBounds::ALL) };
-        match &self.wanted {
-            Wanted::All => Ok(IndexBounds::ALL),
+        let Some(keys) = index.keys() else { return Ok(IndexBounds::ALL) };
+        let mistyped = |found: &str| IndexReadError::Value {
+            table: copy.def().name.clone(),
+            index: index.def().name.clone(),
+            expected: joined(keys.parts(), ", "),
+            found: found.to_owned(),
+        };
+        let encode = |bound: &Bound<Value>| {
+            let encoded = |value: &Value| keys.encode(value).ok_or_else(|| mistyped(value.kind_name()));
+            Ok::<_, IndexReadError>(match bound {
+                Bound::Included(value) => Bound::Included(encoded(value)?),
+                Bound::Excluded(value) => Bound::Excluded(encoded(value)?),
+                Bound::Unbounded => Bound::Unbounded,
+            })
+        };
+        let narrowed = |bounds: IndexBounds, wanted: &Wanted| match wanted {
             Wanted::Prefix(prefix) => {
-                let prefix = value_type.key_prefix_of_text(prefix);
-                let prefix = prefix.ok_or_else(|| mistyped(copy, index, value_type, "a prefix of text"))?;
-                Ok(IndexBounds::prefix(&prefix))
+                let first = keys.parts().first().filter(|first| first.is_plain());
+                let prefix = first.and_then(|first| first.stored().key_prefix_of_text(prefix));
+                Ok(bounds.and(IndexBounds::prefix(
+                    &keys.bound(prefix.ok_or_else(|| mistyped("a prefix of text"))?),
+                )))
             }
             Wanted::Values(low, high) => {
-                let encode = |bound: &Bound<Value>| match bound {
-                    Bound::Included(value) => encoded(copy, index, value_type, value).map(Bound::Included),
-                    Bound::Excluded(value) => encoded(copy, index, value_type, value).map(Bound::Excluded),
-                    Bound::Unbounded => Ok(Bound::Unbounded),
-                };
                 let (low, high) = (encode(low)?, encode(high)?);
-                Ok(IndexBounds::values(low.as_ref().map(Key::as_bytes), high.as_ref().map(Key::as_bytes)))
+                Ok(bounds.and(IndexBounds::values(
+                    low.as_ref().map(Vec::as_slice),
+                    high.as_ref().map(Vec::as_slice),
+                )))
             }
-        }
+        };
+        self.wanted.iter().try_fold(IndexBounds::ALL, narrowed)
     }
-}
-
-fn encoded(
-    copy: &TableView,
-    index: &IndexView,
-    value_type: &FieldType,
-    value: &Value,
-) -> Result<Key, ReadError> {
-    let fitted = value_type.fitted(value.clone());
-    value_type.key_of_value(&fitted).map_err(|_| mistyped(copy, index, value_type, value.kind_name()))
-}
-
-fn mistyped(copy: &TableView, index: &IndexView, value_type: &FieldType, found: &str) -> ReadError {
-    let error = IndexReadError::Value {
-        table: copy.def().name.clone(),
-        index: index.def().name.clone(),
-        expected: value_type.to_string(),
-        found: found.to_owned(),
-    };
-    error.into()
 }
 
 /// Takes one record: the copy, the index entry that led to it, and its bytes.

@@ -1,8 +1,11 @@
 //! The first step of a join: checks whether a node may become a member. Neither side changes its data.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use tabularaft_schema::Fingerprint;
+use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::{Fingerprint, Layout, TableDef};
+use tabularaft_store::View;
 
 use crate::error::Mismatch;
 use crate::membership::join_checks::{FEATURE_LEVEL, reaches_level};
@@ -11,9 +14,12 @@ use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
 use crate::rpc::message::Answer;
+use crate::tables::declare;
 
 /// How long a joiner's address is tried.
 const REACH_MS: u64 = 5_000;
+/// Persistent: the beginning of the key of a record type.
+const RECORD_TYPE: &str = "record type of ";
 
 /// Checks a joiner against this node's cluster.
 pub(crate) async fn check_joiner(node: &NodeShared, replica: &Replica, request: &CheckRequest) -> Answer {
@@ -49,6 +55,7 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     }
     let ours = Fingerprint::of_tables(view.schema().tables().map(|table| table.def.as_ref()));
     let mut differences = mismatches(ours.pairs().collect(), &request.tables);
+    compare_record_types(&view, &request.tables, &mut differences);
     let understood = request.settings.get(FEATURE_LEVEL);
     if !reaches_level(understood.map(String::as_str), system.feature_level()) {
         let theirs = Some(format!("{} (upgrade the joining node)", system.feature_level()));
@@ -78,6 +85,30 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
         return CheckReply::Unreachable { why };
     }
     CheckReply::Welcome { cluster_id: cluster.id, leader }
+}
+
+/// A record type as a pair beside the fingerprint. Release 0.1.0 compares only the keys that it has itself.
+pub(super) fn record_type_pair(own: &Declaration) -> (String, String) {
+    (format!("{RECORD_TYPE}{}", own.def.name), serde_json::json!([own.def, own.layout]).to_string())
+}
+
+/// The joiner may have other records than a table, if the table can be expanded or migrated for them.
+fn compare_record_types(view: &View, joiner: &[(String, String)], differences: &mut Vec<Mismatch>) {
+    for (_, json) in joiner.iter().filter(|(key, _)| key.starts_with(RECORD_TYPE)) {
+        let Ok((def, layout)) = serde_json::from_str::<(TableDef, Arc<Layout>)>(json) else { continue };
+        let present = view.schema().table(def.name.as_str()).map(|table| view.schema().layout(table));
+        let of_table = format!("table {}: ", def.name);
+        match declare::missing(view, &def, Some(&layout)) {
+            Err(why) if !present.is_some_and(|present| present.awaits_migration(&layout)) => {
+                let ours = Some(format!("version {}", layout.version()));
+                differences.push(Mismatch { key: format!("{of_table}record type"), ours, theirs: Some(why) });
+            }
+            _ => differences.retain(|difference| {
+                let property = difference.key.strip_prefix(&of_table).unwrap_or_default();
+                !["field ", "index ", "key", "record version"].iter().any(|name| property.starts_with(name))
+            }),
+        }
+    }
 }
 
 /// The tables that both sides know and define differently, from the joiner's point of view.

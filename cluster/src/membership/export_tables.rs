@@ -40,8 +40,8 @@ pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, S
     for copy in view.tables().filter(|copy| !copy.is_empty() && !copy.def().is_system()) {
         let [definition, records] =
             free_paths(dir, copy.def().name.as_str()).map_err(|error| failed(dir, &error))?;
-        let json =
-            serde_json::to_string_pretty(&**copy.def()).map_err(|error| failed(&definition, &error))?;
+        let json = serde_json::to_string_pretty(&copy.layout().with_definition(copy.def()))
+            .map_err(|error| failed(&definition, &error))?;
         write_file(&definition, |out| Ok(writeln!(out, "{json}")?))?;
         write_file(&records, |out| write_records(copy, out))?;
         files.extend([definition, records]);
@@ -57,7 +57,7 @@ fn write_records(copy: &TableView, out: &mut impl Write) -> Result<(), Box<dyn E
     for record in copy.rows() {
         let record = record?;
         let bytes = copy.record_bytes(&record)?;
-        writeln!(out, "{}", copy.def().shape.to_json(&bytes)?)?;
+        writeln!(out, "{}", copy.layout().to_json(&bytes)?)?;
     }
     Ok(())
 }

@@ -15,6 +15,7 @@ use super::join_request::{Welcome, check};
 use crate::copy::OpenedCopy;
 use crate::error::JoinError;
 use crate::membership::outcome::{Joined, RemoveOptions};
+use crate::node::boot_tables;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
@@ -139,6 +140,10 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
                 let _ = commit_join(node, retired.as_ref()).await;
             }
             node.formation.note_membership_change();
+            // The hooks have run without an error when the peer was asked.
+            if let Some(wanted) = boot_tables::wanted(node).ok().filter(|wanted| !wanted.is_empty()) {
+                boot_tables::update_tables(node, wanted, true).await;
+            }
             node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
             node.lifecycle.rebooted(reason).await;
             Ok(Joined::Joined { exported })

@@ -7,6 +7,8 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tabularaft_schema::NodeId;
 
+use tabularaft_schema::__private::boot_all;
+
 use crate::error::{JoinError, Mismatch};
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
@@ -152,9 +154,13 @@ fn with_settings(node: &NodeShared, answer: CheckAnswer) -> CheckReply {
 }
 
 fn declared_tables() -> Result<Vec<(String, String)>, JoinError> {
-    let fingerprint = tabularaft_schema::fingerprint()
-        .map_err(|error| JoinError::Hook { hook: "boot".to_owned(), why: error.to_string() })?;
-    Ok(fingerprint.pairs().map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
+    let failed =
+        |error: tabularaft_schema::Error| JoinError::Hook { hook: "boot".to_owned(), why: error.to_string() };
+    let (fingerprint, boot) =
+        (tabularaft_schema::fingerprint().map_err(failed)?, boot_all().map_err(failed)?);
+    let pairs = fingerprint.pairs().map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let types = boot.tables().filter_map(|def| boot.declaration(&def.name));
+    Ok(pairs.chain(types.map(super::compatibility::record_type_pair)).collect())
 }
 
 /// Whether the cluster knows this node under another id, which the node was given for a rejoin and was killed

@@ -36,6 +36,7 @@ use crate::replica::reconcile::run;
 use crate::replica::ttl::Expiry;
 use crate::replica::view_ages::ViewAges;
 use crate::replica::{Replica, disk_failure, failover};
+use crate::tables::declare::Ranges;
 
 /// When a task runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +54,7 @@ pub(crate) enum When {
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 28] = [
+const TASKS: [(&str, When, Run); 29] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
@@ -81,6 +82,7 @@ const TASKS: [(&str, When, Run); 28] = [
     }),
     ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
     ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
+    ("ranges", When::Member, |node, replica| run(Ranges::new(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
     ("full volumes", When::Leading, |node, replica| run(FullVolumes(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_failure::watch(node, replica).boxed()),

@@ -309,8 +309,9 @@ impl NodeBuilder {
                 if !removed {
                     self.refuse_voter_that_must_not_vote(&replica)?;
                 }
-                let defs = boot_tables::check_tables(inner)?;
-                tokio::spawn(boot_tables::create_tables_later(Arc::downgrade(inner), defs));
+                let wanted = boot_tables::wanted(inner)?;
+                boot_tables::check_tables(inner, &wanted).await?;
+                boot_tables::update_tables(inner, wanted, false).await;
                 match join {
                     Some(peer) if removed || self.is_alone(inner) => self.join_now(inner, peer).await,
                     _ => Ok(()),

@@ -67,21 +67,6 @@ impl Node {
         self.inner.lifecycle.subscribe()
     }
 
-    /// Creates the table of a record type. If the table exists, nothing changes: it may have other options and more
-    /// indexes than the type declares, and nodes may hold it differently, since an operator may change all these
-    /// while it is in use.
-    ///
-    /// # Errors
-    ///
-    /// [`TableError`] naming the differing fields when a table of this name has another definition.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn create_table<R: Record>(&self) -> Result<(), TableError> {
-        crate::node::boot_tables::ensure_table(&self.inner, R::table_def()).await.map(|_| ())
-    }
-
     /// Creates a table from a definition made at run time. An existing table with the same definition is no error.
     /// Returns whether the table is new.
     ///
@@ -113,9 +98,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// When there is no such table, or its definition differs from the record type's.
+    /// When there is no such table, or the record type cannot use it; see [`Node::create_table`].
     pub fn table<R: Record>(&self) -> Result<Table<R>, ReadError> {
-        Table::open(Arc::clone(&self.inner), self.inner.config.write_timeout())
+        self.table_named(&R::declaration().def.name)
     }
 
     /// Whether all tables of this node can be read, and writes have a leader. It needs no network.
@@ -251,6 +236,13 @@ impl Node {
         self.inner.replica().is_some_and(|replica| replica.leads_a_majority())
     }
 
+    /// The member that leads, as far as this node knows. It needs no network.
+    pub fn leader(&self) -> Option<NodeName> {
+        let replica = self.inner.replica()?;
+        let leader = replica.hearing().leader(replica.node())?;
+        replica.store.view().system().members.get(&leader).map(|member| member.name.clone())
+    }
+
     /// The index up to which this node has applied the log.
     pub fn applied(&self) -> LogIndex {
         self.inner.replica().map_or(LogIndex(0), |replica| replica.store.view().applied_index())
@@ -304,6 +296,15 @@ impl NodeShared {
 
     /// Writes, and retries while the leader is still loading the table, or building an index that the write needs.
     pub(crate) async fn write(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
+        self.write_again(&request, deadline).await
+    }
+
+    /// As [`write`](Self::write), for a caller that may send the request once more.
+    pub(crate) async fn write_again(
+        &self,
+        request: &Request,
+        deadline: Instant,
+    ) -> Result<Committed, WriteError> {
         let may_pass = |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_retryable());
         runtime::retry_until(deadline, runtime::ms(20), may_pass, || async {
             let replica = self.replica().ok_or(WriteError::Stopped)?;

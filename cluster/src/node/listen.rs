@@ -26,7 +26,7 @@ use crate::rpc::client;
 use crate::rpc::fault_log::{FaultLog, PeerFaults};
 use crate::rpc::server::CallsSession;
 use crate::services::server::ServicesSession;
-use crate::transaction::TypeCheckCache;
+use crate::tables::record_types::RecordTypes;
 use crate::transport::{
     Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
 };
@@ -71,7 +71,7 @@ impl NodeShared {
             stopping: watch::Sender::new(false),
             rejoins: Mutex::default(),
             admin: crate::admin::AdminState::default(),
-            type_checks: TypeCheckCache::default(),
+            record_types: RecordTypes::default(),
             replica: ArcSwapOption::empty(),
             listeners: Mutex::new(vec![listener]),
         });

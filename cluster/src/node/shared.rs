@@ -25,7 +25,7 @@ use crate::node::storage::NodeStorage;
 use crate::replica::Replica;
 use crate::rpc::client::{Introduction, Peers};
 use crate::runtime;
-use crate::transaction::TypeCheckCache;
+use crate::tables::record_types::RecordTypes;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
 
 /// How long a stopped replica's files may stay open for reads that are under way.
@@ -60,7 +60,7 @@ pub(crate) struct NodeShared {
     pub(crate) holds_lease: AtomicBool,
     pub(super) rejoins: Mutex<Rejoins>,
     pub(crate) admin: crate::admin::AdminState,
-    pub(crate) type_checks: TypeCheckCache,
+    pub(crate) record_types: RecordTypes,
     pub(crate) replica: ArcSwapOption<Replica>,
     pub(crate) listeners: Mutex<Vec<Listener>>,
 }

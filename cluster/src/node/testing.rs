@@ -102,6 +102,12 @@ impl NodeBuilder {
         self
     }
 
+    /// The node understands only the first feature level, so a cluster that it founds has that level.
+    pub fn understands_first_level_only(mut self) -> Self {
+        self.transport.feature_level = feature_level::FIRST;
+        self
+    }
+
     /// Switches off the rule that a crashed machine's node must not vote; a test shows the loss that follows.
     pub fn forget_crashes(mut self) -> Self {
         self.seams.forget_crashes = true;
@@ -143,7 +149,7 @@ impl Node {
     }
 
     /// The id of the node that leads, as far as this one knows.
-    pub fn leader(&self) -> Option<NodeId> {
+    pub fn leader_id(&self) -> Option<NodeId> {
         let replica = self.inner.replica()?;
         if replica.is_leading() {
             return Some(replica.node());

@@ -1,14 +1,15 @@
 //! Queries of a typed table.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeBounds};
 
-use tabularaft_schema::Record;
+use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, ValueFor, by_index};
+use tabularaft_store::IndexBounds;
 
-use super::filter::Filter;
 use super::plan::Plan;
 use super::run::Wanted;
 use crate::error::ReadError;
-use crate::table::Table;
+use crate::progress::{OnProgress, Progress};
+use crate::table::{Table, decode, key_bounds};
 
 /// A query of a typed table. It reads one view of the local copy, on the fastest access path that the table
 /// offers: by key, by a range of keys, through a secondary index, or else by a scan of all records.
@@ -16,7 +17,6 @@ use crate::table::Table;
 /// ```
 /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
 /// use serde::{Deserialize, Serialize};
-/// use tabularaft::query::field;
 /// use tabularaft::{Node, Record};
 ///
 /// #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
@@ -29,13 +29,14 @@ use crate::table::Table;
 /// for number in 0..100 {
 ///     employees.insert(&Employee { number, room: number % 10, salary: number * 7 % 50 }).await?;
 /// }
-/// let query = employees.query().filter(field("room").eq(3).and(field("salary").gt(20))).order_by("salary").limit(2);
+/// let employee = Employee::fields();
+/// let query = employees.query().filter(employee.room.eq(3).and(employee.salary.gt(20))).order_by(employee.salary).limit(2);
 /// assert_eq!(
 ///     query.explain()?.to_string(),
 ///     "table employee: index room, room = 3, 10 records looked at; of these where salary > 20; sorted by salary; at most 2"
 /// );
 /// assert_eq!(query.records()?.iter().map(|found| found.salary).collect::<Vec<_>>(), [21, 21]);
-/// let paid = employees.query().filter(field("room").is_in([1, 2])).fold(0, |sum, found| sum + found.salary)?;
+/// let paid = employees.query().filter(employee.room.is_in([1, 2])).fold(0, |sum, found| sum + found.salary)?;
 /// assert_eq!(paid, 510);
 /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
 /// ```
@@ -44,6 +45,7 @@ pub struct Query<'t, R> {
     pub(super) table: &'t Table<R>,
     pub(super) wanted: Wanted,
     pub(super) tests: Vec<Test<'t, R>>,
+    pub(super) on_progress: Option<Box<OnProgress<'t>>>,
 }
 
 /// A caller's predicate on whole records.
@@ -52,8 +54,14 @@ pub(super) type Test<'t, R> = Box<dyn Fn(&R) -> bool + Send + Sync + 't>;
 impl<R: Record> Table<R> {
     /// Begins a query, which returns all records unless it is narrowed.
     pub fn query(&self) -> Query<'_, R> {
-        let wanted = Wanted { filter: Filter::All(Vec::new()), order: None, reverse: false, limit: None };
-        Query { table: self, wanted, tests: Vec::new() }
+        let wanted = Wanted {
+            filter: Filter::All(Vec::new()),
+            keys: IndexBounds::ALL,
+            order: None,
+            reverse: false,
+            limit: None,
+        };
+        Query { table: self, wanted, tests: Vec::new(), on_progress: None }
     }
 }
 
@@ -62,6 +70,29 @@ impl<'t, R: Record> Query<'t, R> {
     pub fn filter(mut self, filter: Filter) -> Self {
         let before = std::mem::replace(&mut self.wanted.filter, Filter::All(Vec::new()));
         self.wanted.filter = before.and(filter);
+        self
+    }
+
+    /// Only records whose keys lie in the range.
+    pub fn range<K: KeyFor<R::Key>>(mut self, range: impl RangeBounds<K>) -> Self {
+        self.wanted.keys = self.wanted.keys.and(key_bounds::<R::Key, K>(&range));
+        self
+    }
+
+    /// Only records whose first key fields are exactly these, such as `("kitchen",)` of the key `(room, number)`.
+    pub fn under(mut self, fields: impl KeyPrefix<R::Key>) -> Self {
+        self.wanted.keys = self.wanted.keys.and(IndexBounds::prefix(&fields.to_prefix()));
+        self
+    }
+
+    /// Only records that have this value in an index.
+    pub fn by<V>(self, index: IndexHandle<R, V>, value: impl ValueFor<V>) -> Self {
+        self.filter(by_index(index.name()).eq(value.into_value()))
+    }
+
+    /// [`delete`](Query::delete) and [`update`](Query::update) call this after each step.
+    pub fn on_progress(mut self, on_progress: impl Fn(Progress) + Send + Sync + 't) -> Self {
+        self.on_progress = Some(Box::new(on_progress));
         self
     }
 
@@ -187,7 +218,7 @@ impl<'t, R: Record> Query<'t, R> {
         }
         self.table.read(|copy| {
             self.wanted.prepare(copy)?.visit(copy, &mut |record| {
-                let record = R::decode(record)?;
+                let record = decode(copy, record)?;
                 if !self.passes(&record) {
                     return Ok(ControlFlow::Continue(()));
                 }

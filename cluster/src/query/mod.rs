@@ -6,17 +6,17 @@
 //!
 //! | file | holds |
 //! |---|---|
-//! | `filter.rs` | conditions as a caller writes them |
-//! | `compiled.rs` | the same, checked and ready to be evaluated on each record |
+//! | `compiled.rs` | a filter, checked and ready to be evaluated on each record |
 //! | `ranges.rs` | which conditions are ranges of values |
 //! | `planner.rs` | the choice of the access path |
 //! | `plan.rs` | the chosen access path, for `explain` |
 //! | `run.rs` | running the query along it |
 //! | `builder.rs`, `parallel.rs` | what a typed table offers |
+//! | `change.rs` | deleting and updating what a query finds |
 
 mod builder;
+mod change;
 mod compiled;
-mod filter;
 mod parallel;
 mod plan;
 mod planner;
@@ -24,5 +24,5 @@ mod ranges;
 mod run;
 
 pub use builder::Query;
-pub use filter::{Condition, Filter, by_index, field};
 pub use plan::{Access, Plan};
+pub use tabularaft_schema::{Condition, Filter, by_index, field};

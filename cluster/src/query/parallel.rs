@@ -7,6 +7,7 @@ use tabularaft_schema::Record;
 use super::builder::Query;
 use super::run::Share;
 use crate::error::ReadError;
+use crate::table::decode;
 
 impl<R: Record> Query<'_, R> {
     /// Folds all records on `threads` threads, in no particular order, and merges the results of the threads. All
@@ -51,7 +52,7 @@ impl<R: Record> Query<'_, R> {
         let work = |thread: u64| {
             let mut folded = Some(start());
             prepared.visit_share(&copy, Share { thread, threads }, &mut |record| {
-                let record = R::decode(record)?;
+                let record = decode(&copy, record)?;
                 if self.passes(&record) {
                     folded = folded.take().map(|folded| fold(folded, record));
                 }

@@ -93,6 +93,8 @@ pub(super) enum Path {
         index: String,
         ranges: Vec<IndexBounds>,
         repeats: bool,
+        /// The field in whose order the records come.
+        order: Option<String>,
     },
     Scan,
 }

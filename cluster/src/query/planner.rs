@@ -2,11 +2,11 @@
 
 use std::borrow::Cow;
 
-use tabularaft_schema::{FieldType, IndexOn};
+use tabularaft_schema::__private::LogicalType;
+use tabularaft_schema::{Condition, FieldType, Filter, IndexOn, Subject};
 use tabularaft_store::{IndexBounds, IndexView, TableView};
 
-use super::compiled::{Compiled, index_of};
-use super::filter::{Condition, Filter, Subject};
+use super::compiled::Compiled;
 use super::plan::{Access, Chosen, Path};
 use super::ranges;
 
@@ -17,14 +17,13 @@ const ORDERED_LIMIT_MAX: usize = 10_000;
 
 /// The best access path. `order`: the field by which the records are to be ordered, and the limit.
 pub(super) fn choose(copy: &TableView, filter: &Compiled, order: Option<(&str, Option<usize>)>) -> Chosen {
-    let conjuncts = filter.filter.conjuncts();
     let mut best = scan(copy);
-    for candidate in by_key(copy, &conjuncts).into_iter().chain(by_indexes(copy, &conjuncts)) {
+    for candidate in by_key(copy, filter).into_iter().chain(by_indexes(copy, filter)) {
         let is_better = match (&candidate.path, &best.path) {
             (_, Path::Scan) => true,
             (_, Path::Keys(_)) => false,
             (Path::Keys(_), _) => true,
-            _ => candidate.rows < best.rows,
+            _ => (candidate.rows, best.covered.len()) < (best.rows, candidate.covered.len()),
         };
         if is_better {
             best = candidate;
@@ -41,10 +40,7 @@ pub(super) fn choose(copy: &TableView, filter: &Compiled, order: Option<(&str, O
 /// Whether this access path returns records in the order of this field.
 pub(super) fn is_in_order(copy: &TableView, path: &Path, field: &str) -> bool {
     match path {
-        Path::Index { index, .. } => {
-            let on = index_of(copy, index).map(|known| &known.def().on);
-            matches!(on, Some(IndexOn::Field(of)) if of == field)
-        }
+        Path::Index { order, .. } => order.as_deref() == Some(field),
         Path::Keys(_) | Path::KeyRanges(_) => is_first_key_field(copy, field),
         Path::Scan => copy.is_ordered() && is_first_key_field(copy, field),
     }
@@ -60,53 +56,75 @@ fn scan(copy: &TableView) -> Chosen {
 
 /// The whole index over this field, which lists all records in its order, if there is one.
 fn in_order(copy: &TableView, field: &str) -> Option<Chosen> {
-    let is_it = |index: &&IndexView| matches!(&index.def().on, IndexOn::Field(of) if of == field);
+    let is_it = |index: &&IndexView| order_of(index).as_deref() == Some(field);
     let index = copy.indexes().iter().filter(|index| index.is_ready()).find(is_it)?;
     let name = index.def().name.clone();
-    let path = Path::Index { index: name.clone(), ranges: vec![IndexBounds::ALL], repeats: false };
+    let path = Path::Index {
+        index: name.clone(),
+        ranges: vec![IndexBounds::ALL],
+        repeats: false,
+        order: order_of(index),
+    };
     Some(Chosen { path, access: Access::Index { index: name, condition: None }, ..scan(copy) })
 }
 
+/// The field in whose order an index lists each record once.
+fn order_of(index: &IndexView) -> Option<String> {
+    index.def().on.paths().first().filter(|_| !matches!(index.def().on, IndexOn::Each(_))).cloned()
+}
+
+/// What the conditions say about fields that are encoded one after the other, as those of a key are.
+#[derive(Default)]
+struct Leading {
+    /// The encodings of the first fields, which are equal to values.
+    prefix: Vec<u8>,
+    equal: usize,
+    /// The ranges of the next field, if it has any.
+    ranges: Option<Vec<IndexBounds>>,
+    covered: Vec<usize>,
+}
+
+impl Leading {
+    fn of<'f>(fields: impl Iterator<Item = (&'f String, FieldType)>, conjuncts: &[Filter]) -> Option<Self> {
+        let mut leading = Self::default();
+        for (name, field_type) in fields {
+            let tests = tests_of(conjuncts, &Subject::Field(name.clone()));
+            let equal = tests.iter().find_map(|(position, condition)| match condition.as_ref() {
+                Condition::Eq(value) => Some((*position, value)),
+                _ => None,
+            });
+            let Some((position, value)) = equal else {
+                let (ranges, positions) = ranges_of(&field_type, &tests).unzip();
+                leading.ranges = ranges;
+                leading.covered.extend(positions.into_iter().flatten());
+                break;
+            };
+            leading.prefix.extend(field_type.key_of_value(value).ok()?.into_bytes());
+            leading.covered.push(position);
+            leading.equal += 1;
+        }
+        (!leading.covered.is_empty()).then_some(leading)
+    }
+
+    fn bounds(&self) -> Vec<IndexBounds> {
+        let ranges = self.ranges.as_deref().unwrap_or(const { &[IndexBounds::ALL] });
+        ranges.iter().map(|range| IndexBounds::behind_prefix(&self.prefix, range.as_bytes())).collect()
+    }
+}
+
 /// By the key: its first fields equal to values, and perhaps a range of the next one.
-fn by_key(copy: &TableView, conjuncts: &[&Filter]) -> Option<Chosen> {
-    let (mut prefix, mut covered, mut conditions) = (Vec::new(), Vec::new(), Vec::new());
-    let mut ranged = None;
-    let mut whole = true;
-    for field in copy.def().key_fields() {
-        let tests = tests_of(conjuncts, &Subject::Field(field.name.clone()));
-        let equal = tests.iter().find_map(|(position, condition)| match condition.as_ref() {
-            Condition::Eq(value) => Some((*position, value)),
-            _ => None,
-        });
-        if let Some((position, value)) = equal {
-            prefix.extend(field.field_type.key_of_value(value).ok()?.into_bytes());
-            covered.push(position);
-            conditions.push(conjuncts.get(position)?.to_string());
-            continue;
-        }
-        whole = false;
-        ranged = ranges_of(&field.field_type, &tests);
-        break;
-    }
-    if let Some((ranges, positions)) = ranged {
-        // So far one condition is covered for each key field of the prefix.
-        let is_last = covered.len() + 1 == copy.def().key.len();
-        conditions.extend(
-            positions.iter().filter_map(|position| conjuncts.get(*position)).map(ToString::to_string),
-        );
-        covered.extend(positions);
-        let keys: Option<Vec<_>> = ranges.iter().map(|range| exact_key(&prefix, range)).collect();
-        if let Some(keys) = keys.filter(|_| is_last) {
-            return Some(keys_chosen(keys, conditions, covered));
-        }
-        let ranges =
-            ranges.iter().map(|range| IndexBounds::behind_prefix(&prefix, range.as_bytes())).collect();
-        return key_ranges(copy, ranges, conditions, covered);
-    }
-    match (whole, prefix.is_empty()) {
-        (true, _) => Some(keys_chosen(vec![prefix], conditions, covered)),
-        (false, true) => None,
-        (false, false) => key_ranges(copy, vec![IndexBounds::prefix(&prefix)], conditions, covered),
+fn by_key(copy: &TableView, filter: &Compiled) -> Option<Chosen> {
+    let fields = copy.def().key_fields().map(|field| (&field.name, field.field_type.clone()));
+    let leading = Leading::of(fields, &filter.conjuncts)?;
+    let keys = match (copy.def().key.len() - leading.equal, &leading.ranges) {
+        (0, _) => Some(vec![leading.prefix.clone()]),
+        (1, Some(ranges)) => ranges.iter().map(|range| exact_key(&leading.prefix, range)).collect(),
+        _ => None,
+    };
+    let condition = filter.text(leading.covered.iter().copied());
+    match keys {
+        Some(keys) => Some(keys_chosen(keys, condition, leading.covered)),
+        None => key_ranges(copy, leading.bounds(), condition, leading.covered),
     }
 }
 
@@ -116,21 +134,21 @@ fn exact_key(prefix: &[u8], range: &IndexBounds) -> Option<Vec<u8>> {
     (IndexBounds::value(low) == *range).then(|| [prefix, low].concat())
 }
 
-fn keys_chosen(keys: Vec<Vec<u8>>, conditions: Vec<String>, covered: Vec<usize>) -> Chosen {
+fn keys_chosen(keys: Vec<Vec<u8>>, condition: String, covered: Vec<usize>) -> Chosen {
     Chosen {
         rows: keys.len() as u64,
         rows_exact: true,
-        access: Access::Key { condition: conditions.join(" and ") },
+        access: Access::Key { condition },
         path: Path::Keys(keys),
         covered,
     }
 }
 
 /// `None` for a set in memory, which has no order in which a range could be found.
-fn key_ranges(
+pub(super) fn key_ranges(
     copy: &TableView,
     ranges: Vec<IndexBounds>,
-    conditions: Vec<String>,
+    condition: String,
     covered: Vec<usize>,
 ) -> Option<Chosen> {
     if !copy.is_ordered() {
@@ -140,19 +158,49 @@ fn key_ranges(
         ranges.iter().map(|range| copy.range(range.as_bytes(), false, Some(COUNTED_MAX)).count()).sum();
     Some(Chosen {
         path: Path::KeyRanges(ranges),
-        access: Access::KeyRange { condition: conditions.join(" and ") },
+        access: Access::KeyRange { condition },
         rows: counted as u64,
         rows_exact: counted < COUNTED_MAX,
         covered,
     })
 }
 
-fn by_indexes(copy: &TableView, conjuncts: &[&Filter]) -> Vec<Chosen> {
+fn by_indexes(copy: &TableView, filter: &Compiled) -> Vec<Chosen> {
     let ready = copy.indexes().iter().filter(|index| index.is_ready());
-    ready.filter_map(|index| by_index(index, conjuncts)).collect()
+    let chosen = |index: &IndexView| {
+        let (ranges, covered, repeats, order) = match &index.def().on {
+            IndexOn::Fields(paths) => by_paths(index, paths, &filter.conjuncts)?,
+            _ => by_values(index, &filter.conjuncts)?,
+        };
+        let counted: usize =
+            ranges.iter().map(|range| index.entries(range, false).take(COUNTED_MAX).count()).sum();
+        let (name, condition) = (&index.def().name, Some(filter.text(covered.iter().copied())));
+        Some(Chosen {
+            path: Path::Index { index: name.clone(), ranges, repeats, order },
+            access: Access::Index { index: name.clone(), condition },
+            rows: counted as u64,
+            rows_exact: counted < COUNTED_MAX,
+            covered,
+        })
+    };
+    ready.filter_map(chosen).collect()
 }
 
-fn by_index(index: &IndexView, conjuncts: &[&Filter]) -> Option<Chosen> {
+/// Ranges of an index, the conjuncts that they cover, whether a record may repeat, and the field that orders them.
+type Entries = (Vec<IndexBounds>, Vec<usize>, bool, Option<String>);
+
+fn by_paths(index: &IndexView, paths: &[String], conjuncts: &[Filter]) -> Option<Entries> {
+    let keys = index.keys()?;
+    let leading = Leading::of(paths.iter().zip(keys.parts().iter().map(LogicalType::stored)), conjuncts)?;
+    let of_entries = |IndexBounds { low, high }| IndexBounds {
+        low: low.map(|low| keys.bound(low)),
+        high: high.map(|high| keys.bound(high)),
+    };
+    let ranges = leading.bounds().into_iter().map(of_entries).collect();
+    Some((ranges, leading.covered, false, paths.get(leading.equal).cloned()))
+}
+
+fn by_values(index: &IndexView, conjuncts: &[Filter]) -> Option<Entries> {
     let name = &index.def().name;
     let value_type = index.value_type()?;
     let of_index = tests_of(conjuncts, &Subject::Index(name.clone()));
@@ -169,23 +217,13 @@ fn by_index(index: &IndexView, conjuncts: &[&Filter]) -> Option<Chosen> {
         tests.truncate(1);
     }
     let (ranges, covered) = ranges_of(value_type, &tests)?;
-    let counted: usize =
-        ranges.iter().map(|range| index.entries(range, false).take(COUNTED_MAX).count()).sum();
     let one_value = matches!(ranges.as_slice(), [only] if exact_key(&[], only).is_some());
-    let conditions: Vec<_> =
-        covered.iter().filter_map(|position| conjuncts.get(*position)).map(ToString::to_string).collect();
-    Some(Chosen {
-        path: Path::Index { index: name.clone(), ranges, repeats: !single && !one_value },
-        access: Access::Index { index: name.clone(), condition: Some(conditions.join(" and ")) },
-        rows: counted as u64,
-        rows_exact: counted < COUNTED_MAX,
-        covered,
-    })
+    Some((ranges, covered, !single && !one_value, order_of(index)))
 }
 
 /// The conditions on this subject that all records have to meet, with their places among the conjuncts.
-fn tests_of<'f>(conjuncts: &[&'f Filter], of: &Subject) -> Vec<(usize, Cow<'f, Condition>)> {
-    let test = |(position, filter): (usize, &&'f Filter)| match filter {
+fn tests_of<'f>(conjuncts: &'f [Filter], of: &Subject) -> Vec<(usize, Cow<'f, Condition>)> {
+    let test = |(position, filter): (usize, &'f Filter)| match filter {
         Filter::Test(subject, condition) if subject == of => Some((position, Cow::Borrowed(condition))),
         _ => None,
     };
@@ -193,7 +231,7 @@ fn tests_of<'f>(conjuncts: &[&'f Filter], of: &Subject) -> Vec<(usize, Cow<'f, C
 }
 
 /// The items that the list in this field has to hold.
-fn items_of<'f>(conjuncts: &[&'f Filter], field: &str) -> Vec<(usize, Cow<'f, Condition>)> {
+fn items_of<'f>(conjuncts: &'f [Filter], field: &str) -> Vec<(usize, Cow<'f, Condition>)> {
     let tests = tests_of(conjuncts, &Subject::Field(field.to_owned()));
     let item = |(position, condition): (usize, Cow<'f, Condition>)| match condition.as_ref() {
         Condition::Contains(item) => Some((position, Cow::Owned(Condition::Eq(item.clone())))),
@@ -216,6 +254,6 @@ fn ranges_of(
         return Some((ranges.clone(), vec![*position]));
     }
     let positions: Vec<_> = ranged.iter().map(|(position, _)| *position).collect();
-    let tightest = ranged.into_iter().flat_map(|(_, ranges)| ranges).reduce(ranges::both)?;
+    let tightest = ranged.into_iter().flat_map(|(_, ranges)| ranges).reduce(IndexBounds::and)?;
     Some((vec![tightest], positions))
 }

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use tabularaft_schema::{FieldType, Key, Value};
 use tabularaft_store::IndexBounds;
 
-use super::filter::Condition;
+use tabularaft_schema::Condition;
 
 /// The ranges of encoded values that meet the condition, in ascending order and apart from each other; `None` if
 /// no range expresses it.
@@ -42,28 +42,8 @@ pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<In
             keys.dedup();
             Some(keys.iter().map(|key| IndexBounds::value(key)).collect())
         }
-        Condition::Contains(_) => None,
+        _ => None,
     }
-}
-
-/// The intersection of two ranges.
-pub(super) fn both(a: IndexBounds, b: IndexBounds) -> IndexBounds {
-    let endpoint = |bound: &Bound<Vec<u8>>, excluded: bool| match bound {
-        Bound::Included(bytes) => Some((bytes.clone(), false)),
-        Bound::Excluded(bytes) => Some((bytes.clone(), excluded)),
-        Bound::Unbounded => None,
-    };
-    // At equal bytes the excluding bound is the tighter one, at either end.
-    let low = if endpoint(&a.low, true) >= endpoint(&b.low, true) { a.low } else { b.low };
-    let high = match (endpoint(&a.high, true), endpoint(&b.high, true)) {
-        (None, _) => b.high,
-        (_, None) => a.high,
-        (Some((a_end, _)), Some((b_end, _))) if a_end < b_end => a.high,
-        (Some((a_end, _)), Some((b_end, _))) if a_end > b_end => b.high,
-        (Some((_, true)), _) => a.high,
-        _ => b.high,
-    };
-    IndexBounds { low, high }
 }
 
 #[cfg(test)]
@@ -76,11 +56,11 @@ mod tests {
             low: Bound::Included(vec![low]),
             high: Bound::Excluded(vec![high]),
         };
-        assert_eq!(both(bounds(1, 5), bounds(3, 9)), bounds(3, 5));
-        assert_eq!(both(IndexBounds::ALL, bounds(3, 9)), bounds(3, 9));
-        assert_eq!(both(bounds(3, 9), IndexBounds::ALL), bounds(3, 9));
+        assert_eq!(bounds(1, 5).and(bounds(3, 9)), bounds(3, 5));
+        assert_eq!(IndexBounds::ALL.and(bounds(3, 9)), bounds(3, 9));
+        assert_eq!(bounds(3, 9).and(IndexBounds::ALL), bounds(3, 9));
         let open = IndexBounds { low: Bound::Excluded(vec![3]), high: Bound::Included(vec![9]) };
         let tight = IndexBounds { low: Bound::Excluded(vec![3]), high: Bound::Excluded(vec![9]) };
-        assert_eq!(both(bounds(3, 9), open), tight);
+        assert_eq!(bounds(3, 9).and(open), tight);
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use tabularaft_schema::Value;
-use tabularaft_store::{StoreError, StoredRecord, TableView};
+use tabularaft_schema::__private::FieldPath;
+use tabularaft_schema::{Filter, Value};
+use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
 
-use super::compiled::Compiled;
-use super::filter::{Filter, text};
+use super::compiled::{Compiled, path_in};
 use super::plan::{Chosen, Path, Plan};
 use super::planner;
 use crate::error::ReadError;
@@ -16,6 +16,8 @@ use crate::error::ReadError;
 #[derive(Debug, Clone)]
 pub(super) struct Wanted {
     pub(super) filter: Filter,
+    /// Bounds on the storage keys.
+    pub(super) keys: IndexBounds,
     pub(super) order: Option<String>,
     pub(super) reverse: bool,
     pub(super) limit: Option<usize>,
@@ -25,8 +27,9 @@ pub(super) struct Wanted {
 pub(super) struct Prepared {
     chosen: Chosen,
     rest: Compiled,
-    /// The position of the field by which the records have to be sorted.
-    sort: Option<usize>,
+    keys: IndexBounds,
+    /// The field by which the records have to be sorted.
+    sort: Option<FieldPath>,
     reverse: bool,
 }
 
@@ -36,39 +39,47 @@ type Next = Result<ControlFlow<()>, ReadError>;
 impl Wanted {
     pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
         let filter = Compiled::new(copy, &self.filter)?;
-        let position = self.order.as_ref().map(|field| order_position(copy, field)).transpose()?;
-        let order = self.order.as_deref().map(|field| (field, self.limit));
-        let chosen = planner::choose(copy, &filter, order);
-        let left = filter.filter.conjuncts().into_iter().enumerate();
-        let left =
-            left.filter(|(position, _)| !chosen.covered.contains(position)).map(|(_, filter)| filter.clone());
-        let rest = Compiled::new(copy, &Filter::All(left.collect()))?;
-        let in_order = |field: &String| planner::is_in_order(copy, &chosen.path, field);
-        let sort = position.filter(|_| !self.order.as_ref().is_some_and(in_order));
-        Ok(Prepared { chosen, rest, sort, reverse: self.reverse })
+        let order = self.order.as_ref().map(|field| order_path(copy, field)).transpose()?;
+        let mut chosen = planner::choose(copy, &filter, order.as_ref().map(|path| (path.name(), self.limit)));
+        if self.keys != IndexBounds::ALL {
+            let by_keys =
+                planner::key_ranges(copy, vec![self.keys.clone()], "the given keys".to_owned(), Vec::new());
+            chosen = by_keys.filter(|by_keys| by_keys.rows <= chosen.rows).unwrap_or(chosen);
+        }
+        let sort = order.filter(|path| !planner::is_in_order(copy, &chosen.path, path.name()));
+        Ok(Prepared {
+            rest: filter.without(&chosen.covered),
+            chosen,
+            keys: self.keys.clone(),
+            sort,
+            reverse: self.reverse,
+        })
     }
 
     pub(super) fn plan(&self, copy: &TableView) -> Result<Plan, ReadError> {
         let Prepared { chosen, rest, sort, .. } = self.prepare(copy)?;
-        let has_rest = !matches!(&rest.filter, Filter::All(all) if all.is_empty());
         Ok(Plan {
             table: copy.def().name.to_string(),
             access: chosen.access,
             rows: chosen.rows,
             rows_exact: chosen.rows_exact,
-            rest: has_rest.then(|| rest.filter.to_string()),
+            rest: (!rest.conjuncts.is_empty()).then(|| rest.text(0..rest.conjuncts.len())),
             sort: sort.and(self.order.clone()),
             limit: self.limit,
         })
     }
 }
 
-fn order_position(copy: &TableView, field: &str) -> Result<usize, ReadError> {
-    let position = copy.def().shape.position(field);
-    position.ok_or_else(|| {
-        let (table, field) = (&copy.def().name, text(&Value::from(field)));
-        ReadError::Query(format!("table {table} has no field {field} to order by"))
-    })
+fn order_path(copy: &TableView, field: &str) -> Result<FieldPath, ReadError> {
+    let table = &copy.def().name;
+    match path_in(copy, field) {
+        Ok(path) if path.of().has_order() => Ok(path),
+        Ok(path) => Err(ReadError::Query(format!(
+            "table {table}: `{field}` is of type {} and has no order",
+            path.of()
+        ))),
+        Err(_) => Err(ReadError::Query(format!("table {table} has no field {field:?} to order by"))),
+    }
 }
 
 impl Prepared {
@@ -78,7 +89,7 @@ impl Prepared {
         copy: &TableView,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        let Some(position) = self.sort else {
+        let Some(path) = &self.sort else {
             return self.walk(copy, self.reverse, &mut |record| match self.rest.passes(copy, record) {
                 true => visit(record),
                 false => Ok(ControlFlow::Continue(())),
@@ -87,8 +98,13 @@ impl Prepared {
         let mut found: Vec<(Value, Vec<u8>)> = Vec::new();
         self.walk(copy, self.reverse, &mut |record| {
             if self.rest.passes(copy, record) {
-                let value = copy.def().shape.decode_first(record, position + 1)?.pop();
-                found.push((value.unwrap_or(Value::Null), record.to_vec()));
+                let value = copy
+                    .def()
+                    .shape
+                    .decode_first(record, path.first_field() + 1)?
+                    .pop()
+                    .unwrap_or(Value::Null);
+                found.push((path.value(&value)?.into_owned(), record.to_vec()));
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -127,6 +143,9 @@ impl Prepared {
     ) -> Result<(), ReadError> {
         let mut give = |stored: Result<StoredRecord<'_>, StoreError>| {
             let stored = stored?;
+            if !self.keys.contain(stored.key()) {
+                return Ok(ControlFlow::Continue(()));
+            }
             visit(&copy.record_bytes(&stored)?)
         };
         match &self.chosen.path {
@@ -146,12 +165,12 @@ impl Prepared {
                 let ranges = directed(ranges, reverse);
                 until_enough(ranges.flat_map(|range| copy.range(range.as_bytes(), reverse, None)), &mut give)
             }
-            Path::Index { index, ranges, repeats } => {
+            Path::Index { index, ranges, repeats, .. } => {
                 let index = copy.index(index)?;
                 let mut seen = BTreeSet::new();
                 for entry in directed(ranges, reverse).flat_map(|range| index.entries(range, reverse)) {
                     let key = entry.storage_key();
-                    if *repeats && !seen.insert(key.to_vec()) {
+                    if !self.keys.contain(key) || (*repeats && !seen.insert(key.to_vec())) {
                         continue;
                     }
                     let next = copy.get_with(key, |row| {

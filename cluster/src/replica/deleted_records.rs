@@ -71,8 +71,10 @@ fn look(feed: &mut Feed) -> Result<Vec<Lifecycle>, SubscribeError> {
             // An application deleted the record itself: the entry does not contain the leader's `Purged`.
             _ if !is_named => {}
             change => {
-                if let (Some(def), Some((bytes, _))) = (change.def(), change.old_record()) {
-                    records.push(as_any(def, bytes)?);
+                if let (Some(def), Some(layout), Some((bytes, _))) =
+                    (change.def(), change.layout(), change.old_record())
+                {
+                    records.push(as_any(def, layout, bytes)?);
                 }
             }
         }

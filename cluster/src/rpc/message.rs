@@ -1,10 +1,11 @@
 //! Messages between nodes, besides Raft's own. Persistent: add, never change or reuse a variant.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{CopyMode, NodeId, NodeName, TableId, TableName};
+use tabularaft_schema::{CopyMode, Layout, NodeId, NodeName, TableId, TableName};
 use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, RemovalReason, TableDigest};
 
 use super::join_check::CheckAnswer;
@@ -83,6 +84,8 @@ pub(crate) enum Call {
     Reach { name: NodeName, address: String },
     /// What this node reports beyond [`Call::Describe`]. Release 0.1.0 answers [`Answer::Failed`].
     Details,
+    /// The layouts of the record types with which this node uses a table. Release 0.1.0 answers [`Answer::Failed`].
+    RecordTypes { table: TableName },
 }
 
 /// Version of the bytes of a call.
@@ -156,6 +159,7 @@ pub(crate) enum Answer {
         of: Option<Incarnation>,
         json: String,
     },
+    RecordTypes(Vec<Arc<Layout>>),
 }
 
 /// Requests of one incarnation, in order.
@@ -341,6 +345,7 @@ mod tests {
     fn each_call_and_answer_is_encoded_as_in_its_fixture() {
         check_fixtures::<Call>("rpc-v1", "calls");
         check_fixtures::<Answer>("rpc-v1", "answers");
+        check_fixtures::<crate::admin::protocol::LayoutRequest>("rpc-v1", "layout-requests");
     }
 
     #[test]

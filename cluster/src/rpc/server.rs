@@ -121,6 +121,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         }
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Details => details::answer(node, Some(&replica)),
+        Call::RecordTypes { table } => crate::tables::versions::answer(node, &table),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::tables::compare::own_digests(&replica, token, of).await,
         Call::PreferSource { table, from } => {

@@ -4,14 +4,15 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tabularaft_schema::{Record, TableDef, TableId, TableName};
+use tabularaft_schema::__private::Fit;
+use tabularaft_schema::{Record, TableName};
 use tabularaft_store::{TableView, View};
 
-use super::readable::check_records;
 use super::table_id_cache::TableIdCache;
 use crate::error::ReadError;
 use crate::locks::token::FencingToken;
 use crate::node::shared::NodeShared;
+use crate::tables::record_types::InUse;
 use crate::write::Guard;
 
 /// A record with the version under which it is stored. Versions grow with every write anywhere in the cluster and are
@@ -57,7 +58,9 @@ pub struct Versioned<R> {
 /// ```
 pub struct Table<R> {
     pub(super) node: Arc<NodeShared>,
-    pub(super) def: Arc<TableDef>,
+    name: TableName,
+    /// The record type.
+    pub(crate) own: InUse,
     /// The id under which the table was last found; checked at each use, since a dropped table's id is never reused.
     known: Arc<TableIdCache>,
     pub(super) timeout: Duration,
@@ -70,7 +73,8 @@ impl<R> Clone for Table<R> {
     fn clone(&self) -> Self {
         Self {
             node: Arc::clone(&self.node),
-            def: Arc::clone(&self.def),
+            name: self.name.clone(),
+            own: Arc::clone(&self.own),
             known: Arc::clone(&self.known),
             timeout: self.timeout,
             guards: self.guards.clone(),
@@ -80,20 +84,23 @@ impl<R> Clone for Table<R> {
 }
 
 impl<R: Record> Table<R> {
-    pub(crate) fn open(node: Arc<NodeShared>, timeout: Duration) -> Result<Self, ReadError> {
-        let def = Arc::new(R::table_def());
+    pub(crate) fn open(node: Arc<NodeShared>, name: &TableName) -> Result<Self, ReadError> {
         let replica = node.replica().ok_or(ReadError::Stopped)?;
         let view = replica.store.view();
-        let table =
-            view.schema().table(def.name.as_str()).ok_or_else(|| ReadError::NoSuchTable(def.name.clone()))?;
-        check_records(&def, table)?;
+        let table = view.schema().table(name.as_str()).ok_or_else(|| ReadError::NoSuchTable(name.clone()))?;
+        node.record_types.check(R::declaration(), view.schema(), table)?;
+        let (own, timeout) = (node.record_types.open(name, R::declaration()), node.config.write_timeout());
         let known = Arc::new(TableIdCache::new(&view, table.id));
-        Ok(Self { node, def, known, timeout, guards: Vec::new(), record: PhantomData })
+        Ok(Self { node, name: name.clone(), own, known, timeout, guards: Vec::new(), record: PhantomData })
     }
 
     /// The name under which the table was opened. The handle stays with its table when that is renamed.
     pub fn name(&self) -> &TableName {
-        &self.def.name
+        &self.name
+    }
+
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     pub(crate) fn node(&self) -> &Arc<NodeShared> {
@@ -115,26 +122,22 @@ impl<R: Record> Table<R> {
         table
     }
 
-    /// The table's id in this view. The handle follows its table when that is renamed. Once the table is dropped,
-    /// or the node is in another cluster, the handle refers to the table that has its name.
-    pub(crate) fn id_in(&self, view: &View) -> Result<TableId, ReadError> {
-        self.known_copy(view).map_or_else(|| self.find(view), |copy| Ok(copy.id()))
-    }
-
     /// This node's copy of the table under the id that is known, if it is still the same.
     pub(super) fn known_copy<'v>(&self, view: &'v View) -> Option<&'v Arc<TableView>> {
         let copy = view.table(self.known.id_in(view)?)?;
-        // Under one id, records of one version have one shape.
-        (copy.def().shape.version == self.def.shape.version).then_some(copy)
+        // Under one id only the layout can change.
+        matches!(self.own.fit(copy.layout()), Ok(Fit::Exact | Fit::Converted)).then_some(copy)
     }
 
-    pub(super) fn find(&self, view: &View) -> Result<TableId, ReadError> {
+    /// The table in this view. The handle follows its table when that is renamed. Once the table is dropped, or the node
+    /// is in another cluster, the handle refers to the table that has its name.
+    pub(super) fn find<'v>(&self, view: &'v View) -> Result<&'v tabularaft_schema::Table, ReadError> {
         let schema = view.schema();
         let known = self.known.id_in(view).and_then(|id| schema.table_by_id(id));
-        let table = known.or_else(|| schema.table(self.def.name.as_str()));
-        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.def.name.clone()))?;
-        check_records(&self.def, table)?;
+        let table = known.or_else(|| schema.table(self.name.as_str()));
+        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.name.clone()))?;
+        self.node.record_types.check(&self.own, schema, table)?;
         self.known.set(view, table.id);
-        Ok(table.id)
+        Ok(table)
     }
 }

@@ -1,6 +1,9 @@
 //! Finds records of a typed table by a secondary index.
 
-use tabularaft_schema::{Record, Value};
+use std::marker::PhantomData;
+use std::ops::RangeBounds;
+
+use tabularaft_schema::{IndexHandle, Record, Value, ValueFor};
 
 use super::Table;
 use crate::error::ReadError;
@@ -45,6 +48,11 @@ impl<R: Record> Table<R> {
     pub fn index(&self, name: &str) -> Result<Index<'_, R>, ReadError> {
         self.read(|copy| Ok(copy.index(name).map(drop)?))?;
         Ok(Index { table: self, name: name.to_owned() })
+    }
+
+    /// A secondary index that the record type declares; [`Record::indexes`] has the handles.
+    pub fn by<V>(&self, index: IndexHandle<R, V>) -> TypedIndex<'_, R, V> {
+        TypedIndex::new(IndexScan::in_table(self, index.name()))
     }
 }
 
@@ -97,5 +105,73 @@ impl<'t, R: Record> Index<'t, R> {
     /// Begins a scan: ranges, prefixes, the other direction, keys, pages.
     pub fn scan(&self) -> IndexScan<'t, R> {
         IndexScan::in_table(self.table, &self.name)
+    }
+}
+
+/// A secondary index that takes only values of its type `V`. An index over several fields takes a tuple with the values of
+/// all its fields, or of the first ones.
+///
+/// ```
+/// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+/// # use serde::{Deserialize, Serialize};
+/// # use tabularaft::{Node, Record};
+/// #[derive(Record, Serialize, Deserialize)]
+/// #[record(table = "player", copy = "ram", index(name = "ranking", fields(league, score)))]
+/// struct Player { #[key] id: u64, #[index(unique)] name: String, league: u8, score: u32 }
+///
+/// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+/// # node.create_table::<Player>().await?;
+/// let (players, index) = (node.table::<Player>()?, Player::indexes());
+/// for (id, name, league, score) in [(1, "ann", 1, 30), (2, "bob", 1, 50), (3, "cid", 2, 90)] {
+///     players.insert(&Player { id, name: name.into(), league, score }).await?;
+/// }
+/// assert_eq!(players.by(index.name).first_of("cid")?.unwrap().id, 3);
+/// assert_eq!(players.by(index.ranking).value((1,)).reverse().first()?.unwrap().name, "bob");
+/// assert_eq!(players.by(index.ranking).range((1, 40)..(2, 0)).count()?, 1);
+/// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+/// ```
+#[must_use]
+pub struct TypedIndex<'t, R, V> {
+    scan: IndexScan<'t, R>,
+    values: PhantomData<fn(V)>,
+}
+
+impl<'t, R: Record, V> TypedIndex<'t, R, V> {
+    pub(crate) fn new(scan: IndexScan<'t, R>) -> Self {
+        Self { scan, values: PhantomData }
+    }
+
+    /// All records with this value.
+    ///
+    /// # Errors
+    ///
+    /// As [`IndexScan::records`].
+    pub fn get(self, value: impl ValueFor<V>) -> Result<Vec<R>, ReadError> {
+        self.value(value).records()
+    }
+
+    /// The first record with this value: of a unique index, the only one.
+    ///
+    /// # Errors
+    ///
+    /// As [`IndexScan::records`].
+    pub fn first_of(self, value: impl ValueFor<V>) -> Result<Option<R>, ReadError> {
+        self.value(value).first()
+    }
+
+    /// Begins a scan of the records with this value.
+    pub fn value(self, value: impl ValueFor<V>) -> IndexScan<'t, R> {
+        self.scan.value(value.into_value())
+    }
+
+    /// Begins a scan of the records with values in the range.
+    pub fn range<Q: ValueFor<V> + Clone>(self, range: impl RangeBounds<Q>) -> IndexScan<'t, R> {
+        let (low, high) = (range.start_bound().cloned(), range.end_bound().cloned());
+        self.scan.range((low.map(Q::into_value), high.map(Q::into_value)))
+    }
+
+    /// Begins a scan of all records, in the order of their values.
+    pub fn scan(self) -> IndexScan<'t, R> {
+        self.scan
     }
 }

@@ -1,6 +1,8 @@
 //! Typed tables: reads in the calling thread, writes through the log.
 
 mod bounds;
+mod bulk;
+pub(crate) mod changes;
 mod cursor;
 mod handle;
 mod index;
@@ -14,10 +16,10 @@ mod walk;
 mod write;
 
 pub(crate) use bounds::key_bounds;
+pub use bulk::BulkError;
 pub use cursor::{Cursor, InvalidCursor, Page};
 pub use handle::{Table, Versioned};
-pub use index::Index;
+pub use index::{Index, TypedIndex};
 pub use no_wait::NoWait;
-pub(crate) use readable::{all_decoded, check_records, decoded, ready};
-pub(crate) use update::{append, call, field_number};
+pub(crate) use readable::{all_decoded, decode, decoded, ready};
 pub use write::Sum;

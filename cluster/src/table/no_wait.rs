@@ -10,8 +10,7 @@ use super::Table;
 use super::write::{bytes, parts};
 use crate::error::{FailedWrite, FlushError, WriteError};
 use crate::mutex::Mutex;
-use crate::runtime;
-use crate::write::{Op, Request};
+use crate::write::{Op, Rejection, Request};
 
 /// Writes of one handle that may be queued or in flight.
 const WAITING_MAX: usize = 8_192;
@@ -106,7 +105,7 @@ impl<R: Record> NoWait<R> {
     ///
     /// As [`NoWait::insert`].
     pub fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), WriteError> {
-        let (table, key) = (self.table.id_for_write()?, bytes(key.to_key()));
+        let (table, key) = (self.table.target()?.id, bytes(key.to_key()));
         self.push((Op::Delete { table, key: key.clone() }, key), self.room()?)
     }
 
@@ -116,7 +115,7 @@ impl<R: Record> NoWait<R> {
     ///
     /// As [`NoWait::insert`].
     pub fn delete_object(&self, record: &R) -> Result<(), WriteError> {
-        let (table, (key, value)) = (self.table.id_for_write()?, parts(record)?);
+        let (table, (key, value)) = (self.table.target()?.id, parts(record)?);
         self.push((Op::DeleteObject { table, key: key.clone(), value }, key), self.room()?)
     }
 
@@ -143,7 +142,7 @@ impl<R: Record> NoWait<R> {
     }
 
     fn put(&self, record: &R) -> Result<(Op, Bytes), WriteError> {
-        let (table, (key, value)) = (self.table.id_for_write()?, parts(record)?);
+        let (table, (key, value)) = (self.table.target()?.id, parts(record)?);
         Ok((Op::Put { table, key: key.clone(), value }, key))
     }
 
@@ -190,19 +189,23 @@ impl<R: Record> Writer<R> {
     }
 
     async fn send(&self, ops: Vec<Op>) -> Result<(), WriteError> {
-        let table = ops.first().and_then(Op::table);
-        let mut request = Request::transaction(self.table.guards.clone(), ops, None);
-        if let Some(table) = table {
-            request = request.with_record_version(table, self.table.def.shape.version);
+        let target = self.table.target()?;
+        if let Some(former) = ops.iter().filter_map(Op::table).find(|table| *table != target.id) {
+            return Err(Rejection::NoSuchTable(former.0).into());
         }
-        self.table.node.write(request, runtime::after(self.table.timeout)).await.map(drop)
+        self.table.send(Request::transaction(Vec::new(), ops, None), target).await.map(drop)
     }
 
     fn failed(&self, key: &[u8], error: WriteError) {
         let mut failures = self.failures.lock();
         failures.failed += 1;
         if failures.first.len() < FAILURES_MAX {
-            let key = self.table.def.key_to_json(key).map_or_else(|_| "?".to_owned(), |key| key.to_string());
+            let key = self
+                .table
+                .own
+                .layout
+                .key_to_json(&self.table.own.def, key)
+                .map_or_else(|_| "?".to_owned(), |key| key.to_string());
             failures.first.push(FailedWrite { key, error });
         }
     }

@@ -3,11 +3,11 @@
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
-use tabularaft_schema::{Key, KeyFor, Record, TableKind};
+use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 
 use super::bounds::key_bounds;
-use super::{Table, Versioned, all_decoded, decoded, ready};
+use super::{Table, Versioned, all_decoded, decode, decoded, ready};
 use crate::error::ReadError;
 use crate::runtime;
 use crate::table::record_iter::Records;
@@ -36,7 +36,7 @@ impl<R: Record> Table<R> {
             }
             let read = |row: RowRef<'_>| {
                 let record = copy.record_of(row)?;
-                Ok(Versioned { record: R::decode(&record)?, version: row.version() })
+                Ok(Versioned { record: decode(copy, &record)?, version: row.version() })
             };
             copy.get_with(key.as_bytes(), read)?.transpose()
         })
@@ -111,12 +111,22 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`]; also if the first key field is no string.
     pub fn prefix(&self, prefix: &str) -> Result<Records<R>, ReadError> {
-        self.records(IndexBounds::prefix(&self.def.key_prefix(prefix)?))
+        self.records(IndexBounds::prefix(&self.own.layout.key_prefix(&self.own.def, prefix)?))
+    }
+
+    /// The records whose first key fields are exactly these, in key order: `("kitchen",)` selects one room of the key
+    /// `(room, number)`. For a set in memory the whole table is scanned.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn under(&self, fields: impl KeyPrefix<R::Key>) -> Result<Records<R>, ReadError> {
+        self.records(IndexBounds::prefix(&fields.to_prefix()))
     }
 
     /// The records under one key.
-    pub(crate) fn under(&self, key: Key) -> Result<Records<R>, ReadError> {
-        self.records(match self.def.kind {
+    pub(crate) fn of_key(&self, key: Key) -> Result<Records<R>, ReadError> {
+        self.records(match self.own.def.kind {
             TableKind::Bag => IndexBounds::prefix(&key),
             _ => IndexBounds { low: Bound::Included(key.to_vec()), high: Bound::Included(key.into_bytes()) },
         })
@@ -166,9 +176,9 @@ impl<R: Record> Table<R> {
     /// This node's copy of the table in this view, to be read.
     pub(crate) fn copy_in<'v>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
         let copy = match self.known_copy(view) {
-            None => view.table(self.find(view)?),
+            None => view.table(self.find(view)?.id),
             known => known,
         };
-        ready(copy, &self.def.name)
+        ready(copy, self.name())
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{Record, TableDef, TableName};
+use tabularaft_schema::{Record, TableName};
 use tabularaft_store::{StoreError, StoredRecord, TableView};
 
 use crate::error::ReadError;
@@ -16,14 +16,10 @@ pub(crate) fn ready<'v>(
     if copy.is_ready() { Ok(copy) } else { Err(ReadError::Loading(name.clone())) }
 }
 
-/// Fails if records of the table cannot be read as those of the type. Copy modes, limits and indexes may differ,
-/// since the operator may change them.
-pub(crate) fn check_records(ours: &TableDef, table: &tabularaft_schema::Table) -> Result<(), ReadError> {
-    let differences = ours.record_differences(&table.def);
-    match differences.is_empty() {
-        true => Ok(()),
-        false => Err(ReadError::Definition { table: table.def.name.clone(), differences }),
-    }
+/// Decodes a record that is in the copy's present shape.
+#[inline]
+pub(crate) fn decode<R: Record>(copy: &TableView, record: &[u8]) -> Result<R, ReadError> {
+    Ok(copy.layout().decode(copy.def(), record)?)
 }
 
 /// Decodes a stored record.
@@ -32,10 +28,10 @@ pub(crate) fn decoded<R: Record>(
     stored: Result<StoredRecord<'_>, StoreError>,
 ) -> Result<R, ReadError> {
     let stored = stored?;
-    Ok(R::decode(&copy.record_bytes(&stored)?)?)
+    decode(copy, &copy.record_bytes(&stored)?)
 }
 
 /// All records under an encoded key.
 pub(crate) fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
-    copy.get_all_with(key, |row| Ok(R::decode(&copy.record_of(row)?)?))
+    copy.get_all_with(key, |row| decode(copy, &copy.record_of(row)?))
 }

@@ -20,6 +20,7 @@ const SORTED_BATCH_GROWTH: usize = 16;
 /// that are overwritten meanwhile in memory.
 ///
 /// They come in key order, and from the other end with [`rev`](Iterator::rev); a limit is [`take`](Iterator::take).
+/// A record that the type cannot hold is an error in its place, and the iteration continues.
 /// Only a set in memory that is iterated as a whole has no order, and is then as fast as the other kinds.
 ///
 /// ```
@@ -186,8 +187,8 @@ impl<R: Record> Records<R> {
             near.reverse();
         }
         let next = near.pop();
-        if let Some(Err(_)) = next {
-            // What comes after a record that cannot be read is not certain to be complete.
+        if matches!(&next, Some(Err(error)) if !matches!(error, ReadError::Record(_))) {
+            // After a failure of the store, what follows is not certain to be complete.
             self.front.clear();
             self.back.clear();
             self.done = true;

@@ -1,15 +1,20 @@
 //! Changes of single records that the leader computes, and conditional writes.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft_schema::{KeyFor, Record, TableDef};
+use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
 
 use super::Table;
-use super::write::{Sum, bytes, parts, sum};
+use super::changes::{Checker, append, call, checker, combine, not_applicable, typed};
+use super::write::{Sum, bytes, parts, sum, write_error};
 use crate::error::WriteError;
+use crate::node::handle::Node;
 use crate::tables::functions::Function;
+use crate::transaction::{TransactionError, TransactionOptions, TxError};
 use crate::write::{Combine, Delta, Guard, Op, Rejection, Request, Update};
 
 impl<R: Record> Table<R> {
@@ -51,8 +56,8 @@ impl<R: Record> Table<R> {
         self.combine(key, field, Combine::Max, number.into(), otherwise).await
     }
 
-    /// Appends an item to a list, at the leader, so that concurrent appends never conflict. Without a record under the
-    /// key, `otherwise` is inserted first. Returns the list's new length.
+    /// Appends an item to a list, or adds it to a set, at the leader, so that concurrent appends never conflict. The item
+    /// is converted by value. Without a record under the key, `otherwise` is inserted first. Returns the list's new length.
     ///
     /// # Errors
     ///
@@ -69,12 +74,48 @@ impl<R: Record> Table<R> {
         item: &I,
         otherwise: Option<&R>,
     ) -> Result<u64, WriteError> {
-        let otherwise = otherwise.map(parts).transpose()?.map(|(_, value)| value);
-        let change = append(&self.def, field_number(&self.def, field)?, item, otherwise)?;
+        let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise)?;
         match self.change(key, change).await? {
             Some(OpResult::Count(length)) => Ok(length),
             _ => Ok(0),
         }
+    }
+
+    /// Changes one field at the leader, so that concurrent changes never conflict. Without a record under the key,
+    /// `otherwise` is inserted first. Returns the field's new value, or the new length of a list.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use serde::{Deserialize, Serialize};
+    /// # use tabularaft::{Node, Record, Sum};
+    /// #[derive(Record, Serialize, Deserialize)]
+    /// #[record(table = "player", copy = "ram")]
+    /// struct Player { #[key] name: String, score: u8, badges: Vec<String> }
+    ///
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// # node.create_table::<Player>().await?;
+    /// let (players, player) = (node.table::<Player>()?, Player::fields());
+    /// players.insert(&Player { name: "ann".into(), score: 250, badges: vec![] }).await?;
+    /// assert_eq!(players.update("ann", player.score.plus(5), None).await?, Sum::Unsigned(255));
+    /// assert!(players.update("ann", player.score.plus(1), None).await.is_err(), "a u8 ends at 255");
+    /// players.update("ann", player.badges.append("gold"), None).await?;
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::add`] and [`Table::append`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn update(
+        &self,
+        key: impl KeyFor<R::Key>,
+        change: FieldUpdate<R>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        Ok(sum(self.change(key, typed::<R, WriteError>(&self.own, &change, otherwise)?).await?))
     }
 
     /// Runs a registered function on the record, at the leader. Returns the function's result.
@@ -129,7 +170,7 @@ impl<R: Record> Table<R> {
         let ((key, before), (other_key, value)) = (parts(expected)?, parts(record)?);
         if key != other_key {
             let why = "a record is only replaced by one with the same key".to_owned();
-            return Err(not_applicable(&self.def, why).into());
+            return Err(not_applicable(&self.own.def, why).into());
         }
         self.put_if((key, value), |table, key| Guard::Value { table, key, record: before }).await
     }
@@ -142,46 +183,40 @@ impl<R: Record> Table<R> {
         number: Delta,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        let otherwise = otherwise.map(parts).transpose()?.map(|(_, value)| value);
-        let change = Update::Combine { field: field_number(&self.def, field)?, how, number, otherwise };
-        Ok(sum(self.change(key, change).await?))
+        Ok(sum(self.change(key, combine::<R, WriteError>(&self.own, field, how, number, otherwise)?).await?))
     }
 
     async fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<Option<OpResult>, WriteError> {
-        let key = bytes(key.to_key());
-        let committed = self.write(|table| Request::one(Op::Update { table, key, change })).await?;
+        let (key, mut target) = (bytes(key.to_key()), self.target()?);
+        match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
+            Checker::Table => {}
+            Checker::Layout if self.has_layouts() => target.names_layout = true,
+            Checker::Type if self.own.def.options.local_content => {}
+            Checker::Layout | Checker::Type => {
+                return Box::pin(self.change_here(key, change)).await.map(Some);
+            }
+        }
+        let committed = self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
         Ok(committed.results.into_iter().next())
     }
-}
 
-/// The change that appends an item to a list.
-pub(crate) fn append<I: Serialize>(
-    def: &TableDef,
-    field: u32,
-    item: &I,
-    otherwise: Option<Bytes>,
-) -> Result<Update, Rejection> {
-    let item = postcard::to_stdvec(item).map_err(|error| not_applicable(def, error.to_string()))?;
-    Ok(Update::Append { field, item: item.into(), otherwise })
-}
-
-/// The change that calls a function.
-pub(crate) fn call<R: Record, A: Serialize, V>(
-    function: &Function<R, A, V>,
-    argument: &A,
-) -> Result<Update, Rejection> {
-    let function = function.name().to_owned();
-    match postcard::to_stdvec(argument) {
-        Ok(argument) => Ok(Update::Call { function, argument: argument.into() }),
-        Err(error) => Err(Rejection::Function { function, why: error.to_string() }),
+    /// Computes the change on this node, in a transaction that queues with the others for the record.
+    async fn change_here(&self, key: Bytes, change: Update) -> Result<OpResult, WriteError> {
+        let options = TransactionOptions { timeout: Some(self.timeout), attempts_max: Some(u32::MAX) };
+        let node = Node { inner: Arc::clone(&self.node) };
+        let changed = node.transaction_with(options, |tx| match tx.open(self)?.change_here(&key, &change) {
+            // An abort is checked by the leader, so a refusal is not based on a stale record.
+            Err(TxError::Refused(rejection)) if !rejection.is_retryable() => tx.abort(rejection),
+            outcome => outcome,
+        });
+        changed.await.map(|changed| changed.value).map_err(|error| match error {
+            TransactionError::Write(error) => error,
+            TransactionError::Closure(TxError::Read(error)) => write_error(error),
+            TransactionError::Closure(TxError::Record(error)) => error.into(),
+            other => {
+                let rejection = other.aborted_with::<Rejection>().cloned();
+                rejection.unwrap_or_else(|| not_applicable(&self.own.def, other.to_string())).into()
+            }
+        })
     }
-}
-
-pub(crate) fn field_number(def: &TableDef, name: &str) -> Result<u32, Rejection> {
-    let at = def.shape.position(name);
-    at.map(|at| at as u32).ok_or_else(|| not_applicable(def, format!("it has no field {name}")))
-}
-
-fn not_applicable(def: &TableDef, why: String) -> Rejection {
-    Rejection::NotApplicable { table: def.name.to_string(), why }
 }

@@ -1,13 +1,16 @@
 //! Writes of single records of a typed table.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use tabularaft_schema::{Key, KeyFor, Record, TableId};
+use tabularaft_schema::{Key, KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
+use tabularaft_store::feature_level::LAYOUTS;
 
 use super::Table;
 use crate::error::{ReadError, WriteError};
 use crate::runtime;
-use crate::write::{Combine, Committed, Delta, Guard, Op, Request};
+use crate::write::{Combine, Committed, Delta, Guard, Op, Rejection, Request};
 
 impl<R: Record> Table<R> {
     /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
@@ -110,7 +113,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is no number or would overflow,
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is no number or the sum is outside of its type's range,
     /// [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) without record and `otherwise`; else as
     /// [`Table::insert`].
     ///
@@ -144,10 +147,36 @@ impl<R: Record> Table<R> {
         &self,
         request: impl FnOnce(TableId) -> Request,
     ) -> Result<Committed, WriteError> {
-        let id = self.id_for_write()?;
-        let mut request = request(id).with_record_version(id, self.def.shape.version);
+        let target = self.target()?;
+        self.send(request(target.id), target).await
+    }
+
+    /// Sends a request whose records are encoded as the record type encodes them.
+    pub(super) async fn send(&self, request: Request, target: Target) -> Result<Committed, WriteError> {
+        let (Target { id, version, mut names_layout }, deadline) = (target, runtime::after(self.timeout));
+        let mut request = request.with_record_version(id, version);
         request.guards.splice(..0, self.guards.iter().cloned());
-        self.node.write(request, runtime::after(self.timeout)).await
+        loop {
+            if std::mem::take(&mut names_layout) {
+                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(&self.own.layout) });
+            }
+            let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
+            match self.node.write_again(&request, deadline).await {
+                // The table was expanded while the request was on its way.
+                Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
+                    if !is_named && self.has_layouts() =>
+                {
+                    names_layout = true;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Whether the node that decides this table's writes understands layouts.
+    pub(super) fn has_layouts(&self) -> bool {
+        let level = self.node.replica().map(|replica| replica.store.read().system().feature_level());
+        self.own.def.options.local_content || level >= Some(LAYOUTS)
     }
 
     /// Puts a record if the guard on its key holds, and returns its version.
@@ -160,15 +189,48 @@ impl<R: Record> Table<R> {
         self.write(put).await.map(version)
     }
 
-    /// The id that the table has in the newest view.
-    pub(super) fn id_for_write(&self) -> Result<TableId, WriteError> {
+    /// The table as the newest view has it.
+    pub(super) fn target(&self) -> Result<Target, WriteError> {
+        self.with_table(|id, def, layout| Target {
+            id,
+            version: def.shape.version,
+            names_layout: !layout.encodes_as(&self.own.layout),
+        })
+    }
+
+    pub(super) fn with_table<T>(
+        &self,
+        read: impl FnOnce(TableId, &TableDef, &Layout) -> T,
+    ) -> Result<T, WriteError> {
         let replica = self.node.replica_guard();
         let view = replica.as_ref().ok_or(WriteError::Stopped)?.store.read();
-        self.id_in(&view).map_err(|error| match error {
-            ReadError::NoSuchTable(name) => WriteError::NoSuchTable(name),
-            ReadError::Definition { table, differences } => WriteError::Definition { table, differences },
-            _ => WriteError::Stopped,
-        })
+        if let Some(copy) = self.known_copy(&view) {
+            return Ok(read(copy.id(), copy.def(), copy.layout()));
+        }
+        let table = self.find(&view).map_err(write_error)?;
+        Ok(read(table.id, &table.def, &view.schema().layout(table)))
+    }
+}
+
+/// The table that a request is for.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Target {
+    pub(super) id: TableId,
+    /// The version of its stored records.
+    version: u32,
+    /// Whether the request carries the layout of the record type, so that the leader converts or checks its records.
+    pub(super) names_layout: bool,
+}
+
+/// Why a write has not happened, if a read has failed on its way.
+pub(super) fn write_error(error: ReadError) -> WriteError {
+    match error {
+        ReadError::NoSuchTable(name) => WriteError::NoSuchTable(name),
+        ReadError::Definition { table, differences } => WriteError::Definition { table, differences },
+        ReadError::Record(error) => WriteError::Record(error),
+        ReadError::Refused(rejection) => WriteError::Rejected(rejection),
+        ReadError::Stopped => WriteError::Stopped,
+        other => WriteError::Store(other.to_string()),
     }
 }
 
@@ -197,7 +259,7 @@ fn count(committed: Committed) -> u64 {
 /// The new value of a numeric field.
 pub(super) fn sum(result: Option<OpResult>) -> Sum {
     match result {
-        Some(OpResult::Unsigned(value)) => Sum::Unsigned(value),
+        Some(OpResult::Unsigned(value) | OpResult::Count(value)) => Sum::Unsigned(value),
         Some(OpResult::Integer(value)) => Sum::Integer(value),
         Some(OpResult::Float(value)) => Sum::Float(value),
         _ => Sum::Unsigned(0),

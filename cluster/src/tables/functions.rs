@@ -6,7 +6,8 @@ use std::sync::OnceLock;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft_schema::Record;
+use tabularaft_schema::__private::Fit;
+use tabularaft_schema::{Layout, Record, RecordError, TableDef};
 
 /// A function of one record and an argument, which the leader runs, so that callers never conflict. The log
 /// contains its outcome: the other nodes do not run it.
@@ -48,8 +49,6 @@ use tabularaft_schema::Record;
 pub struct Function<R, A, V> {
     name: &'static str,
     body: Body<R, A, V>,
-    /// Of the records that it takes; looked up at its first call.
-    record_version: OnceLock<u32>,
 }
 
 /// The body of a function: it receives the record, if there is one, and the argument.
@@ -89,7 +88,7 @@ impl<R, V> Update<R, V> {
 impl<R: Record, A, V> Function<R, A, V> {
     /// A function of this name, which must be the same in all programs of a cluster.
     pub const fn new(name: &'static str, body: Body<R, A, V>) -> Self {
-        Self { name, body, record_version: OnceLock::new() }
+        Self { name, body }
     }
 
     /// The name by which the leader knows it.
@@ -108,14 +107,18 @@ pub trait AnyFunction: Sync {
     fn name(&self) -> &'static str;
     /// The table whose records it takes.
     fn table(&self) -> &'static str;
-    /// The version of the records that it takes.
-    fn record_version(&self) -> u32;
-    /// Runs it on a record and an argument, both as bytes.
+    /// Runs it on a record of this table and an argument, both as bytes.
     ///
     /// # Errors
     ///
     /// Why the function refuses.
-    fn call(&self, record: Option<&[u8]>, argument: &[u8]) -> Result<Called, String>;
+    fn call(
+        &self,
+        def: &TableDef,
+        layout: &Layout,
+        record: Option<&[u8]>,
+        argument: &[u8],
+    ) -> Result<Called, String>;
 }
 
 impl<R: Record, A: DeserializeOwned, V: Serialize> AnyFunction for Function<R, A, V> {
@@ -127,12 +130,22 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> AnyFunction for Function<R, A
         R::TABLE
     }
 
-    fn record_version(&self) -> u32 {
-        *self.record_version.get_or_init(|| R::table_def().shape.version)
-    }
-
-    fn call(&self, record: Option<&[u8]>, argument: &[u8]) -> Result<Called, String> {
-        let before = record.map(R::decode).transpose().map_err(|error| error.to_string())?;
+    fn call(
+        &self,
+        def: &TableDef,
+        layout: &Layout,
+        record: Option<&[u8]>,
+        argument: &[u8],
+    ) -> Result<Called, String> {
+        let (own, text) = (R::declaration(), |error: RecordError| error.to_string());
+        let fit = own.fit(layout).ok().filter(|fit| *fit != Fit::Unexpanded).ok_or_else(|| {
+            format!(
+                "it takes records of version {}, the table has version {}",
+                own.layout.version(),
+                layout.version()
+            )
+        })?;
+        let before = record.map(|record| layout.decode::<R>(def, record)).transpose().map_err(text)?;
         let key = before.as_ref().map(Record::key);
         let argument = postcard::from_bytes(argument)
             .map_err(|error| format!("its argument cannot be read: {error}"))?;
@@ -145,7 +158,10 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> AnyFunction for Function<R, A
             Left::Record(after) if key.is_some_and(|key| key != after.key()) => {
                 return Err("it changed the record's key".to_owned());
             }
-            Left::Record(after) => Some(after.encode().map_err(|error| error.to_string())?),
+            Left::Record(after) if fit == Fit::Exact => Some(after.encode().map_err(text)?),
+            Left::Record(after) => {
+                Some(layout.convert(&after.encode().map_err(text)?, &own.layout, record).map_err(text)?)
+            }
         };
         Ok((left, value))
     }

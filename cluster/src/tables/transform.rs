@@ -7,27 +7,34 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{Record, RecordShape, SchemaChange, SchemaError, TableName, Upgrade};
+use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::{Layout, Record, RecordShape, SchemaChange, SchemaError, TableName};
+use tabularaft_store::Effect;
+use tabularaft_store::feature_level::LAYOUTS;
 
-use super::transform_check::check_records;
+use super::declare::refused;
+use super::transform_check::Reshaping;
+use super::versions;
 use crate::error::{TableError, WriteError};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 use crate::progress::{OnProgress, Progress};
 use crate::runtime;
-use crate::write::{Op, Rejection};
+use crate::text::joined;
+use crate::write::Op;
 
 const POLL_MS: u64 = 50;
 
 impl Node {
     /// Gives the records of a table the shape of this type, which has a higher record version than the table.
-    /// Fields may be dropped, reordered and made optional, and new ones may be optional, lists or maps; everything
-    /// else needs a migration, which is registered with [`register_migration!`](crate::schema::register_migration)
+    /// Fields may be dropped, reordered, renamed with an alias, widened and made optional, and new ones may be optional,
+    /// lists or maps, or have a default; everything else needs a migration, which is registered with [`register_migration!`](crate::schema::register_migration)
     /// in the programs of all nodes.
     ///
     /// Returns as soon as the change is in the log. Records are read through their migration from then on, and the
     /// leader rewrites them in the background; [`Node::transformed`] waits for the end of that. Programs with the
-    /// former type get an error that the definition differs; the leader migrates their writes in flight.
+    /// former type get an error that the definition differs; the leader migrates their writes in flight. A warning
+    /// in the log names the members that run one. [`Node::create_table`] changes a table beside them.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -61,8 +68,23 @@ impl Node {
     /// If the future is dropped the change may or may not be made; work that follows from it continues in the
     /// background.
     pub async fn transform<R: Record>(&self) -> Result<(), TableError> {
-        let def = R::table_def();
-        self.transform_table(&def.name, def.shape).await
+        self.transform_named::<R>(&R::declaration().def.name).await
+    }
+
+    /// As [`Node::transform`], for a table of [`Node::create_table_named`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::transform`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Node::transform`].
+    pub async fn transform_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
+        let own = R::declaration();
+        transform(&self.inner, table, Arc::clone(&own.layout), Arc::new(|_| {})).await?;
+        self.inner.record_types.declare(table, own);
+        Ok(())
     }
 
     /// As [`Node::transform`], to a shape made at run time.
@@ -76,7 +98,7 @@ impl Node {
     /// If the future is dropped the change may or may not be made; work that follows from it continues in the
     /// background.
     pub async fn transform_table(&self, table: &TableName, shape: RecordShape) -> Result<(), TableError> {
-        transform(&self.inner, table, shape, Arc::new(|_| {})).await
+        transform_shape(&self.inner, table, &shape, Arc::new(|_| {})).await
     }
 
     /// Waits until no record of a former version is left in the table, as far as this node has applied the log. Until
@@ -94,34 +116,85 @@ impl Node {
     }
 }
 
+/// Transforms a table to another shape. Fields that keep their names and stored types keep their logical types.
+pub(crate) async fn transform_shape(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    shape: &RecordShape,
+    on_progress: Arc<OnProgress<'static>>,
+) -> Result<(), TableError> {
+    let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
+    reshape(node, table, Effect::Schema(change), on_progress).await
+}
+
+/// Transforms a table to a layout. One of the version to which the table is expanded contracts it.
 pub(crate) async fn transform(
     node: &Arc<NodeShared>,
     table: &TableName,
-    shape: RecordShape,
+    layout: Arc<Layout>,
+    on_progress: Arc<OnProgress<'static>>,
+) -> Result<(), TableError> {
+    let view = node.replica().ok_or(WriteError::Stopped)?.store.view();
+    let found = view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+    let present = view.schema().layout(found);
+    let allowed = view.system().require_level(LAYOUTS, "a record with these types or renamed fields");
+    drop(view);
+    if let Err(too_low) = allowed {
+        let loses_values = present.is_renamed_in(&layout) && !present.awaits_migration(&layout);
+        if loses_values || !layout.fits_its_shape() {
+            return Err(refused(too_low).into());
+        }
+        return transform_shape(node, table, &layout.shape(layout.version()), on_progress).await;
+    }
+    let is_expanded = present.oldest_version() < present.version();
+    let change = match layout.version() == present.version() {
+        true if is_expanded => LayoutChange::Contract(table.clone(), layout),
+        true if present.encodes_as(&layout) => return Ok(()),
+        _ => LayoutChange::Transform(table.clone(), layout),
+    };
+    reshape(node, table, Effect::Layout(change), on_progress).await
+}
+
+/// Tries the change on every record of this node's copy, and asks the leader for it.
+pub(super) async fn reshape(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    change: Effect,
     on_progress: Arc<OnProgress<'static>>,
 ) -> Result<(), TableError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let view = replica.store.view();
-    let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
-    let refused = |error: &dyn std::fmt::Display| WriteError::Rejected(Rejection::Schema(error.to_string()));
-    let next = match view.schema().apply(&change) {
-        Ok(Some(next)) => next,
+    let next = match Reshaping::of(view.schema(), table, &change) {
+        Ok(Some((_, next))) => next,
         Ok(None) => return Ok(()),
         Err(SchemaError::NoSuchTable { table }) => return Err(WriteError::NoSuchTable(table).into()),
-        Err(error) => return Err(refused(&error).into()),
+        Err(error) => return Err(refused(error).into()),
     };
-    let next = next.table(table.as_str()).cloned().ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-    let upgrade = Upgrade::of(&next);
-    upgrade.check().map_err(|error| refused(&error))?;
-    let (checked, held) = (view.last_version(), view.table(next.id).filter(|copy| copy.is_ready()).cloned());
+    next.upgrade.check().map_err(refused)?;
+    let (checked, held) =
+        (view.last_version(), view.table_named(table).filter(|copy| copy.is_ready()).cloned());
     let held = held.ok_or_else(|| {
         TableError::Copy(format!("this node holds no loaded copy of {table} whose records it could check"))
     })?;
     drop((view, replica));
-    let checking = runtime::blocking(move || check_records(&held, &next.def, &upgrade, 0, &*on_progress));
-    checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
-    let op = Op::Transform { table: table.clone(), shape, checked };
-    node.write_op(op).await?;
+    let layout = Arc::clone(&next.layout);
+    let members = versions::of_members(node, table).await?;
+    if held.def().shape != next.def.shape {
+        let checking = runtime::blocking(move || next.check_records(&held, 0, &*on_progress));
+        checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
+    }
+    node.write_op(match change {
+        Effect::Schema(SchemaChange::Transform { table, shape }) => Op::Transform { table, shape, checked },
+        Effect::Layout(change) => Op::Reshape { change, checked },
+        _ => Op::Nothing,
+    })
+    .await?;
+    let broken = members.iter().filter(|member| member.node != node.name && member.is_broken_by(&layout));
+    if let Some(members) =
+        Some(joined(broken.map(|member| &member.node), ", ")).filter(|names| !names.is_empty())
+    {
+        tracing::warn!(%table, members, "members run programs that can no longer use the transformed table");
+    }
     Ok(())
 }
 

@@ -1,7 +1,9 @@
 //! Checks before a transform that the records of a table can be migrated.
 
-use tabularaft_schema::{TableDef, Upgrade, Value};
-use tabularaft_store::{StoreError, StoredRecord, TableView};
+use std::sync::Arc;
+
+use tabularaft_schema::{Layout, Schema, SchemaError, TableDef, TableName, Upgrade};
+use tabularaft_store::{Effect, StoreError, StoredRecord, TableView};
 
 use crate::indexes::check_unique;
 use crate::progress::Progress;
@@ -10,26 +12,53 @@ use crate::write::{MIGRATED_BYTES_MAX, Rejection};
 /// How many records are checked between two reports.
 const RECORDS_PER_REPORT: u64 = 4_096;
 
-/// Checks that all records written after this version can be migrated, keep their keys, and have no value of a unique
-/// index that another record has.
-pub(crate) fn check_records(
-    copy: &TableView,
-    next: &TableDef,
-    upgrade: &Upgrade,
-    after_version: u64,
-    on_progress: &dyn Fn(Progress),
-) -> Result<(), Rejection> {
-    for (number, stored) in (0..).zip(copy.rows()) {
-        if number % RECORDS_PER_REPORT == 0 {
-            on_progress(Progress::of_records(number, copy.len()));
-        }
-        let failed = |error: StoreError| rejected(copy, None, &error.to_string());
-        let stored = stored.map_err(failed)?;
-        if stored.version() > after_version {
-            check_record(copy, next, upgrade, &stored).map_err(|why| rejected(copy, Some(&stored), &why))?;
-        }
+/// A table as it would be after a change of its shape or layout.
+pub(crate) struct Reshaping {
+    pub(crate) def: Arc<TableDef>,
+    pub(crate) layout: Arc<Layout>,
+    pub(crate) upgrade: Upgrade,
+}
+
+impl Reshaping {
+    /// The schema and the table after a change; `None` if it alters nothing.
+    pub(crate) fn of(
+        schema: &Schema,
+        table: &TableName,
+        change: &Effect,
+    ) -> Result<Option<(Schema, Self)>, SchemaError> {
+        let next = match change {
+            Effect::Schema(change) => schema.apply(change)?,
+            Effect::Layout(change) => schema.apply_layout(change)?,
+            _ => None,
+        };
+        let Some(next) = next else { return Ok(None) };
+        let table = next.require(table)?;
+        let reshaping =
+            Self { def: Arc::clone(&table.def), layout: next.layout(table), upgrade: next.upgrade(table) };
+        Ok(Some((next, reshaping)))
     }
-    check_unique(copy, next, upgrade, after_version)
+
+    /// Checks that all records written after this version can be migrated, keep their keys, and have no value of a unique
+    /// index that another record has.
+    pub(crate) fn check_records(
+        &self,
+        copy: &TableView,
+        after_version: u64,
+        on_progress: &dyn Fn(Progress),
+    ) -> Result<(), Rejection> {
+        for (number, stored) in (0..).zip(copy.rows()) {
+            if number % RECORDS_PER_REPORT == 0 {
+                on_progress(Progress::of_records(number, copy.len()));
+            }
+            let failed = |error: StoreError| rejected(copy, None, &error.to_string());
+            let stored = stored.map_err(failed)?;
+            if stored.version() > after_version {
+                check_record(copy, &self.def, &self.upgrade, &stored)
+                    .map_err(|why| rejected(copy, Some(&stored), &why))?;
+            }
+        }
+        check_unique(copy, &self.def, &self.layout, &self.upgrade, after_version)
+    }
 }
 
 fn check_record(
@@ -64,14 +93,9 @@ fn rejected(copy: &TableView, stored: Option<&StoredRecord<'_>>, why: &str) -> R
 
 /// The key as operators write it.
 fn key_of(copy: &TableView, stored: &StoredRecord<'_>) -> Option<String> {
-    let record = copy.record_bytes(stored).ok()?;
-    let text = |field: &String| match copy.def().shape.decode_field(&record, field).ok()? {
-        Value::String(text) => Some(text),
-        _ => {
-            let json = copy.def().shape.to_json(&record).ok()?;
-            Some(json.get(field)?.to_string())
-        }
-    };
-    let parts: Vec<String> = copy.def().key.iter().filter_map(text).collect();
-    Some(parts.join(", "))
+    let text = |part: serde_json::Value| part.as_str().map_or_else(|| part.to_string(), str::to_owned);
+    Some(match copy.layout().key_to_json(copy.def(), copy.record_key(stored)).ok()? {
+        serde_json::Value::Array(parts) => parts.into_iter().map(text).collect::<Vec<_>>().join(", "),
+        only => text(only),
+    })
 }

@@ -81,5 +81,8 @@ impl Conflict {
 fn key_as_text(copy: &TableView, storage_key: &[u8]) -> String {
     let def = copy.def();
     let key = key_of_storage_key(def, storage_key);
-    def.key_to_json(key).unwrap_or_else(|_| Json::from(key.escape_ascii().to_string())).to_string()
+    copy.layout()
+        .key_to_json(def, key)
+        .unwrap_or_else(|_| Json::from(key.escape_ascii().to_string()))
+        .to_string()
 }

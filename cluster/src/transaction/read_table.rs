@@ -4,13 +4,13 @@ use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
-use tabularaft_schema::{KeyFor, Record, TableKind};
+use tabularaft_schema::{IndexHandle, KeyFor, Record, TableKind};
 
 use super::reading::Reading;
 use super::scan::Scan;
 use crate::error::ReadError;
 use crate::indexes::IndexScan;
-use crate::table::all_decoded;
+use crate::table::{TypedIndex, all_decoded, decode};
 
 /// The records of one table, as a transaction or a view sees them: all at one moment, in a transaction with its own
 /// writes.
@@ -36,9 +36,14 @@ impl<'t, R: Record> ReadTable<'t, R> {
     pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
         let key = key.to_key();
         if self.is_bag() {
-            return self.scan().under(key).first();
+            return self.scan().of_key(key).first();
         }
-        let record = self.reading.record(&key.into_bytes().into(), R::decode)?.transpose()?;
+        self.stored(&key.into_bytes().into())
+    }
+
+    /// The record under a storage key.
+    pub(crate) fn stored(&self, key: &Bytes) -> Result<Option<R>, ReadError> {
+        let record = self.reading.record(key, |record| decode(self.reading.copy, record))?.transpose()?;
         self.reading.check_size()?;
         Ok(record)
     }
@@ -51,7 +56,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     pub fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
         match self.reading {
             Reading { copy, state: None } => all_decoded(copy, &key.to_key()),
-            _ if self.is_bag() => self.scan().under(key.to_key()).records(),
+            _ if self.is_bag() => self.scan().of_key(key.to_key()).records(),
             _ => Ok(self.get(key)?.into_iter().collect()),
         }
     }
@@ -64,7 +69,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     pub fn contains(&self, key: impl KeyFor<R::Key>) -> Result<bool, ReadError> {
         let key = key.to_key();
         if self.is_bag() {
-            return Ok(self.scan().under(key).limit(1).count()? > 0);
+            return Ok(self.scan().of_key(key).limit(1).count()? > 0);
         }
         let key: Bytes = key.into_bytes().into();
         let found = self.reading.record(&key, |_| ())?.is_some();
@@ -106,6 +111,11 @@ impl<'t, R: Record> ReadTable<'t, R> {
     /// ```
     pub fn index(&self, index: &str) -> IndexScan<'t, R> {
         IndexScan::in_reading(self.reading, index)
+    }
+
+    /// A secondary index that the record type declares, read as by [`ReadTable::index`].
+    pub fn by<V>(&self, index: IndexHandle<R, V>) -> TypedIndex<'t, R, V> {
+        TypedIndex::new(self.index(index.name()))
     }
 
     /// The records whose keys lie in the range, in key order.

@@ -72,7 +72,7 @@ impl<'t> Reading<'t> {
     ) -> Result<Option<Bytes>, ReadError> {
         let before =
             if own.is_based_on_view() { self.base(state, key, Bytes::copy_from_slice)? } else { None };
-        state.writes.after(self.copy.def(), own, before)
+        state.writes.after(self.copy.def(), self.copy.layout(), own, before)
     }
 
     /// The record as the view has it or, if the transaction has a lease on it, as the holders before it leave it.
@@ -235,7 +235,9 @@ impl<'v> Visits<'v> {
                 |stored| self.copy.record_bytes(&stored).map(|record| Bytes::copy_from_slice(&record));
             let before = stored.map(before).transpose()?;
             let Some(state) = self.state else { continue };
-            if let Some(record) = state.borrow().writes.after(self.copy.def(), &own, before)? {
+            if let Some(record) =
+                state.borrow().writes.after(self.copy.def(), self.copy.layout(), &own, before)?
+            {
                 return Ok(Some(ScannedRecord::Own(key, record)));
             }
         }

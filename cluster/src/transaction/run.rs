@@ -1,18 +1,19 @@
 //! Attempts of a transaction, until one is accepted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::LogIndex;
+use tabularaft_store::{LogIndex, View};
 
 use super::conflict::Conflict;
 use super::error::{TransactionError, TxError};
 use super::options::{Transacted, TransactionOptions};
 use super::state::TxState;
 use super::tx::Tx;
-use crate::error::WriteError;
+use crate::error::{ReadError, WriteError};
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::runtime;
@@ -41,7 +42,7 @@ enum Verdict {
     Accepted(LogIndex),
     /// Something that was read has changed.
     Conflict(Conflict),
-    /// The leader has no loaded copy of a table yet.
+    /// The leader has no loaded copy of a table yet, or a table has changed its shape since the view.
     TooEarly,
 }
 
@@ -62,7 +63,10 @@ pub(super) async fn run<T>(
     loop {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         let lease = run.lease(&replica).await?;
-        let (outcome, mut state) = run.attempt(&replica, lease.as_ref(), &mut body);
+        let view = replica.store.view();
+        let (outcome, mut state) = run.attempt(&view, lease.as_ref(), &mut body);
+        let left = state.left(&view);
+        drop(view);
         let bypass = run.needs_no_lease(&replica, &state);
         if bypass.is_none() && run.wants_more(&mut state) {
             continue;
@@ -74,9 +78,14 @@ pub(super) async fn run<T>(
                 state.writes.roll_back(0);
                 Err(reason)
             }
-            Err(error) => return Err(error.into()),
+            Err(error) => {
+                drop(lease);
+                run.after_failure(error, &state).await?;
+                continue;
+            }
         };
-        match run.submit(&replica, lease, state).await? {
+        let left = if value.is_ok() { left.map_err(TxError::from)? } else { BTreeMap::new() };
+        match run.submit(&replica, lease.map(|lease| (lease, left)), state).await? {
             Verdict::Accepted(index) => {
                 if let Some(bypass) = bypass {
                     bypass.was_alone();
@@ -110,12 +119,12 @@ impl Run<'_> {
     /// Runs the closure once, against the newest view of this node.
     fn attempt<T>(
         &self,
-        replica: &Replica,
+        view: &Arc<View>,
         lease: Option<&Lease>,
         body: &mut impl FnMut(&Tx) -> Result<T, TxError>,
     ) -> (Result<T, TxError>, TxState) {
         let contents = lease.map(|lease| lease.contents.clone()).unwrap_or_default();
-        let tx = Tx::new(Arc::clone(self.node), replica.store.view(), contents);
+        let tx = Tx::new(Arc::clone(self.node), Arc::clone(view), contents);
         (body(&tx), tx.into_state())
     }
 
@@ -144,29 +153,31 @@ impl Run<'_> {
     async fn submit(
         &self,
         replica: &Replica,
-        lease: Option<Lease>,
+        lease: Option<(Lease, BTreeMap<RecordKey, Option<Bytes>>)>,
         state: TxState,
     ) -> Result<Verdict, TransactionError> {
-        let left = state.left(&replica.store.view()).map_err(TxError::from)?;
-        let TxState { reads, writes, record_versions, last_version, index, .. } = state;
+        let TxState { reads, writes, leased, record_versions, last_version, index, .. } = state;
         let (guards, ops) = (reads.into_guards(last_version), writes.into_ops());
         if guards.is_empty() && ops.is_empty() {
             return Ok(Verdict::Accepted(index));
         }
         let reads_only = ops.is_empty();
-        let releases = lease.as_ref().and_then(Lease::releases);
-        let written: BTreeSet<TableId> = ops.iter().filter_map(Op::table).collect();
+        let releases = lease.as_ref().and_then(|(lease, _)| lease.releases());
+        let written: BTreeSet<TableId> =
+            ops.iter().filter_map(Op::table).chain(leased.keys().map(|key| key.0)).collect();
         let mut request = Request::transaction(guards, ops, releases);
         for (table, version) in record_versions.into_iter().filter(|(table, _)| written.contains(table)) {
             request = request.with_record_version(table, version);
         }
         let submitted = replica.submit(request, false, self.deadline).await?;
-        if let Some(lease) = lease {
+        if let Some((lease, left)) = lease {
             lease.pass_on(left);
         }
         match submitted.outcome().await.map_err(|error| replica.explain(error)) {
             Ok(committed) => Ok(Verdict::Accepted(committed.index.max(index))),
-            Err(WriteError::Rejected(Rejection::TableLoading { .. })) => Ok(Verdict::TooEarly),
+            Err(WriteError::Rejected(Rejection::TableLoading { .. } | Rejection::RecordVersion { .. })) => {
+                Ok(Verdict::TooEarly)
+            }
             Err(WriteError::Rejected(rejection)) => match Conflict::of(rejection) {
                 Ok(conflict) => Ok(Verdict::Conflict(conflict)),
                 Err(rejection) => Err(WriteError::Rejected(rejection).into()),
@@ -175,6 +186,25 @@ impl Run<'_> {
             Err(WriteError::Unknown { .. }) if reads_only => Err(WriteError::NoLeader.into()),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Prepares the next attempt after the closure has failed, if a change of a table's shape may be the cause.
+    async fn after_failure(&mut self, error: TxError, state: &TxState) -> Result<(), TransactionError> {
+        match error {
+            TxError::Refused(Rejection::NotExpanded { .. }) if runtime::now() < self.deadline => {
+                runtime::sleep(runtime::ms(20)).await;
+            }
+            // A leased record comes in the shape that its last holder had. Without leases all is of one view.
+            TxError::Record(_)
+            | TxError::Read(ReadError::Record(_))
+            | TxError::Refused(Rejection::NotApplicable { .. })
+                if !state.leased.is_empty() && self.discoveries <= DISCOVERIES_MAX =>
+            {
+                (self.keys, self.discoveries) = (BTreeSet::new(), DISCOVERIES_MAX + 1);
+            }
+            error => return Err(error.into()),
+        }
+        Ok(())
     }
 
     /// Prepares the next attempt, if there may be one.

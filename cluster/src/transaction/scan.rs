@@ -3,14 +3,14 @@
 use std::marker::PhantomData;
 use std::ops::{ControlFlow, RangeBounds};
 
-use tabularaft_schema::{CompoundKey, FieldType, Key, KeyFor, Record, Value};
+use tabularaft_schema::{CompoundKey, FieldType, Key, KeyFor, KeyPrefix, Record, Value};
 use tabularaft_store::IndexBounds;
 
 use super::reading::{Reading, Span};
 use crate::error::ReadError;
-use crate::table::key_bounds;
+use crate::table::{decode, key_bounds};
 
-/// A scan of a table in a transaction or a view: all records in key order, unless narrowed.
+/// A scan of a table in a transaction or a view: all records in key order, unless narrowed. Several bounds intersect.
 ///
 /// A transaction is checked for exactly what its scans have read: after `limit(10)` a change after the tenth
 /// record is no conflict. A set in memory has no order, so a scan reads and sorts all of it.
@@ -29,7 +29,7 @@ use crate::table::key_bounds;
 ///     messages.insert(&Message { room: "kitchen".into(), number, text: "hello".into() }).await?;
 /// }
 /// let view = node.view()?;
-/// let newest = view.table::<Message>()?.scan().prefix("kitchen").reverse().limit(3).records()?;
+/// let newest = view.table::<Message>()?.scan().under(("kitchen",)).reverse().limit(3).records()?;
 /// assert_eq!(newest.iter().map(|m| m.number).collect::<Vec<_>>(), [19, 18, 17]);
 /// # drop(view); node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
 /// ```
@@ -84,14 +84,19 @@ impl<'t, R: Record> Scan<'t, R> {
     }
 
     fn between(mut self, bounds: IndexBounds) -> Self {
-        self.span.bounds = bounds;
+        self.span.bounds = self.span.bounds.and(bounds);
         self
     }
 
-    /// Only records whose first key field, a string, starts with `prefix`.
+    /// Only records whose first key fields are exactly these, such as `("kitchen",)` of the key `(room, number)`.
+    pub fn under(self, fields: impl KeyPrefix<R::Key>) -> Self {
+        self.of_key(fields.to_prefix())
+    }
+
+    /// Only records whose first key field, a string, starts with `prefix`: `kitchen` also finds `kitchen-private`.
     pub fn prefix(mut self, prefix: &str) -> Self {
-        match self.reading.copy.def().key_prefix(prefix) {
-            Ok(prefix) => self.under(prefix),
+        match self.reading.copy.layout().text_prefix(self.reading.copy.def(), prefix) {
+            Ok(prefix) => self.of_key(prefix),
             Err(error) => {
                 self.problem = Some(error.into());
                 self
@@ -100,7 +105,7 @@ impl<'t, R: Record> Scan<'t, R> {
     }
 
     /// Only records whose keys start with these bytes.
-    pub(super) fn under(self, prefix: Key) -> Self {
+    pub(super) fn of_key(self, prefix: Key) -> Self {
         self.between(IndexBounds::prefix(&prefix))
     }
 
@@ -157,9 +162,9 @@ impl<'t, R: Record> Scan<'t, R> {
     ///
     /// As [`Scan::records`].
     pub fn fold<A>(self, start: A, mut fold: impl FnMut(A, R) -> A) -> Result<A, ReadError> {
-        let mut folded = Some(start);
+        let (copy, mut folded) = (self.reading.copy, Some(start));
         self.visit(&mut |_, record| {
-            let record = R::decode(record)?;
+            let record = decode(copy, record)?;
             folded = folded.take().map(|folded| fold(folded, record));
             Ok(())
         })?;
@@ -198,7 +203,10 @@ impl<'t, R: Record> Scan<'t, R> {
     }
 
     /// `visit` gets the storage key and the encoded record.
-    fn visit(self, visit: &mut impl FnMut(&[u8], &[u8]) -> Result<(), ReadError>) -> Result<(), ReadError> {
+    pub(super) fn visit(
+        self,
+        visit: &mut impl FnMut(&[u8], &[u8]) -> Result<(), ReadError>,
+    ) -> Result<(), ReadError> {
         if let Some(problem) = self.problem {
             return Err(problem);
         }

@@ -73,7 +73,7 @@ impl TxState {
         for (key, before) in &self.leased {
             let own = self.writes.shadow(key.0).and_then(|shadow| shadow.own(&key.1));
             if let (Some(own), Some(copy)) = (own, view.table(key.0)) {
-                left.insert(key.clone(), self.writes.after(copy.def(), own, before.clone())?);
+                left.insert(key.clone(), self.writes.after(copy.def(), copy.layout(), own, before.clone())?);
             }
         }
         Ok(left)

@@ -40,7 +40,7 @@ impl Tx {
     ///
     /// When there is no such table, this node has no loaded copy of it, or its content is local to each node.
     pub fn table<R: Record>(&self) -> Result<TxTable<'_, R>, TxError> {
-        self.part(self.node.type_checks.copy_of::<R>(&self.view)?)
+        self.part(self.node.record_types.copy_of::<R>(&self.view)?)
     }
 
     /// The table of a handle, which avoids the lookup by name.

@@ -2,16 +2,18 @@
 
 use bytes::Bytes;
 use serde::Serialize;
-use tabularaft_schema::{KeyFor, Record};
+use tabularaft_schema::{FieldUpdate, KeyFor, Layout, Record};
+use tabularaft_store::OpResult;
 
 use super::error::TxError;
 use super::write_table::TxTable;
-use crate::table::{append, call, field_number};
+use crate::table::changes::{Checker, append, call, checker, combine, typed};
 use crate::tables::functions::Function;
-use crate::write::{Combine, Delta, Op, Update};
+use crate::write::{Combine, Delta, Op, Rejection, Update};
 
 impl<R: Record> TxTable<'_, R> {
-    /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. Nothing is read for it.
+    /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. Nothing is read for it, unless the
+    /// table has other fields or wider ranges than the record type.
     ///
     /// # Errors
     ///
@@ -88,8 +90,21 @@ impl<R: Record> TxTable<'_, R> {
         item: &I,
         otherwise: Option<&R>,
     ) -> Result<(), TxError> {
-        let def = self.read.reading.copy.def();
-        self.change(key, append(def, field_number(def, field)?, item, encoded(otherwise)?)?)
+        self.change(key, append::<R, TxError>(R::declaration(), field, |of| of.value_of(item), otherwise)?)
+    }
+
+    /// Changes one field, as [`Table::update`](crate::Table::update) does. Otherwise as [`TxTable::add`].
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::add`].
+    pub fn update(
+        &self,
+        key: impl KeyFor<R::Key>,
+        change: FieldUpdate<R>,
+        otherwise: Option<&R>,
+    ) -> Result<(), TxError> {
+        self.change(key, typed::<R, TxError>(R::declaration(), &change, otherwise)?)
     }
 
     /// Runs a registered function on the record at the end. Otherwise as [`TxTable::add`].
@@ -114,16 +129,35 @@ impl<R: Record> TxTable<'_, R> {
         number: Delta,
         otherwise: Option<&R>,
     ) -> Result<(), TxError> {
-        let (field, otherwise) = (field_number(self.read.reading.copy.def(), field)?, encoded(otherwise)?);
-        self.change(key, Update::Combine { field, how, number, otherwise })
+        self.change(key, combine::<R, TxError>(R::declaration(), field, how, number, otherwise)?)
     }
 
     fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<(), TxError> {
         let key = key.to_key().into_bytes().into();
-        self.push(Op::Update { table: self.id(), key, change })
+        match checker(R::declaration(), self.copy().layout(), &change) {
+            Checker::Table => self.push(Op::Update { table: self.id(), key, change }),
+            Checker::Layout | Checker::Type => self.change_here(&key, &change).map(drop),
+        }
     }
-}
 
-fn encoded<R: Record>(record: Option<&R>) -> Result<Option<Bytes>, TxError> {
-    Ok(record.map(Record::encode).transpose()?.map(Bytes::from))
+    /// Reads the record for update and computes the change, because the table does not know what the type can hold.
+    pub(crate) fn change_here(&self, key: &Bytes, change: &Update) -> Result<OpResult, TxError> {
+        let (def, layout) = (self.copy().def(), self.copy().layout());
+        self.converts()?;
+        if !self.is_bag() {
+            self.want(key);
+        }
+        let before = self.stored_bytes(key)?.map(Bytes::from);
+        let (after, result) = change.apply_as(def, layout, Layout::of::<R>(), before.as_ref())?;
+        if let Some(value) = after {
+            let refused = |why: String| Rejection::NotApplicable { table: def.name.to_string(), why };
+            if layout.decode::<R>(def, &value).map_err(|error| refused(error.to_string()))?.key().as_bytes()
+                != &key[..]
+            {
+                return Err(refused("the change makes a record with another key".to_owned()).into());
+            }
+            self.push(Op::Put { table: self.id(), key: key.clone(), value })?;
+        }
+        Ok(result)
+    }
 }

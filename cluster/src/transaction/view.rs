@@ -32,7 +32,7 @@ impl ReadView {
     ///
     /// When there is no such table, or this node has no loaded copy of it.
     pub fn table<R: Record>(&self) -> Result<ReadTable<'_, R>, ReadError> {
-        let copy = self.node.type_checks.copy_of::<R>(&self.view)?;
+        let copy = self.node.record_types.copy_of::<R>(&self.view)?;
         Ok(ReadTable::new(Reading { copy, state: None }))
     }
 

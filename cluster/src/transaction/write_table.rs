@@ -4,7 +4,9 @@ use std::cell::RefCell;
 use std::ops::Deref;
 
 use bytes::Bytes;
-use tabularaft_schema::{KeyFor, Record, TableId};
+use tabularaft_schema::__private::Fit;
+use tabularaft_schema::{KeyFor, Layout, Record, TableId};
+use tabularaft_store::TableView;
 
 use super::error::TxError;
 use super::read_table::ReadTable;
@@ -21,7 +23,7 @@ pub struct TxTable<'t, R> {
 }
 
 impl<'t, R: Record> TxTable<'t, R> {
-    pub(super) fn new(copy: &'t tabularaft_store::TableView, state: &'t RefCell<TxState>) -> Self {
+    pub(super) fn new(copy: &'t TableView, state: &'t RefCell<TxState>) -> Self {
         Self { read: ReadTable::new(Reading { copy, state: Some(state) }), state }
     }
 
@@ -65,10 +67,8 @@ impl<'t, R: Record> TxTable<'t, R> {
                 .to_owned();
             return Err(TxError::Refused(Rejection::NotApplicable { table, why }));
         }
-        self.state.borrow_mut().want((self.id(), key.clone()));
-        let record = self.read.reading.record(&key, R::decode)?.transpose().map_err(ReadError::from)?;
-        self.read.reading.check_size()?;
-        Ok(record)
+        self.want(&key);
+        Ok(self.stored(&key)?)
     }
 
     /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
@@ -77,8 +77,17 @@ impl<'t, R: Record> TxTable<'t, R> {
     ///
     /// When the record cannot be encoded, or the transaction has become too large.
     pub fn insert(&self, record: &R) -> Result<(), TxError> {
-        let (table, key, value) = (self.id(), bytes_of(record), record.encode()?.into());
-        self.push(Op::Put { table, key, value })
+        let (table, key, mut value) = (self.id(), bytes_of(record), record.encode()?);
+        if self.converts()? {
+            if self.is_bag() && !self.stored_as(record, &value)?.is_empty() {
+                return Ok(());
+            }
+            // The fields that the type does not have keep their values, so the record is read.
+            let replaced =
+                if self.is_bag() { None } else { self.read.reading.record(&key, <[u8]>::to_vec)? };
+            value = self.copy().layout().convert(&value, Layout::of::<R>(), replaced.as_deref())?;
+        }
+        self.push(Op::Put { table, key, value: value.into() })
     }
 
     /// Inserts the record if nothing is under its key. Returns whether it did.
@@ -89,16 +98,14 @@ impl<'t, R: Record> TxTable<'t, R> {
     pub fn insert_new(&self, record: &R) -> Result<bool, TxError> {
         let key = bytes_of(record);
         let taken = if self.is_bag() {
-            self.scan().under(record.key()).limit(1).count()? > 0
+            self.scan().of_key(record.key()).limit(1).count()? > 0
         } else {
             self.read.reading.record(&key, |_| ())?.is_some()
         };
         if taken {
             return Ok(false);
         }
-        let (table, value) = (self.id(), record.encode()?.into());
-        self.push(Op::Put { table, key, value })?;
-        Ok(true)
+        self.insert(record).map(|()| true)
     }
 
     /// Deletes the record (of a bag: all records) under the key, if there is one. Nothing is read for it.
@@ -117,8 +124,62 @@ impl<'t, R: Record> TxTable<'t, R> {
     ///
     /// As [`TxTable::insert`].
     pub fn delete_object(&self, record: &R) -> Result<(), TxError> {
-        let (table, key, value) = (self.id(), bytes_of(record), record.encode()?.into());
-        self.push(Op::DeleteObject { table, key, value })
+        let value = record.encode()?;
+        let values = if self.converts()? { self.stored_as(record, &value)? } else { vec![value] };
+        values.into_iter().try_for_each(|value| self.delete_stored(bytes_of(record), value))
+    }
+
+    /// Deletes the record that has these bytes in the table's shape.
+    pub(crate) fn delete_stored(&self, key: Bytes, value: Vec<u8>) -> Result<(), TxError> {
+        self.push(Op::DeleteObject { table: self.id(), key, value: value.into() })
+    }
+
+    /// Whether the table has other records than the type.
+    pub(super) fn converts(&self) -> Result<bool, TxError> {
+        match R::declaration().fit(self.copy().layout()) {
+            Ok(Fit::Exact) => Ok(false),
+            Ok(Fit::Converted) => Ok(true),
+            _ => Err(Rejection::NotExpanded { table: self.copy().def().name.to_string() }.into()),
+        }
+    }
+
+    /// The stored records that the type reads as this one, whose encoding is given too.
+    fn stored_as(&self, record: &R, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
+        let mut found = Vec::new();
+        let mut keep = |stored: &[u8]| {
+            let read = Layout::of::<R>().convert(stored, self.copy().layout(), None);
+            found.extend(read.is_ok_and(|read| read == encoded).then(|| stored.to_vec()));
+        };
+        match self.is_bag() {
+            true => self.scan().of_key(record.key()).visit(&mut |_, stored| {
+                keep(stored);
+                Ok(())
+            })?,
+            false => drop(self.read.reading.record(&bytes_of(record), keep)?),
+        }
+        Ok(found)
+    }
+
+    /// The bytes of the record under a storage key, in the table's shape.
+    pub(crate) fn stored_bytes(&self, key: &Bytes) -> Result<Option<Vec<u8>>, ReadError> {
+        self.read.reading.record(key, <[u8]>::to_vec)
+    }
+
+    /// Writes a record with the fields that the type does not have taken from `stored`, which is in the table's shape.
+    pub(crate) fn replace_stored(&self, stored: &[u8], record: &R) -> Result<(), TxError> {
+        let mut value = record.encode()?;
+        if self.converts()? {
+            value = self.copy().layout().convert(&value, Layout::of::<R>(), Some(stored))?;
+        }
+        self.push(Op::Put { table: self.id(), key: bytes_of(record), value: value.into() })
+    }
+
+    pub(crate) fn copy(&self) -> &'t TableView {
+        self.read.reading.copy
+    }
+
+    pub(super) fn want(&self, key: &Bytes) {
+        self.state.borrow_mut().want((self.id(), key.clone()));
     }
 
     pub(super) fn id(&self) -> TableId {

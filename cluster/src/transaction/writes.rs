@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
-use tabularaft_schema::{TableDef, TableId, TableKind};
+use tabularaft_schema::{Layout, TableDef, TableId, TableKind};
 use tabularaft_store::{KeyBounds, bag_storage_key};
 
 use crate::error::ReadError;
@@ -77,6 +77,7 @@ impl Writes {
     pub(super) fn after(
         &self,
         def: &TableDef,
+        layout: &Layout,
         own: &Own,
         before: Option<Bytes>,
     ) -> Result<Option<Bytes>, ReadError> {
@@ -85,7 +86,7 @@ impl Writes {
             Own::Gone => Ok(None),
             Own::Changed { from, ops } => {
                 let mut ops = ops.iter().filter_map(|number| self.op(*number));
-                ops.try_fold(from.clone().unwrap_or(before), |record, op| changed(def, record, op))
+                ops.try_fold(from.clone().unwrap_or(before), |record, op| changed(def, layout, record, op))
             }
         }
     }
@@ -169,11 +170,16 @@ impl Shadow {
 }
 
 /// The record after an operation whose outcome depends on what it was before.
-fn changed(def: &TableDef, before: Option<Bytes>, op: &Op) -> Result<Option<Bytes>, ReadError> {
+fn changed(
+    def: &TableDef,
+    layout: &Layout,
+    before: Option<Bytes>,
+    op: &Op,
+) -> Result<Option<Bytes>, ReadError> {
     match op {
         Op::DeleteObject { value, .. } if before.as_ref() == Some(value) => Ok(None),
         Op::Update { change, .. } => {
-            let (after, _) = change.apply(def, before.as_ref()).map_err(ReadError::Refused)?;
+            let (after, _) = change.apply(def, layout, before.as_ref()).map_err(ReadError::Refused)?;
             Ok(after)
         }
         _ => Ok(before),
@@ -236,7 +242,7 @@ mod tests {
         let object = |value| Op::DeleteObject { table: TABLE, key: bytes("k"), value: bytes(value) };
         let left = |writes: &Writes, before| {
             let own = writes.shadow(TABLE).unwrap().own(&bytes("k")).unwrap().clone();
-            writes.after(&def, &own, Some(bytes(before))).unwrap()
+            writes.after(&def, &Layout::of_shape(&def.shape), &own, Some(bytes(before))).unwrap()
         };
         writes.push(object("1"), TableKind::Set);
         assert!(writes.shadow(TABLE).unwrap().own(&bytes("k")).unwrap().is_based_on_view());

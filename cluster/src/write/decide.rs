@@ -48,8 +48,7 @@ impl Decider {
         effects: &mut Vec<Effect>,
     ) -> Result<Vec<OpResult>, Rejection> {
         let state = DecidedState { view, overlay: &self.overlay };
-        let mut pending =
-            PendingEffects::new(state, self.rules, owner, self.next_version, &request.record_versions);
+        let mut pending = PendingEffects::new(state, self.rules, owner, self.next_version, request);
         for guard in &request.guards {
             check(guard, &pending, &mut self.recent)?;
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::TableId;
+use tabularaft_schema::{Layout, TableId};
 
 use crate::locks::token::FencingToken;
 
@@ -34,6 +34,9 @@ pub(crate) enum Guard {
     Term(u64),
     /// This is the token of the present holder of its lock.
     Token(FencingToken),
+    /// The request's records and fields of this table are in the layout of the program that sends it, and the table
+    /// can hold them. The leader converts them. Since feature level 2.
+    Writes { table: TableId, layout: Arc<Layout> },
 }
 
 /// Which order of keys the bounds of a range are in.
@@ -59,6 +62,7 @@ impl Guard {
             Guard::Value { key, record, .. } => 16 + key.len() + record.len(),
             Guard::Content { key, record, .. } => 16 + key.len() + record.as_ref().map_or(0, Bytes::len),
             Guard::Empty { .. } | Guard::Term(_) => 12,
+            Guard::Writes { layout, .. } => 64 * (1 + layout.fields().len()),
             Guard::Token(token) => 24 + token.lock().len(),
             Guard::Range { low, high, .. } => 24 + bound_bytes(low) + bound_bytes(high),
         }

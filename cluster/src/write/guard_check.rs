@@ -6,7 +6,7 @@ use tabularaft_store::TableView;
 use super::guard::{Guard, Space};
 use super::pending_effects::PendingEffects;
 use super::recent_changes::RecentChanges;
-use super::record_version::in_present_shape;
+use super::record_version::{check_layout, is_record};
 use super::rejection::{Rejection, name, not_applicable};
 use crate::simulation::{self, Mutation};
 
@@ -45,8 +45,7 @@ pub(super) fn check(
         Guard::Value { table, key, record } => {
             let copy = pending.table(*table)?;
             let found = pending.row(copy, key)?;
-            let record = in_present_shape(pending, copy, record)?;
-            if found.as_ref().is_some_and(|row| row.value == record) {
+            if is_record(pending, copy, found.as_ref(), record)? {
                 return Ok(());
             }
             let version = found.map_or(0, |row| row.version);
@@ -57,6 +56,7 @@ pub(super) fn check(
             true => Ok(()),
             false => Err(Rejection::Member(format!("the leader of term {term} has been replaced"))),
         },
+        Guard::Writes { table, layout } => check_layout(pending.table(*table)?, layout),
         Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {
             copy if copy.is_empty() => Ok(()),
@@ -65,7 +65,10 @@ pub(super) fn check(
         Guard::Content { table, key, record } => {
             let copy = pending.table(*table)?;
             let found = pending.row(copy, key)?;
-            if found.as_ref().map(|row| &row.value) == record.as_ref() {
+            // The transaction has decoded the content by the shape of its own view.
+            let is_reshaped =
+                copy.layout().is_declared() && pending.written_version(*table) != copy.def().shape.version;
+            if !is_reshaped && found.as_ref().map(|row| &row.value) == record.as_ref() {
                 return Ok(());
             }
             Err(conflict(pending, copy, Some(key), true, found.map_or(0, |row| row.version)))

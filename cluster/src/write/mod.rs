@@ -28,6 +28,7 @@ mod record_version;
 mod rejection;
 mod replies;
 mod request;
+mod reshape;
 mod send_attempts;
 mod sequencer;
 mod size;

@@ -7,10 +7,11 @@ use tabularaft_store::{Effect, LogIndex, MemberChange, OpResult, TableView, bag_
 use super::pending_effects::PendingEffects;
 use super::quota::check_values;
 use super::record_version::{
-    bag_record, in_present_shape, in_present_terms, names_present_version, rewrite, transform,
+    bag_records, in_present_shape, is_record, names_present_version, rewrite, updated,
 };
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Op;
+use super::reshape::{check_level, declare, reshape};
 use super::size::{KEY_BYTES_MAX, check_schema};
 use super::unique_index::check_index_change;
 use super::update::Update;
@@ -52,7 +53,14 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             }
             Ok(OpResult::HadEffect(follows))
         }
-        Op::Transform { table, shape, checked } => transform(pending, table, shape, *checked),
+        Op::Transform { table, shape, checked } => {
+            let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
+            reshape(pending, table, Effect::Schema(change), Some(*checked))
+        }
+        Op::Declare { def, layout } => declare(pending, def, layout),
+        Op::Reshape { change, checked } => {
+            reshape(pending, change.table(), Effect::Layout(change.clone()), Some(*checked))
+        }
         Op::Rewrite { table, record_version, records } => rewrite(pending, *table, *record_version, records),
         Op::DeleteIfUnchanged { table, records } => delete_if_unchanged(pending, *table, records),
     }
@@ -65,16 +73,16 @@ fn put(
     value: &Bytes,
 ) -> Result<OpResult, Rejection> {
     let copy = pending.writable(table)?;
-    let value = in_present_shape(pending, copy, value)?;
-    check_size(pending, copy, key, &value)?;
+    let stored = in_present_shape(pending, copy, Some(key), value)?;
+    check_size(pending, copy, key, &stored)?;
     let storage_key = match copy.def().kind {
-        TableKind::Bag => match bag_record(pending, copy, key, &value)? {
-            Some((_, version)) => return Ok(OpResult::Version(version)),
-            None => bag_storage_key(key, &value),
+        TableKind::Bag => match bag_records(pending, copy, key, value)?.first() {
+            Some((_, version)) => return Ok(OpResult::Version(*version)),
+            None => bag_storage_key(key, &stored),
         },
         _ => key.clone(),
     };
-    Ok(OpResult::Version(pending.put(copy, storage_key, value)?))
+    Ok(OpResult::Version(pending.put(copy, storage_key, stored)?))
 }
 
 fn require_absent(pending: &PendingEffects, table: TableId, key: &Bytes) -> Result<(), Rejection> {
@@ -129,14 +137,18 @@ fn delete_object(
     value: &Bytes,
 ) -> Result<OpResult, Rejection> {
     let copy = pending.writable(table)?;
-    let value = in_present_shape(pending, copy, value)?;
-    let found = match copy.def().kind {
-        TableKind::Bag => bag_record(pending, copy, key, &value)?.map(|(storage_key, _)| storage_key),
-        _ => pending.row(copy, key)?.filter(|row| row.value == value).map(|_| key.clone()),
+    let found: Vec<Bytes> = match copy.def().kind {
+        TableKind::Bag => {
+            bag_records(pending, copy, key, value)?.into_iter().map(|(storage_key, _)| storage_key).collect()
+        }
+        _ => is_record(pending, copy, pending.row(copy, key)?.as_ref(), value)?
+            .then(|| key.clone())
+            .into_iter()
+            .collect(),
     };
-    let Some(storage_key) = found else { return Ok(OpResult::Count(0)) };
-    pending.delete(copy, storage_key)?;
-    Ok(OpResult::Count(1))
+    let count = found.len() as u64;
+    found.into_iter().try_for_each(|storage_key| pending.delete(copy, storage_key))?;
+    Ok(OpResult::Count(count))
 }
 
 fn update(
@@ -147,8 +159,7 @@ fn update(
 ) -> Result<OpResult, Rejection> {
     let copy = pending.writable(table)?;
     let before = pending.row(copy, key)?.map(|row| row.value);
-    let change = in_present_terms(pending, copy, change)?;
-    let (after, result) = change.apply(copy.def(), before.as_ref())?;
+    let (after, result) = updated(pending, copy, change, before.as_ref())?;
     match after {
         after if after == before => {}
         Some(record) => {
@@ -166,9 +177,11 @@ fn update(
 
 fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<OpResult, Rejection> {
     let view = pending.state.view;
+    let effect = Effect::Schema(change.clone());
+    check_level(pending, &effect, "an index over several fields or a nested one")?;
     check_index_change(view, change)?;
     match change {
-        SchemaChange::Transform { table, shape } => return transform(pending, table, shape, 0),
+        SchemaChange::Transform { table, .. } => return reshape(pending, table, effect, Some(0)),
         SchemaChange::ForgetFormerShapes { table } if !names_present_version(pending, table) => {
             return Ok(OpResult::HadEffect(false));
         }
@@ -179,7 +192,7 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
         Ok(Some(next)) => {
             check_schema(&next)?;
             super::system_ops::check_system_tables(view.schema(), change, &next)?;
-            pending.push(Effect::Schema(change.clone()));
+            pending.push(effect);
             Ok(OpResult::HadEffect(true))
         }
         Err(error) => Err(Rejection::Schema(error.to_string())),

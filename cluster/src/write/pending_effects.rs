@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tabularaft_schema::TableId;
+use tabularaft_schema::{Layout, TableId};
 use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
 
 use super::decided_state::DecidedState;
+use super::guard::Guard;
 use super::lock_table::RecordKey;
 use super::overlay::{PendingRow, is_under, with_prefix};
 use super::quota::{Count, Growth, check_growth, check_writable, is_limited};
 use super::rejection::{Rejection, name, not_applicable};
-use super::request::Rewritten;
+use super::request::{Request, Rewritten};
 
 /// Of the stored records that go with a key of a bag, this many are tracked one by one.
 pub(super) const EMPTIED_LISTED_MAX: usize = 1_024;
@@ -32,8 +33,7 @@ pub(super) struct PendingEffects<'a> {
     pub(super) state: DecidedState<'a>,
     pub(super) rules: Rules,
     owner: Incarnation,
-    /// See [`Request::record_versions`](super::request::Request::record_versions).
-    record_versions: &'a [(TableId, u32)],
+    request: &'a Request,
     /// The growth of tables with a limit.
     pub(super) growth: BTreeMap<TableId, Growth>,
     pub(super) effects: Vec<Effect>,
@@ -56,13 +56,13 @@ impl<'a> PendingEffects<'a> {
         rules: Rules,
         owner: Incarnation,
         next_version: u64,
-        record_versions: &'a [(TableId, u32)],
+        request: &'a Request,
     ) -> Self {
         Self {
             state,
             rules,
             owner,
-            record_versions,
+            request,
             growth: BTreeMap::new(),
             effects: Vec::new(),
             bytes: 0,
@@ -95,7 +95,15 @@ impl<'a> PendingEffects<'a> {
 
     /// The record version of what the request writes to a table.
     pub(super) fn written_version(&self, table: TableId) -> u32 {
-        self.record_versions.iter().find(|(of, _)| *of == table).map_or(1, |(_, version)| *version)
+        self.request.record_versions.iter().find(|(of, _)| *of == table).map_or(1, |(_, version)| *version)
+    }
+
+    /// The layout of what the request writes to a table, if the request names one.
+    pub(super) fn written_layout(&self, table: TableId) -> Option<&'a Layout> {
+        self.request.guards.iter().find_map(|guard| match guard {
+            Guard::Writes { table: of, layout } if *of == table => Some(&**layout),
+            _ => None,
+        })
     }
 
     /// The record as the request leaves it, if it changes it.

@@ -5,7 +5,7 @@
 //! decisions.
 
 use tabularaft_schema::{IndexValues, RecordError};
-use tabularaft_store::{Effect, IndexView, TableView, View};
+use tabularaft_store::{Effect, IndexView, RESTORING_PREFIX, TableView, View};
 
 use super::rejection::{Rejection, TableLimit, name, not_applicable};
 
@@ -67,14 +67,18 @@ pub(super) fn check_writable(copy: &TableView) -> Result<(), Rejection> {
     }
 }
 
-/// Fails for a record that the Rust type of its table can express and the table cannot: one with a number that is
-/// not finite. Every written record is checked here, whatever its source, and only tables that can hold such a
-/// number pay for it.
+/// Fails for a record that a Rust type can express and the table cannot: one with a number that is not finite, or
+/// outside of its field's range. Every written record is checked here, whatever its source, and only tables with such
+/// fields pay for it.
 pub(super) fn check_values(copy: &TableView, record: &[u8]) -> Result<(), Rejection> {
     let shape = &copy.def().shape;
     let refused = |error: RecordError| not_applicable(copy, error);
-    if shape.has_floats() {
-        shape.check(record).map_err(refused)?;
+    if let Err(error) = copy.layout().check_limits(record) {
+        // A backup may have records from before the ranges of their table were known.
+        match copy.def().name.starts_with(RESTORING_PREFIX) {
+            true => shape.check(record).map_err(refused)?,
+            false => return Err(refused(error)),
+        }
     }
     let mut values = IndexValues::default();
     for keys in copy.indexes().iter().filter_map(IndexView::keys).filter(|keys| keys.may_refuse()) {

@@ -1,56 +1,124 @@
-//! Record versions: how the leader handles writes of earlier ones, and how a table gets a new one.
+//! Record versions: how the leader handles writes of programs whose records differ from the table's.
 
 use bytes::Bytes;
-use tabularaft_schema::{RecordShape, SchemaChange, TableId, TableName, Upgrade};
-use tabularaft_store::{Effect, OpResult, Row, TableView, bag_storage_key};
+use tabularaft_schema::__private::Fit;
+use tabularaft_schema::{Layout, TableId, TableKind, TableName};
+use tabularaft_store::{OpResult, Row, TableView, bag_storage_key};
 
+use super::overlay::PendingRow;
 use super::pending_effects::PendingEffects;
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Rewritten;
-use super::size::check_schema;
-use super::update::Update;
-use crate::tables::transform_check::check_records;
+use super::update::{Changed, Update};
 
-/// A record that the request brings, in the table's shape: the request may have been on its way while the table was
-/// transformed.
+/// Checks that the table can hold the records of a program with this layout.
+pub(super) fn check_layout(copy: &TableView, layout: &Layout) -> Result<(), Rejection> {
+    let (written, present) = (layout.version(), copy.layout().version());
+    match copy.layout().fit(layout) {
+        Ok(Fit::Exact | Fit::Converted) => Ok(()),
+        Ok(Fit::Unexpanded) => Err(Rejection::NotExpanded { table: name(copy) }),
+        Err(why) => Err(Rejection::RecordVersion { table: name(copy), written, present, why }),
+    }
+}
+
+/// The layout of the request's records, if they have to be converted.
+fn other_layout<'a>(pending: &PendingEffects<'a>, copy: &TableView) -> Option<&'a Layout> {
+    pending.written_layout(copy.id()).filter(|layout| !layout.encodes_as(copy.layout()))
+}
+
+/// The record version of a request that has been on its way while the table was transformed; `None` if it is the table's.
+///
+/// After an expansion such a request is rejected, since its record would overwrite fields that it does not know. Its
+/// sender repeats it with its layout.
+fn former_version(pending: &PendingEffects, copy: &TableView) -> Result<Option<u32>, Rejection> {
+    let (written, present) = (pending.written_version(copy.id()), copy.def().shape.version);
+    match written {
+        _ if written == present || pending.written_layout(copy.id()).is_some() => Ok(None),
+        _ if written < copy.layout().oldest_version() => Ok(Some(written)),
+        _ => Err(outdated(copy, written, "the table has changed while the write was on its way")),
+    }
+}
+
+fn outdated(copy: &TableView, written: u32, why: impl ToString) -> Rejection {
+    Rejection::RecordVersion {
+        table: name(copy),
+        written,
+        present: copy.def().shape.version,
+        why: why.to_string(),
+    }
+}
+
+/// A record that the request brings, in the table's shape. Fields that its program does not have keep the values of the
+/// record that it replaces under `key`.
 pub(super) fn in_present_shape(
     pending: &PendingEffects,
     copy: &TableView,
+    key: Option<&Bytes>,
     record: &Bytes,
 ) -> Result<Bytes, Rejection> {
-    let (written, present) = (pending.written_version(copy.id()), copy.def().shape.version);
-    if written == present {
-        return Ok(record.clone());
+    if let Some(layout) = other_layout(pending, copy) {
+        let key = key.filter(|_| copy.def().kind != TableKind::Bag);
+        let replaced = key.map(|key| pending.row(copy, key)).transpose()?.flatten();
+        let converted = copy.layout().convert(record, layout, replaced.as_ref().map(|row| &row.value[..]));
+        return converted.map(Bytes::from).map_err(|error| not_applicable(copy, error));
     }
-    let refused = |why: String| Rejection::RecordVersion { table: name(copy), written, present, why };
-    match copy.upgrade() {
-        Some(upgrade) if written < present => {
-            upgrade.record(written, record).map(Bytes::from).map_err(|error| refused(error.to_string()))
+    match (former_version(pending, copy)?, copy.upgrade()) {
+        (None, _) => Ok(record.clone()),
+        (Some(written), Some(upgrade)) => {
+            upgrade.record(written, record).map(Bytes::from).map_err(|error| outdated(copy, written, error))
         }
-        _ => Err(refused(format!("records of version {written} are no longer known"))),
+        (Some(written), None) => {
+            Err(outdated(copy, written, format!("records of version {written} are no longer known")))
+        }
+    }
+}
+
+/// Whether the stored record is the one that the request brings, in all the fields that its program has.
+pub(super) fn is_record(
+    pending: &PendingEffects,
+    copy: &TableView,
+    stored: Option<&PendingRow>,
+    record: &Bytes,
+) -> Result<bool, Rejection> {
+    let Some(layout) = other_layout(pending, copy) else {
+        let record = in_present_shape(pending, copy, None, record)?;
+        return Ok(stored.is_some_and(|row| row.value == record));
+    };
+    Ok(stored.is_some_and(|row| {
+        layout.convert(&row.value, copy.layout(), None).is_ok_and(|read| read == record[..])
+    }))
+}
+
+/// The record after a change that the request brings.
+pub(super) fn updated(
+    pending: &PendingEffects,
+    copy: &TableView,
+    change: &Update,
+    before: Option<&Bytes>,
+) -> Result<Changed, Rejection> {
+    let (def, table) = (copy.def(), copy.layout());
+    match pending.written_layout(copy.id()) {
+        // A function converts the record for its own type.
+        _ if matches!(change, Update::Call { .. }) => change.apply(def, table, before),
+        Some(layout) => change.apply_as(def, table, layout, before),
+        None => in_present_terms(pending, copy, change)?.apply(def, table, before),
     }
 }
 
 /// The number, in the table's shape, of a field that the request names by its number in its own.
 fn present_field(pending: &PendingEffects, copy: &TableView, field: u32) -> Result<u32, Rejection> {
-    let (written, shape) = (pending.written_version(copy.id()), &copy.def().shape);
-    if written == shape.version {
-        return Ok(field);
-    }
+    let Some(written) = former_version(pending, copy)? else { return Ok(field) };
     let table = pending.state.view.schema().table_by_id(copy.id());
     let former = table.and_then(|table| table.shape(written));
     let named = former.and_then(|former| former.fields.get(field as usize));
-    let position = named.and_then(|field| shape.position(&field.name));
-    position.map(|position| position as u32).ok_or_else(|| Rejection::RecordVersion {
-        table: name(copy),
-        written,
-        present: shape.version,
-        why: "the field is no longer there".to_owned(),
-    })
+    let position = named.and_then(|field| copy.layout().field(&field.name));
+    position
+        .map(|(position, _)| position as u32)
+        .ok_or_else(|| outdated(copy, written, "the field is no longer there"))
 }
 
 /// A change that the request brings, in terms of the table's shape.
-pub(super) fn in_present_terms(
+fn in_present_terms(
     pending: &PendingEffects,
     copy: &TableView,
     change: &Update,
@@ -59,14 +127,36 @@ pub(super) fn in_present_terms(
     if let Update::Combine { field, otherwise, .. } | Update::Append { field, otherwise, .. } = &mut change {
         *field = present_field(pending, copy, *field)?;
         if let Some(record) = otherwise {
-            *record = in_present_shape(pending, copy, record)?;
+            *record = in_present_shape(pending, copy, None, record)?;
         }
     }
     Ok(change)
 }
 
+/// The storage keys and versions of the records of a bag that are the one which the request brings. There are several
+/// if they differ only in fields that its program does not have.
+pub(super) fn bag_records(
+    pending: &PendingEffects,
+    copy: &TableView,
+    key: &Bytes,
+    record: &Bytes,
+) -> Result<Vec<(Bytes, u64)>, Rejection> {
+    if other_layout(pending, copy).is_none() {
+        let record = in_present_shape(pending, copy, None, record)?;
+        return Ok(bag_record(pending, copy, key, &record)?.into_iter().collect());
+    }
+    let mut found = Vec::new();
+    for under_key in pending.keys_with_prefix(copy, key) {
+        let (storage_key, version) = under_key?;
+        if is_record(pending, copy, pending.row(copy, &storage_key)?.as_ref(), record)? {
+            found.push((storage_key, version));
+        }
+    }
+    Ok(found)
+}
+
 /// The storage key under which a bag holds this record, in whichever form, and its version.
-pub(super) fn bag_record(
+fn bag_record(
     pending: &PendingEffects,
     copy: &TableView,
     key: &Bytes,
@@ -115,31 +205,6 @@ pub(super) fn rewrite(
         count += 1;
     }
     Ok(OpResult::Count(count))
-}
-
-/// All records with versions up to `checked` are known to fit the shape; later ones are checked here, while
-/// nothing is in flight.
-pub(super) fn transform(
-    pending: &mut PendingEffects,
-    table: &TableName,
-    shape: &RecordShape,
-    checked: u64,
-) -> Result<OpResult, Rejection> {
-    let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
-    let refused = |error: &dyn std::fmt::Display| Rejection::Schema(error.to_string());
-    let next = match pending.state.view.schema().apply(&change) {
-        Ok(Some(next)) => next,
-        Ok(None) => return Ok(OpResult::HadEffect(false)),
-        Err(error) => return Err(refused(&error)),
-    };
-    check_schema(&next)?;
-    super::system_ops::check_system_tables(pending.state.view.schema(), &change, &next)?;
-    let next = next.table(table.as_str()).ok_or_else(|| refused(&"the table is not there"))?;
-    let upgrade = Upgrade::of(next);
-    upgrade.check().map_err(|error| refused(&error))?;
-    check_records(pending.table(next.id)?, &next.def, &upgrade, checked, &|_| {})?;
-    pending.push(Effect::Schema(change));
-    Ok(OpResult::HadEffect(true))
 }
 
 /// Whether the request names the table's present record version: what it says of former ones is valid only then.

@@ -247,6 +247,15 @@ pub enum Rejection {
         /// The table's name.
         table: String,
     },
+    /// The record type has fields that the table does not have yet.
+    #[error(
+        "table {table} is not expanded for this record type yet; `create_table` or a boot hook does that as soon as there is a leader"
+    )]
+    #[non_exhaustive]
+    NotExpanded {
+        /// The table's name.
+        table: String,
+    },
 }
 
 pub(super) fn name(copy: &TableView) -> String {
@@ -307,6 +316,9 @@ fn listed(first: &[DuplicateValue], values: u64) -> String {
 impl Rejection {
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
-        matches!(self, Rejection::TableLoading { .. } | Rejection::IndexBuilding { .. })
+        matches!(
+            self,
+            Rejection::TableLoading { .. } | Rejection::IndexBuilding { .. } | Rejection::NotExpanded { .. }
+        )
     }
 }

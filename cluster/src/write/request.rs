@@ -1,8 +1,11 @@
 //! What a caller asks for: guards that must hold, and operations that become effects if they do.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{RecordShape, SchemaChange, TableId, TableName};
+use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableName};
 use tabularaft_store::{LogIndex, MemberChange, OpResult};
 
 use super::guard::Guard;
@@ -166,6 +169,17 @@ pub(crate) enum Op {
     },
     /// Changes a system table.
     System(SystemOp),
+    /// Creates the table of a record type, or expands it for that type. Has an effect if the table is new. Since feature
+    /// level 2, as the next one.
+    Declare {
+        def: Box<TableDef>,
+        layout: Arc<Layout>,
+    },
+    /// Changes a layout. All records of versions up to `checked` are known to be fit for it.
+    Reshape {
+        change: LayoutChange,
+        checked: u64,
+    },
 }
 
 impl Op {
@@ -185,6 +199,8 @@ impl Op {
             | Op::Member(_)
             | Op::Nothing
             | Op::Barrier { .. }
+            | Op::Declare { .. }
+            | Op::Reshape { .. }
             | Op::Transform { .. }
             | Op::System(_)
             | Op::Clock { .. } => None,
@@ -200,6 +216,8 @@ impl Op {
             | Op::Member(_)
             | Op::Barrier { .. }
             | Op::Clock { .. }
+            | Op::Declare { .. }
+            | Op::Reshape { .. }
             | Op::Transform { .. } => true,
             Op::Put { .. }
             | Op::InsertNew { .. }
@@ -230,6 +248,8 @@ impl Op {
             | Op::Member(_)
             | Op::Nothing
             | Op::Barrier { .. }
+            | Op::Declare { .. }
+            | Op::Reshape { .. }
             | Op::Transform { .. }
             | Op::Clock { .. } => 256,
         }

@@ -119,7 +119,7 @@ fn own_bytes(op: &Op) -> usize {
         Op::Put { .. } | Op::InsertNew { .. } => op.bytes(),
         Op::Update { .. } => RECORD_BYTES_MAX,
         Op::Delete { .. } | Op::DeleteObject { .. } | Op::DeleteIfUnchanged { .. } | Op::Clear { .. } => 0,
-        Op::Schema(_) | Op::Transform { .. } => encoded(op).len(),
+        Op::Schema(_) | Op::Transform { .. } | Op::Declare { .. } | Op::Reshape { .. } => encoded(op).len(),
         Op::Restart { .. }
         | Op::Member(_)
         | Op::Nothing

@@ -5,9 +5,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tabularaft_schema::{
-    FieldType, IndexDef, IndexError, IndexKeys, IndexValues, SchemaChange, TableDef, TableName,
-};
+use tabularaft_schema::{IndexDef, IndexError, IndexKeys, IndexValues, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Duplicates, IndexBounds, IndexState, IndexView, TableView, View, key_of_storage_key};
 
 use super::index_changes::gather;
@@ -70,7 +68,7 @@ fn holder_of(
 /// Rejects a change of the schema that asks for an impossible index.
 pub(super) fn check_index_change(view: &View, change: &SchemaChange) -> Result<(), Rejection> {
     match change {
-        SchemaChange::CreateTable(def) => def.indexes.iter().try_for_each(|index| check_function(def, index)),
+        SchemaChange::CreateTable(def) => check_functions(def),
         SchemaChange::AddIndex { table, index } => match view.schema().table(table.as_str()) {
             Some(known) => check_function(&known.def, index),
             None => Ok(()),
@@ -94,22 +92,22 @@ fn check_activation(view: &View, table: &TableName, index: &str) -> Result<(), R
     if !index.def().unique {
         return Ok(());
     }
-    refuse_duplicates(copy, index.def(), index.value_type(), &index.duplicates(DUPLICATES_LISTED_MAX))
+    refuse_duplicates(copy, index.def(), index.keys(), &index.duplicates(DUPLICATES_LISTED_MAX))
 }
 
 /// Rejects a change that would leave these values with more than one record, if there are any.
 pub(crate) fn refuse_duplicates(
     copy: &TableView,
     index: &IndexDef,
-    value_type: Option<&FieldType>,
+    keys: Option<&IndexKeys>,
     found: &Duplicates,
 ) -> Result<(), Rejection> {
     if found.count == 0 {
         return Ok(());
     }
-    let listed = |(value, keys): &(Vec<u8>, Vec<Vec<u8>>)| DuplicateValue {
-        value: value_text(value_type, value),
-        keys: keys.iter().map(|key| key_text(copy, key)).collect(),
+    let listed = |(value, holders): &(Vec<u8>, Vec<Vec<u8>>)| DuplicateValue {
+        value: value_text(keys, value),
+        keys: holders.iter().map(|key| key_text(copy, key)).collect(),
     };
     Err(Rejection::Duplicates {
         table: name(copy),
@@ -127,6 +125,11 @@ fn require_complete(copy: &TableView, index: &IndexView) -> Result<(), Rejection
     }
 }
 
+/// Fails if this program lacks the function of an index.
+pub(super) fn check_functions(def: &TableDef) -> Result<(), Rejection> {
+    def.indexes.iter().try_for_each(|index| check_function(def, index))
+}
+
 fn check_function(def: &TableDef, index: &IndexDef) -> Result<(), Rejection> {
     match IndexKeys::new(def, index) {
         Err(error @ IndexError::NoSuchFunction { .. }) => Err(Rejection::Schema(error.to_string())),
@@ -139,14 +142,14 @@ fn taken(copy: &TableView, index: &IndexView, value: &[u8], holder: &[u8]) -> Re
     Rejection::UniqueViolation {
         table: name(copy),
         index: index.def().name.clone(),
-        value: value_text(index.value_type(), value),
+        value: value_text(index.keys(), value),
         key: key_text(copy, holder),
     }
 }
 
 /// The value as JSON, for messages.
-fn value_text(value_type: Option<&FieldType>, value: &[u8]) -> String {
-    let decoded = value_type.and_then(|value_type| value_type.value_of_key(value));
+fn value_text(keys: Option<&IndexKeys>, value: &[u8]) -> String {
+    let decoded = keys.and_then(|keys| keys.readable(value));
     let json = decoded.and_then(|value| value.to_json().ok());
     abridged(json.map_or_else(|| value.escape_ascii().to_string(), |json| json.to_string()))
 }
@@ -154,6 +157,6 @@ fn value_text(value_type: Option<&FieldType>, value: &[u8]) -> String {
 /// The key of a storage key as JSON, for messages.
 fn key_text(copy: &TableView, storage_key: &[u8]) -> String {
     let key = key_of_storage_key(copy.def(), storage_key);
-    let json = copy.def().key_to_json(key);
+    let json = copy.layout().key_to_json(copy.def(), key);
     abridged(json.map_or_else(|_| key.escape_ascii().to_string(), |json| json.to_string()))
 }

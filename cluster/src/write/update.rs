@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{FieldType, RecordShape, TableDef, TableKind, Value};
+use tabularaft_schema::__private::{LogicalType, Named};
+use tabularaft_schema::{Layout, RecordError, TableDef, TableKind, Value};
 use tabularaft_store::OpResult;
 
 use super::rejection::Rejection;
@@ -17,7 +18,7 @@ const RESULT_BYTES_MAX: usize = 64 * 1024;
 pub(crate) enum Update {
     /// Combines a numeric field with a number; `otherwise` is the record to start from if there is none.
     Combine { field: u32, how: Combine, number: Delta, otherwise: Option<Bytes> },
-    /// Appends an item, as postcard, to a list.
+    /// Appends an item, in its stored encoding, to a list or a set.
     Append { field: u32, item: Bytes, otherwise: Option<Bytes> },
     /// Calls a registered function.
     Call { function: String, argument: Bytes },
@@ -68,7 +69,12 @@ impl Update {
     }
 
     /// Computes the changed record. The result depends only on the arguments and on the functions of this program.
-    pub(crate) fn apply(&self, def: &TableDef, before: Option<&Bytes>) -> Result<Changed, Rejection> {
+    pub(crate) fn apply(
+        &self,
+        def: &TableDef,
+        layout: &Layout,
+        before: Option<&Bytes>,
+    ) -> Result<Changed, Rejection> {
         let not_applicable = |why: String| Rejection::NotApplicable { table: def.name.to_string(), why };
         if def.kind == TableKind::Bag {
             let why = "the records of a bag cannot be changed in place; use a set or an ordered set";
@@ -80,30 +86,52 @@ impl Update {
         };
         match self {
             Update::Combine { field, how, number, otherwise } => {
-                combined(def, &start(otherwise)?, *field, *how, *number).map_err(not_applicable)
+                combined(def, layout, &start(otherwise)?, *field, *how, *number).map_err(not_applicable)
             }
             Update::Append { field, item, otherwise } => {
-                appended(def, &start(otherwise)?, *field, item).map_err(not_applicable)
+                appended(def, layout, &start(otherwise)?, *field, item).map_err(not_applicable)
             }
-            Update::Call { function, argument } => call(def, before, function, argument),
+            Update::Call { function, argument } => call(def, layout, before, function, argument),
         }
+    }
+
+    /// As [`apply`](Self::apply), for a change in the terms of a program whose records have another layout. The
+    /// result is within the ranges of both, and keeps the fields that the program does not have.
+    pub(crate) fn apply_as(
+        &self,
+        def: &TableDef,
+        table: &Layout,
+        program: &Layout,
+        before: Option<&Bytes>,
+    ) -> Result<Changed, Rejection> {
+        let refused = |error: RecordError| Rejection::NotApplicable {
+            table: def.name.to_string(),
+            why: error.to_string(),
+        };
+        let read = before.map(|record| program.convert(record, table, None).map(Bytes::from)).transpose();
+        let (after, result) = self.apply(def, program, read.map_err(refused)?.as_ref())?;
+        let after = after.map(|record| table.convert(&record, program, before.map(|record| &record[..])));
+        Ok((after.transpose().map_err(refused)?.map(Bytes::from), result))
     }
 }
 
-fn call(def: &TableDef, before: Option<&Bytes>, name: &str, argument: &[u8]) -> Result<Changed, Rejection> {
+fn call(
+    def: &TableDef,
+    layout: &Layout,
+    before: Option<&Bytes>,
+    name: &str,
+    argument: &[u8],
+) -> Result<Changed, Rejection> {
     let Some(function) = functions::find(name) else {
         return Err(Rejection::NoSuchFunction { function: name.to_owned() });
     };
     let failed = |why: String| Rejection::Function { function: name.to_owned(), why: abridged(why) };
-    if function.table() != def.name.as_str() {
+    if function.table() != def.name.as_str() && !layout.is_of_record(function.table()) {
         let why = format!("it is for records of table {}, not of {}", function.table(), def.name);
         return Err(failed(why));
     }
-    let (takes, present) = (function.record_version(), def.shape.version);
-    if takes != present {
-        return Err(failed(format!("it takes records of version {takes}, the table has version {present}")));
-    }
-    let (after, result) = function.call(before.map(|record| &record[..]), argument).map_err(failed)?;
+    let (after, result) =
+        function.call(def, layout, before.map(|record| &record[..]), argument).map_err(failed)?;
     if result.len() > RESULT_BYTES_MAX {
         return Err(failed(format!("it returned {} bytes, the limit is {RESULT_BYTES_MAX}", result.len())));
     }
@@ -112,15 +140,19 @@ fn call(def: &TableDef, before: Option<&Bytes>, name: &str, argument: &[u8]) -> 
 
 fn combined(
     def: &TableDef,
+    layout: &Layout,
     record: &[u8],
     field: u32,
     how: Combine,
     number: Delta,
 ) -> Result<Changed, String> {
-    let (mut values, name) = values_to_change(def, record, field)?;
+    let (mut values, Named { name, of, .. }) = values_to_change(def, layout, record, field)?;
     let value = values.get_mut(field as usize).ok_or("it has too few fields")?;
     let overflow = || format!("adding to field {name} would overflow");
     let result = match (&mut *value, number) {
+        _ if matches!(of.required(), LogicalType::Enum(_)) => {
+            return Err(format!("field {name} is an enum, and no number"));
+        }
         (Value::U64(old), Delta::Integer(number)) => {
             // A negative number counts as zero: that is the minimum of both, and never changes the maximum.
             let unsigned = u64::try_from(number).unwrap_or(0);
@@ -148,43 +180,60 @@ fn combined(
                 Combine::Min => old.min(number),
                 Combine::Max => old.max(number),
             };
+            if *of.required() == LogicalType::F32 {
+                *old = f64::from(*old as f32);
+            }
             OpResult::Float(*old)
         }
         _ => return Err(format!("field {name} cannot be combined with {number:?}")),
     };
-    let record = def.shape.encode(&values).map_err(|error| error.to_string())?;
+    of.readable(value.clone()).map_err(|error| format!("{}: {}", overflow(), error.within(name)))?;
+    let record = layout.encode(&values).map_err(|error| error.to_string())?;
     Ok((Some(record.into()), result))
 }
 
-fn appended(def: &TableDef, record: &[u8], field: u32, item: &[u8]) -> Result<Changed, String> {
-    let (mut values, name) = values_to_change(def, record, field)?;
-    let field_type = def.shape.fields.get(field as usize).map(|field| &field.field_type);
-    let (Some(FieldType::List(item_type)), Some(Value::List(list))) =
-        (field_type, values.get_mut(field as usize))
+fn appended(
+    def: &TableDef,
+    layout: &Layout,
+    record: &[u8],
+    field: u32,
+    item: &[u8],
+) -> Result<Changed, String> {
+    let (mut values, Named { name, of, .. }) = values_to_change(def, layout, record, field)?;
+    let (LogicalType::List(item_type) | LogicalType::Set(item_type), Some(Value::List(list))) =
+        (of, values.get_mut(field as usize))
     else {
         return Err(format!("field {name} is no list"));
     };
-    let item = RecordShape::new(1, [(name.as_str(), (**item_type).clone())]).decode(item);
-    list.extend(item.map_err(|error| error.to_string())?);
+    let item = item_type.decode(item).map_err(|error| error.within(name).to_string())?;
+    match of {
+        LogicalType::Set(_) => drop(list.binary_search(&item).map_err(|place| list.insert(place, item))),
+        _ => list.push(item),
+    }
     let length = list.len() as u64;
-    let record = def.shape.encode(&values).map_err(|error| error.to_string())?;
+    let record = layout.encode(&values).map_err(|error| error.to_string())?;
     Ok((Some(record.into()), OpResult::Count(length)))
 }
 
-/// The record's values, and the name of the field, which must not be part of the key.
-fn values_to_change(def: &TableDef, record: &[u8], field: u32) -> Result<(Vec<Value>, String), String> {
-    let Some(name) = def.shape.fields.get(field as usize).map(|field| field.name.clone()) else {
-        return Err(format!("it has no field number {field}"));
-    };
-    if def.key.contains(&name) {
-        return Err(format!("field {name} is part of the key and cannot be changed"));
+/// The record's values, and the field, which must not be part of the key.
+fn values_to_change<'l>(
+    def: &TableDef,
+    layout: &'l Layout,
+    record: &[u8],
+    field: u32,
+) -> Result<(Vec<Value>, &'l Named), String> {
+    let field =
+        layout.fields().get(field as usize).ok_or_else(|| format!("it has no field number {field}"))?;
+    if def.key.contains(&field.name) {
+        return Err(format!("field {} is part of the key and cannot be changed", field.name));
     }
-    let values = def.shape.decode(record).map_err(|error| error.to_string())?;
-    Ok((values, name))
+    Ok((layout.values(record).map_err(|error| error.to_string())?, field))
 }
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_schema::FieldType;
+
     use super::*;
 
     fn def() -> TableDef {
@@ -201,7 +250,7 @@ mod tests {
 
     fn combine(field: u32, how: Combine, number: Delta) -> Result<OpResult, Rejection> {
         let change = Update::Combine { field, how, number, otherwise: None };
-        change.apply(&def(), Some(&record())).map(|(_, result)| result)
+        change.apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).map(|(_, result)| result)
     }
 
     #[test]
@@ -222,10 +271,15 @@ mod tests {
         }
         let most =
             Update::Combine { field: 3, how: Combine::Max, number: Delta::Float(f64::MAX), otherwise: None };
-        let (most, _) = most.apply(&def(), Some(&record())).unwrap();
+        let (most, _) = most.apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).unwrap();
         let more =
             Update::Combine { field: 3, how: Combine::Add, number: Delta::Float(f64::MAX), otherwise: None };
-        assert!(more.apply(&def(), most.as_ref()).unwrap_err().to_string().contains("overflow"));
+        assert!(
+            more.apply(&def(), &Layout::of_shape(&def().shape), most.as_ref())
+                .unwrap_err()
+                .to_string()
+                .contains("overflow")
+        );
         assert!(combine(1, Combine::Add, integer(-6)).unwrap_err().to_string().contains("overflow"));
         assert!(combine(0, Combine::Add, integer(1)).unwrap_err().to_string().contains("part of the key"));
         assert!(combine(4, Combine::Add, integer(1)).is_err());
@@ -236,20 +290,29 @@ mod tests {
     fn an_item_is_appended_to_a_list_of_its_type() {
         let append = |field, item: Bytes| Update::Append { field, item, otherwise: None };
         let item = Bytes::from(postcard::to_stdvec("b").unwrap());
-        let (after, result) = append(4, item.clone()).apply(&def(), Some(&record())).unwrap();
+        let (after, result) =
+            append(4, item.clone()).apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).unwrap();
         assert_eq!(result, OpResult::Count(2));
         let list = def().shape.decode_field(&after.unwrap(), "list").unwrap();
         assert_eq!(list, Value::List(vec!["a".into(), "b".into()]));
-        assert!(append(1, item.clone()).apply(&def(), Some(&record())).is_err(), "no list");
-        assert!(append(4, Bytes::from_static(&[9])).apply(&def(), Some(&record())).is_err(), "no string");
-        let none = append(4, item).apply(&def(), None);
+        assert!(
+            append(1, item.clone()).apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).is_err(),
+            "no list"
+        );
+        assert!(
+            append(4, Bytes::from_static(&[9]))
+                .apply(&def(), &Layout::of_shape(&def().shape), Some(&record()))
+                .is_err(),
+            "no string"
+        );
+        let none = append(4, item).apply(&def(), &Layout::of_shape(&def().shape), None);
         assert_eq!(none, Err(Rejection::NoSuchRecord { table: "t".to_owned() }));
     }
 
     #[test]
     fn a_function_that_this_program_does_not_have_is_named() {
         let change = Update::Call { function: "nothing".to_owned(), argument: Bytes::new() };
-        let error = change.apply(&def(), None).unwrap_err();
+        let error = change.apply(&def(), &Layout::of_shape(&def().shape), None).unwrap_err();
         assert_eq!(error, Rejection::NoSuchFunction { function: "nothing".to_owned() });
     }
 }

@@ -3,11 +3,10 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
+mod attributes;
 mod expand;
-mod field;
 mod name;
-mod serde_attributes;
-mod table;
+mod shape;
 
 use proc_macro::TokenStream;
 use syn::{DeriveInput, parse_macro_input};
@@ -19,4 +18,15 @@ use syn::{DeriveInput, parse_macro_input};
 pub fn derive_record(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
     expand::record(&input).unwrap_or_else(syn::Error::into_compile_error).into()
+}
+
+/// Makes a struct, an enum or a newtype a field of records. A newtype around a key type, and an enum without data, can
+/// be keys too. A type that serde writes with `tag`, `untagged`, `flatten` or `into` is stored as its JSON.
+///
+/// The type must also derive serde's `Serialize` and `Deserialize`. A type that contains itself needs
+/// `#[record(serde)]` on the field through which it does.
+#[proc_macro_derive(FieldShape, attributes(record))]
+pub fn derive_field_shape(input: TokenStream) -> TokenStream {
+    let input = parse_macro_input!(input as DeriveInput);
+    shape::field_shape(&input).unwrap_or_else(syn::Error::into_compile_error).into()
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::catalog::table::Table;
 use crate::error::SchemaError;
 use crate::index::definition::IndexDef;
-use crate::record::shape::RecordShape;
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
 use crate::table::options::TableOption;
@@ -70,36 +69,6 @@ fn require_index(table: &Table, name: &str) -> Result<(), SchemaError> {
     table.def.index(name).map(|_| ()).ok_or_else(missing)
 }
 
-pub(super) fn transform(table: &Table, shape: &RecordShape) -> Result<Option<Table>, SchemaError> {
-    let present = &table.def.shape;
-    if present == shape {
-        return Ok(None);
-    }
-    if shape.version <= present.version {
-        return Err(SchemaError::VersionNotRaised {
-            table: table.def.name.clone(),
-            present: present.version,
-            asked: shape.version,
-        });
-    }
-    if table.def.options.local_content {
-        return Err(SchemaError::LocalTransform { table: table.def.name.clone() });
-    }
-    let mut next = with_def(table, |def| def.shape = shape.clone());
-    next.def.validate()?;
-    for key in table.def.key_fields() {
-        if next.def.shape.field(&key.name) != Some(key) {
-            return Err(SchemaError::KeyChanged {
-                table: table.def.name.clone(),
-                field: key.name.clone(),
-                field_type: key.field_type.to_string(),
-            });
-        }
-    }
-    next.former.push(present.clone());
-    Ok(Some(next))
-}
-
 pub(super) fn forget_former(table: &Table) -> Option<Table> {
     (!table.former.is_empty()).then(|| Table { former: Vec::new(), ..table.clone() })
 }
@@ -118,6 +87,7 @@ mod tests {
     use crate::name::NodeName;
     use crate::name::TableName;
     use crate::record::field_type::FieldType;
+    use crate::record::shape::RecordShape;
 
     fn schema() -> Schema {
         let def = TableDef::builder("t").unwrap().field("id", FieldType::U64).field("a", FieldType::String);

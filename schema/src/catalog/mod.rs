@@ -2,6 +2,10 @@
 
 pub(crate) mod alter_table;
 pub(crate) mod change;
+pub(crate) mod layout_change;
+pub(crate) mod layouts;
 pub(crate) mod schema;
 pub(crate) mod schema_format;
+#[cfg(test)]
+mod schema_tests;
 pub(crate) mod table;

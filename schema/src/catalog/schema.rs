@@ -1,15 +1,16 @@
 //! The schema: all tables of a cluster, with a version.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rpds::RedBlackTreeMapSync;
 
-use crate::catalog::alter_table::{
-    activate_index, add_index, drop_index, forget_former, set_default_copy, set_option, transform,
-};
+use crate::catalog::alter_table::{activate_index, drop_index, forget_former, set_default_copy, set_option};
 use crate::catalog::change::SchemaChange;
+use crate::catalog::layout_change::layouts_of;
 use crate::catalog::table::{Table, TableId};
 use crate::error::SchemaError;
+use crate::layout::table_layout::Layout;
 use crate::name::{NodeName, TableName};
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
@@ -40,14 +41,23 @@ pub struct Schema {
     tables: RedBlackTreeMapSync<TableName, Arc<Table>>,
     /// The same tables by their ids.
     by_id: RedBlackTreeMapSync<TableId, Arc<Table>>,
-    /// The sum of the encoded sizes of the tables.
+    /// The layouts of each table: one for each former shape, and then the present one.
+    pub(super) layouts: RedBlackTreeMapSync<TableId, Vec<Arc<Layout>>>,
+    /// The sum of the encoded sizes of the tables and their layouts.
     bytes: usize,
 }
 
 impl Default for Schema {
     fn default() -> Self {
         let (tables, by_id) = (RedBlackTreeMapSync::new_sync(), RedBlackTreeMapSync::new_sync());
-        Self { version: 0, next_table_id: 1, tables, by_id, bytes: 0 }
+        Self {
+            version: 0,
+            next_table_id: 1,
+            tables,
+            by_id,
+            layouts: RedBlackTreeMapSync::new_sync(),
+            bytes: 0,
+        }
     }
 }
 
@@ -114,7 +124,7 @@ impl Schema {
     /// [`SchemaError`] if the change is refused.
     pub fn apply(&self, change: &SchemaChange) -> Result<Option<Self>, SchemaError> {
         match change {
-            SchemaChange::CreateTable(def) => self.create(def),
+            SchemaChange::CreateTable(def) => self.create(def, None),
             SchemaChange::DropTable(name) => self.drop_table(name).map(Some),
             SchemaChange::SetCopy { table, node, mode } => self.set_copy(table, node, Some(*mode)),
             SchemaChange::DeleteCopy { table, node } => self.set_copy(table, node, None),
@@ -128,19 +138,25 @@ impl Schema {
             SchemaChange::SetOption { table, option } => {
                 self.alter(table, |table| set_option(table, *option))
             }
-            SchemaChange::AddIndex { table, index } => self.alter(table, |table| add_index(table, index)),
+            SchemaChange::AddIndex { table, index } => {
+                self.alter(table, |table| self.with_index(table, index))
+            }
             SchemaChange::ActivateIndex { table, index } => {
                 self.alter(table, |table| activate_index(table, index))
             }
             SchemaChange::DropIndex { table, index } => {
                 self.alter(table, |table| drop_index(table, index).map(Some))
             }
-            SchemaChange::Transform { table, shape } => self.alter(table, |table| transform(table, shape)),
+            SchemaChange::Transform { table, shape } => self.transform(table, shape),
             SchemaChange::ForgetFormerShapes { table } => self.alter(table, |table| Ok(forget_former(table))),
         }
     }
 
-    fn create(&self, def: &TableDef) -> Result<Option<Self>, SchemaError> {
+    pub(super) fn create(
+        &self,
+        def: &TableDef,
+        layout: Option<&Arc<Layout>>,
+    ) -> Result<Option<Self>, SchemaError> {
         def.validate()?;
         if let Some(existing) = self.table(&def.name) {
             let mut differences = def.differences(&existing.def);
@@ -155,10 +171,11 @@ impl Schema {
         if self.tables.size() >= Self::TABLES_MAX {
             return Err(SchemaError::TooManyTables { tables_max: Self::TABLES_MAX });
         }
-        let table = Table::new(self.next_table_id(), Arc::new(def.clone()));
+        let layout = layout.map_or_else(|| Arc::new(Layout::of_shape(&def.shape)), Arc::clone);
+        layout.check_table(def)?;
         let mut next = self.next_version();
         next.next_table_id += 1;
-        next.insert(table);
+        next.insert(Table::new(self.next_table_id(), Arc::new(def.clone())), vec![layout]);
         Ok(Some(next))
     }
 
@@ -244,18 +261,25 @@ impl Schema {
 
     fn with_tables(&self, tables: impl IntoIterator<Item = Table>) -> Self {
         let mut next = self.next_version();
-        tables.into_iter().for_each(|table| next.insert(table));
+        for table in tables {
+            // The layouts of former shapes go with those.
+            let layouts = self.layouts_of(&table);
+            let kept =
+                layouts.iter().skip(layouts.len().saturating_sub(table.former.len() + 1)).cloned().collect();
+            next.insert(table, kept);
+        }
         next
     }
 
-    fn next_version(&self) -> Self {
+    pub(super) fn next_version(&self) -> Self {
         Self { version: self.version + 1, ..self.clone() }
     }
 
     /// Adds a table, in place of the one with its id.
-    fn insert(&mut self, table: Table) {
+    pub(super) fn insert(&mut self, table: Table, layouts: Vec<Arc<Layout>>) {
         self.remove(table.id);
-        self.bytes += table.encoded_bytes();
+        self.layouts.insert_mut(table.id, layouts);
+        self.bytes += self.bytes_of(&table);
         let table = Arc::new(table);
         self.by_id.insert_mut(table.id, Arc::clone(&table));
         self.tables.insert_mut(table.def.name.clone(), table);
@@ -263,7 +287,8 @@ impl Schema {
 
     fn remove(&mut self, id: TableId) {
         if let Some(table) = self.by_id.get(&id).cloned() {
-            self.bytes -= table.encoded_bytes();
+            self.bytes -= self.bytes_of(&table);
+            self.layouts.remove_mut(&id);
             self.by_id.remove_mut(&id);
             self.tables.remove_mut(&table.def.name);
         }
@@ -274,6 +299,7 @@ impl Schema {
         version: u64,
         next_table_id: u64,
         tables: Vec<Table>,
+        mut declared: BTreeMap<TableId, Vec<Arc<Layout>>>,
     ) -> Result<Self, &'static str> {
         let count = tables.len();
         let mut schema = Self { version, next_table_id, ..Self::default() };
@@ -284,7 +310,8 @@ impl Schema {
             if table.def.options.local_content && table.copies.values().any(Option::is_none) {
                 return Err("a node is without its copy of a table with local content");
             }
-            schema.insert(table);
+            let layouts = layouts_of(&table, declared.remove(&table.id))?;
+            schema.insert(table, layouts);
         }
         if schema.tables.size() == count && schema.by_id.size() == count {
             Ok(schema)
@@ -298,152 +325,5 @@ fn require_one_version(table: &Table) -> Result<(), SchemaError> {
     match table.former.is_empty() {
         true => Ok(()),
         false => Err(SchemaError::BeingTransformed { table: table.def.name.clone() }),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::record::field_type::FieldType;
-    use crate::table::table_kind::TableKind;
-
-    fn def(name: &str) -> TableDef {
-        TableDef::builder(name).unwrap().field("id", FieldType::U64).key("id").build().unwrap()
-    }
-
-    fn with(names: &[&str]) -> Schema {
-        let create = |schema: Schema, name: &&str| schema.apply(&def(name).into()).unwrap().unwrap();
-        names.iter().fold(Schema::default(), create)
-    }
-
-    fn node(name: &str) -> NodeName {
-        NodeName::new(&format!("{name}@host")).unwrap()
-    }
-
-    fn table(name: &str) -> TableName {
-        TableName::new(name).unwrap()
-    }
-
-    fn set_copy(name: &str, on: &str, mode: CopyMode) -> SchemaChange {
-        SchemaChange::SetCopy { table: table(name), node: node(on), mode }
-    }
-
-    fn delete_copy(name: &str, on: &str) -> SchemaChange {
-        SchemaChange::DeleteCopy { table: table(name), node: node(on) }
-    }
-
-    #[test]
-    fn a_table_number_is_never_used_again() {
-        let schema = with(&["a", "b"]);
-        assert_eq!(schema.table("b").unwrap().id, TableId(2));
-        let schema = schema.apply(&SchemaChange::DropTable(table("b"))).unwrap().unwrap();
-        assert!(schema.table("b").is_none() && schema.table_by_id(TableId(2)).is_none());
-        let schema = schema.apply(&def("b").into()).unwrap().unwrap();
-        assert_eq!(schema.table("b").unwrap().id, TableId(3));
-        assert_eq!(schema.table_by_id(TableId(3)).unwrap().def.name, "b");
-        assert_eq!(schema.version(), 4);
-    }
-
-    #[test]
-    fn creating_an_existing_table_changes_nothing_and_another_definition_is_refused() {
-        let schema = with(&["a"]);
-        assert_eq!(schema.apply(&def("a").into()).unwrap(), None);
-        let mut other = def("a");
-        other.kind = TableKind::Bag;
-        assert_eq!(
-            schema.apply(&other.into()).unwrap_err().to_string(),
-            "table `a` exists with another definition: kind is bag here and set there; \
-             use the same definition, or drop the table first"
-        );
-    }
-
-    #[test]
-    fn a_change_touches_only_the_tables_that_it_names_and_their_size_is_kept_up_to_date() {
-        let mut schema = with(&["a", "b", "c"]);
-        for (change, touched) in [
-            (def("d").into(), ""),
-            (set_copy("a", "n1", CopyMode::Ram), "a"),
-            (SchemaChange::RenameTable { from: table("b"), to: table("long") }, "b"),
-            (SchemaChange::ReplaceTable { table: table("d"), replaces: table("c") }, "c d"),
-            (SchemaChange::ForgetNode(node("n1")), "a c long"),
-            (SchemaChange::DropTable(table("a")), "a"),
-        ] {
-            let names: Vec<&str> =
-                schema.touched_by(&change).iter().map(|table| table.def.name.as_str()).collect();
-            assert_eq!(names.join(" "), touched);
-            schema = schema.apply(&change).unwrap().unwrap();
-            assert_eq!(
-                schema.table_bytes(),
-                schema.tables().map(|table| table.encoded_bytes()).sum::<usize>()
-            );
-        }
-    }
-
-    #[test]
-    fn an_invalid_definition_is_refused() {
-        let mut invalid = def("a");
-        invalid.key.clear();
-        assert!(matches!(Schema::default().apply(&invalid.into()), Err(SchemaError::InvalidTable(_))));
-    }
-
-    #[test]
-    fn nodes_hold_tables_as_defined_by_default() {
-        let schema = with(&["a"]);
-        assert_eq!(schema.mode_on("a", &node("n1")), Some(CopyMode::Disc));
-        assert_eq!(schema.mode_on("x", &node("n1")), None);
-
-        let schema = schema.apply(&set_copy("a", "n1", CopyMode::Ram)).unwrap().unwrap();
-        assert_eq!(schema.mode_on("a", &node("n1")), Some(CopyMode::Ram));
-        assert_eq!(schema.mode_on("a", &node("n2")), Some(CopyMode::Disc));
-        assert_eq!(schema.apply(&set_copy("a", "n1", CopyMode::Ram)).unwrap(), None);
-
-        let schema = schema.apply(&delete_copy("a", "n1")).unwrap().unwrap();
-        assert_eq!(schema.mode_on("a", &node("n1")), None);
-        assert_eq!(schema.apply(&delete_copy("a", "n1")).unwrap(), None);
-
-        let schema = schema.apply(&set_copy("a", "n1", CopyMode::Disc)).unwrap().unwrap();
-        assert!(schema.table("a").unwrap().copies.is_empty(), "only deviations are kept");
-        assert_eq!(schema.table_by_id(TableId(1)), schema.table("a"), "both look-ups see the same table");
-    }
-
-    #[test]
-    fn every_node_holds_a_table_with_local_content() {
-        let mut def = def("a");
-        def.options.local_content = true;
-        let schema = Schema::default().apply(&def.into()).unwrap().unwrap();
-        assert!(matches!(schema.apply(&delete_copy("a", "n1")), Err(SchemaError::LocalContent { .. })));
-        assert!(schema.apply(&set_copy("a", "n1", CopyMode::Ram)).unwrap().is_some());
-    }
-
-    #[test]
-    fn a_forgotten_node_leaves_no_trace_and_a_renamed_one_keeps_its_copies() {
-        let schema = with(&["a", "b"]);
-        assert_eq!(schema.apply(&SchemaChange::ForgetNode(node("n1"))).unwrap(), None);
-        let schema = schema.apply(&delete_copy("a", "n1")).unwrap().unwrap();
-        let schema = schema.apply(&set_copy("b", "n1", CopyMode::DiscOnly)).unwrap().unwrap();
-
-        let rename = |from, to| SchemaChange::RenameNode { from: node(from), to: node(to) };
-        assert_eq!(schema.apply(&rename("n1", "n1")).unwrap(), None);
-        let renamed = schema.apply(&rename("n1", "n2")).unwrap().unwrap();
-        assert_eq!(renamed.mode_on("a", &node("n2")), None);
-        assert_eq!(renamed.mode_on("b", &node("n2")), Some(CopyMode::DiscOnly));
-        assert_eq!(renamed.mode_on("a", &node("n1")), Some(CopyMode::Disc));
-        assert_eq!(renamed.version(), schema.version() + 1);
-        assert!(matches!(schema.apply(&rename("n3", "n1")), Err(SchemaError::NodeNameTaken { .. })));
-
-        let forgotten = renamed.apply(&SchemaChange::ForgetNode(node("n2"))).unwrap().unwrap();
-        assert!(forgotten.tables().all(|table| table.copies.is_empty()));
-    }
-
-    #[test]
-    fn changes_to_missing_tables_are_refused() {
-        for change in
-            [SchemaChange::DropTable(table("x")), delete_copy("x", "n"), set_copy("x", "n", CopyMode::Ram)]
-        {
-            assert_eq!(
-                with(&["a"]).apply(&change).unwrap_err().to_string(),
-                "there is no table x; `store-admin table list` lists them"
-            );
-        }
     }
 }

@@ -1,15 +1,32 @@
 //! The serialised form of the schema, tagged as that of a table definition.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::catalog::schema::Schema;
-use crate::catalog::table::Table;
+use crate::catalog::table::{Table, TableId};
+use crate::layout::table_layout::Layout;
 
 // Persistent: the order of the variants is their tag.
 #[derive(Serialize, Deserialize)]
 enum Format {
     V1(Fields),
+    /// Since feature level 2, once a table has a layout.
+    V2(Fields, Layouts),
+}
+
+/// The layouts of the tables that programs have declared.
+type Layouts = BTreeMap<TableId, Vec<Arc<Layout>>>;
+
+#[derive(Serialize, Deserialize)]
+struct Readable {
+    #[serde(flatten)]
+    fields: Fields,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    layouts: Layouts,
 }
 
 // Persistent: the order of the fields is their encoding, including those of the tables.
@@ -32,23 +49,27 @@ impl From<&Schema> for Fields {
 
 impl Serialize for Schema {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() {
-            Fields::from(self).serialize(serializer)
-        } else {
-            Format::V1(self.into()).serialize(serializer)
+        let stored = |table: &Arc<Table>| Some((table.id, self.stored_layouts(table)?.to_vec()));
+        let (fields, layouts): (Fields, Layouts) = (self.into(), self.tables().filter_map(stored).collect());
+        match serializer.is_human_readable() {
+            true => Readable { fields, layouts }.serialize(serializer),
+            false if layouts.is_empty() => Format::V1(fields).serialize(serializer),
+            false => Format::V2(fields, layouts).serialize(serializer),
         }
     }
 }
 
 impl<'de> Deserialize<'de> for Schema {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let fields = if deserializer.is_human_readable() {
-            Fields::deserialize(deserializer)?
-        } else {
-            let Format::V1(fields) = Format::deserialize(deserializer)?;
-            fields
+        let Readable { fields, layouts } = match deserializer.is_human_readable() {
+            true => Readable::deserialize(deserializer)?,
+            false => match Format::deserialize(deserializer)? {
+                Format::V1(fields) => Readable { fields, layouts: Layouts::new() },
+                Format::V2(fields, layouts) => Readable { fields, layouts },
+            },
         };
-        Self::from_parts(fields.version, fields.next_table_id, fields.tables).map_err(D::Error::custom)
+        Self::from_parts(fields.version, fields.next_table_id, fields.tables, layouts)
+            .map_err(D::Error::custom)
     }
 }
 

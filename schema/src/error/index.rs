@@ -34,4 +34,17 @@ pub enum IndexError {
         /// The function.
         function: String,
     },
+    /// The function takes records of a type that cannot read the table's.
+    #[error(
+        "table `{table}`: the function of secondary index `{index}` takes other records than the table has: {why}"
+    )]
+    #[non_exhaustive]
+    OtherRecords {
+        /// The table.
+        table: TableName,
+        /// The index.
+        index: String,
+        /// In what they differ.
+        why: String,
+    },
 }

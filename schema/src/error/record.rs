@@ -17,7 +17,7 @@ pub enum RecordError {
         expected: String,
     },
     /// A field is given that the table does not have.
-    #[error("field `{field}` is unknown: the table's fields are {known}")]
+    #[error("field `{field}` is unknown: the {} fields are {known}", if field.contains('.') { "struct's" } else { "table's" })]
     UnknownField {
         /// The field as given.
         field: String,
@@ -94,7 +94,16 @@ pub enum RecordError {
         /// The table's limit.
         bytes_max: usize,
     },
-    /// The Rust type's own `Serialize` failed.
+    /// The Rust type of a field refuses a value.
+    #[error("field `{field}`: {problem}")]
+    #[non_exhaustive]
+    Refused {
+        /// The field.
+        field: String,
+        /// What serde said.
+        problem: String,
+    },
+    /// The Rust type's own `Serialize` failed, or has written something else than its definition says.
     #[error("a record of table `{table}` cannot be encoded: {problem}")]
     Encode {
         /// The table.
@@ -102,12 +111,12 @@ pub enum RecordError {
         /// What serde said.
         problem: String,
     },
-    /// The Rust type's own `Deserialize` failed.
+    /// The Rust type cannot hold a stored record.
     #[error("a record of table `{table}` cannot be decoded into its Rust type: {problem}")]
     Decode {
         /// The table.
         table: &'static str,
-        /// What serde said.
+        /// The record's key, the field, and what is wrong with it.
         problem: String,
     },
 }
@@ -117,15 +126,31 @@ impl RecordError {
     /// so reading a valid record costs nothing for it.
     #[must_use]
     pub fn within(mut self, segment: &str) -> Self {
-        if let Self::MissingField { field, .. }
-        | Self::Mistyped { field, .. }
-        | Self::NotFinite { field, .. }
-        | Self::Inexact { field, .. }
-        | Self::Malformed { field, .. } = &mut self
-        {
+        if let Some(field) = self.path() {
             field.insert_str(0, segment);
         }
         self
+    }
+
+    /// The error of a whole record, whose path has no dot before it.
+    pub(crate) fn at_top(mut self) -> Self {
+        if let Some(field) = self.path().filter(|field| field.starts_with('.')) {
+            field.remove(0);
+        }
+        self
+    }
+
+    fn path(&mut self) -> Option<&mut String> {
+        match self {
+            Self::MissingField { field, .. }
+            | Self::UnknownField { field, .. }
+            | Self::Mistyped { field, .. }
+            | Self::NotFinite { field, .. }
+            | Self::Inexact { field, .. }
+            | Self::Refused { field, .. }
+            | Self::Malformed { field, .. } => Some(field),
+            _ => None,
+        }
     }
 
     /// The error of a list's item.

@@ -24,7 +24,7 @@ pub enum SchemaError {
     },
     /// The table exists with another definition.
     #[error(
-        "table `{table}` exists with another definition: {}; use the same definition, or drop the table first",
+        "table `{table}` exists with another definition: {}; use the same definition, or change the table with `store-admin table set` and `table transform`",
         listed(differences)
     )]
     DefinitionDiffers {
@@ -32,6 +32,17 @@ pub enum SchemaError {
         table: TableName,
         /// Every difference: *ours* is the definition asked for, *theirs* the existing one.
         differences: Vec<Difference>,
+    },
+    /// The table cannot hold the records of a program without a migration.
+    #[error("table `{table}` exists with another definition: {}; {why}", listed(differences))]
+    #[non_exhaustive]
+    NotExpandable {
+        /// The table.
+        table: TableName,
+        /// Every difference: *ours* is the program's record type, *theirs* the table.
+        differences: Vec<Difference>,
+        /// What is in the way, and the way out.
+        why: String,
     },
     /// There is no such table.
     #[error("there is no table {table}; `store-admin table list` lists them")]

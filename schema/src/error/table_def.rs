@@ -89,6 +89,15 @@ pub enum TableDefError {
         /// Its type.
         field_type: String,
     },
+    /// The logical types of the fields are invalid, or do not fit the key or an index.
+    #[error("table `{table}`: {problem}")]
+    #[non_exhaustive]
+    Layout {
+        /// The table.
+        table: TableName,
+        /// What is wrong.
+        problem: String,
+    },
     /// Two options exclude each other.
     #[error("table `{table}`: {problem}")]
     Options {

@@ -35,6 +35,9 @@ pub enum IndexOn {
     Each(String),
     /// What the registered function of this name makes of a record: any number of values.
     Function(String),
+    /// The values of several fields together, in this order, or of one inside a field. Each is named by its path, such
+    /// as `home.city`. It needs feature level 2.
+    Fields(Vec<String>),
 }
 
 impl IndexDef {
@@ -57,12 +60,23 @@ impl IndexDef {
 }
 
 impl IndexOn {
-    /// The indexed field; `None` if a function computes the values from the whole record.
+    /// The indexed field; `None` if a function computes the values, or if it is over paths.
     #[must_use]
     pub fn field(&self) -> Option<&str> {
         match self {
             Self::Field(field) | Self::Each(field) => Some(field),
-            Self::Function(_) => None,
+            Self::Function(_) | Self::Fields(_) => None,
+        }
+    }
+
+    /// The paths of the indexed fields.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn paths(&self) -> &[String] {
+        match self {
+            Self::Field(field) | Self::Each(field) => std::slice::from_ref(field),
+            Self::Function(_) => &[],
+            Self::Fields(paths) => paths,
         }
     }
 
@@ -83,6 +97,7 @@ impl std::fmt::Display for IndexOn {
             Self::Field(field) => f.write_str(field),
             Self::Each(field) => write!(f, "each of {field}"),
             Self::Function(function) => write!(f, "function {function}"),
+            Self::Fields(paths) => write!(f, "fields {}", paths.join(", ")),
         }
     }
 }
@@ -95,7 +110,7 @@ struct Binary<S, O> {
     unique: bool,
 }
 
-/// In JSON, what the index is over is the property `field`, `each` or `function`.
+/// In JSON, what the index is over is the property `field`, `each`, `function` or `fields`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Json {
@@ -106,6 +121,8 @@ struct Json {
     each: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     function: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fields: Option<Vec<String>>,
     #[serde(default)]
     unique: bool,
 }
@@ -116,11 +133,19 @@ impl Serialize for IndexDef {
         if !serializer.is_human_readable() {
             return Binary { name, on, unique: *unique }.serialize(serializer);
         }
-        let mut json = Json { name: name.clone(), field: None, each: None, function: None, unique: *unique };
+        let mut json = Json {
+            name: name.clone(),
+            field: None,
+            each: None,
+            function: None,
+            fields: None,
+            unique: *unique,
+        };
         match on.clone() {
             IndexOn::Field(field) => json.field = Some(field),
             IndexOn::Each(field) => json.each = Some(field),
             IndexOn::Function(function) => json.function = Some(function),
+            IndexOn::Fields(paths) => json.fields = Some(paths),
         }
         json.serialize(serializer)
     }
@@ -132,13 +157,15 @@ impl<'de> Deserialize<'de> for IndexDef {
             let Binary { name, on, unique } = Binary::deserialize(deserializer)?;
             return Ok(Self { name, on, unique });
         }
-        let Json { name, field, each, function, unique } = Json::deserialize(deserializer)?;
-        let on = match (field, each, function) {
-            (Some(field), None, None) => IndexOn::Field(field),
-            (None, Some(field), None) => IndexOn::Each(field),
-            (None, None, Some(function)) => IndexOn::Function(function),
+        let Json { name, field, each, function, fields, unique } = Json::deserialize(deserializer)?;
+        let on = match (field, each, function, fields) {
+            (Some(field), None, None, None) => IndexOn::Field(field),
+            (None, Some(field), None, None) => IndexOn::Each(field),
+            (None, None, Some(function), None) => IndexOn::Function(function),
+            (None, None, None, Some(paths)) => IndexOn::Fields(paths),
             _ => {
-                let problem = format!("secondary index `{name}`: give one of field, each or function");
+                let problem =
+                    format!("secondary index `{name}`: give one of field, each or function, or fields");
                 return Err(D::Error::custom(problem));
             }
         };

@@ -3,6 +3,8 @@
 use crate::error::RecordError;
 use crate::index::values::IndexValues;
 use crate::key::field_types::KeyField;
+use crate::logical::logical_type::LogicalType;
+use crate::record::declaration::Declaration;
 use crate::record::field_type::FieldType;
 use crate::record::rust_types::FieldShape;
 use crate::record::typed::Record;
@@ -14,6 +16,27 @@ pub struct IndexFunction {
     name: &'static str,
     value_type: fn() -> FieldType,
     values: fn(&[u8], &mut IndexValues) -> Result<(), RecordError>,
+    /// What the macro knows of the function's types.
+    pub(crate) types: Option<fn() -> FunctionTypes>,
+}
+
+/// The record type that a function takes, and the type of its values.
+#[derive(Debug)]
+pub struct FunctionTypes {
+    pub(crate) record: &'static Declaration,
+    pub(crate) value: LogicalType,
+    /// False if the values have a `KeyField` by hand.
+    pub(crate) is_verified: bool,
+}
+
+/// The types of a function, for the macro.
+#[must_use]
+pub fn types<R: Record, I: IntoIterator<Item: KeyField>>() -> FunctionTypes {
+    FunctionTypes {
+        record: R::declaration(),
+        value: I::Item::logical_type(),
+        is_verified: I::Item::KEY_VERIFIED,
+    }
 }
 
 impl IndexFunction {
@@ -24,7 +47,13 @@ impl IndexFunction {
         value_type: fn() -> FieldType,
         values: fn(&[u8], &mut IndexValues) -> Result<(), RecordError>,
     ) -> Self {
-        Self { name, value_type, values }
+        Self { name, value_type, values, types: None }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_types(self, types: fn() -> FunctionTypes) -> Self {
+        Self { types: Some(types), ..self }
     }
 
     /// The function of this name, if it is linked into this program.
@@ -124,6 +153,7 @@ macro_rules! register_index_function {
                         })
                     },
                 )
+                .with_types($crate::__private::index_function_types::<$record, $values>)
             }
         };
     };

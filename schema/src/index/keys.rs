@@ -1,12 +1,19 @@
 //! How the values of an index are found in a record.
 
+use std::sync::Arc;
+
 use crate::error::{IndexError, RecordError};
 use crate::index::definition::{IndexDef, IndexOn};
 use crate::index::function::IndexFunction;
 use crate::index::values::IndexValues;
 use crate::key::codec;
+use crate::layout::path::FieldPath;
+use crate::layout::table_layout::Layout;
+use crate::logical::logical_type::LogicalType;
+use crate::logical::merge::Merge;
 use crate::record::field_type::FieldType;
 use crate::record::shape::RecordShape;
+use crate::record::value::Value;
 use crate::record::value_codec::{self, Reader};
 use crate::table::definition::TableDef;
 
@@ -37,6 +44,8 @@ use crate::table::definition::TableDef;
 pub struct IndexKeys {
     source: Source,
     value_type: FieldType,
+    /// What the values mean; of an index over several fields, what each of them means.
+    parts: Vec<LogicalType>,
 }
 
 #[derive(Clone, Debug)]
@@ -45,7 +54,14 @@ enum Source {
     Field(usize),
     /// The items of the list at this place.
     Each(usize),
-    Function(&'static IndexFunction),
+    /// The value at one path. Those at several are bytes that consist of their key encodings.
+    Paths(Vec<FieldPath>),
+    Function {
+        function: &'static IndexFunction,
+        /// The layout of the table and that of the function's record type, if they differ.
+        conversion: Option<(Arc<Layout>, Arc<Layout>)>,
+        may_refuse: bool,
+    },
 }
 
 impl IndexKeys {
@@ -54,35 +70,89 @@ impl IndexKeys {
     /// # Errors
     /// [`IndexError`] if the field does not exist or cannot be indexed, or this program lacks the function.
     pub fn new(def: &TableDef, index: &IndexDef) -> Result<Self, IndexError> {
+        Self::with_layout(def, &Arc::new(Layout::of_shape(&def.shape)), index)
+    }
+
+    /// As [`new`](Self::new), for a table with this layout.
+    #[doc(hidden)]
+    pub fn with_layout(def: &TableDef, layout: &Arc<Layout>, index: &IndexDef) -> Result<Self, IndexError> {
         let no_field = |field: &str| IndexError::NoSuchField {
             table: def.name.clone(),
             index: index.name.clone(),
             field: field.to_owned(),
             known: def.shape.field_names(),
         };
-        let at = |name: &str| {
-            let place = def.shape.position(name);
-            let field = place.and_then(|place| def.shape.fields.get(place));
-            place.zip(field).ok_or_else(|| no_field(name))
-        };
-        match &index.on {
+        let at = |name: &str| layout.field(name).ok_or_else(|| no_field(name));
+        let (source, parts) = match &index.on {
             IndexOn::Field(name) => {
-                let (place, field) = at(name)?;
-                Ok(Self { source: Source::Field(place), value_type: field.field_type.clone() })
+                at(name).map(|(place, field)| (Source::Field(place), vec![field.of.clone()]))?
             }
             IndexOn::Each(name) => {
                 let (place, field) = at(name)?;
-                let FieldType::List(item) = &field.field_type else { return Err(no_field(name)) };
-                Ok(Self { source: Source::Each(place), value_type: FieldType::clone(item) })
+                (Source::Each(place), vec![field.of.item().ok_or_else(|| no_field(name))?.clone()])
             }
-            IndexOn::Function(name) => {
-                let function = IndexFunction::named(name).ok_or_else(|| IndexError::NoSuchFunction {
-                    table: def.name.clone(),
-                    index: index.name.clone(),
-                    function: name.clone(),
-                })?;
-                Ok(Self { source: Source::Function(function), value_type: function.value_type() })
+            IndexOn::Fields(paths) => {
+                let paths = paths.iter().map(|path| layout.path(path).map_err(|_| no_field(path)));
+                let paths = paths.collect::<Result<Vec<_>, _>>()?;
+                let parts = paths.iter().map(|path| path.of().clone()).collect();
+                (Source::Paths(paths), parts)
             }
+            IndexOn::Function(name) => of_function(def, layout, index, name)?,
+        };
+        let value_type = if let [only] = parts.as_slice() { only.stored() } else { FieldType::Bytes };
+        Ok(Self { source, value_type, parts })
+    }
+
+    /// The logical types of the values' parts: one, or one for each field.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn parts(&self) -> &[LogicalType] {
+        &self.parts
+    }
+
+    /// The encoding of a value in its readable form. For an index over several fields that is a list, or the value of
+    /// the first field; with fewer values than fields the result is the prefix of all entries that begin with them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn encode(&self, given: &Value) -> Option<Vec<u8>> {
+        let is_compound = self.parts.len() > 1;
+        let values = match given {
+            Value::List(values) if is_compound => values.as_slice(),
+            single => std::slice::from_ref(single),
+        };
+        let mut key = Vec::new();
+        for (place, value) in values.iter().enumerate() {
+            let of = self.parts.get(place)?;
+            codec::put_value(&mut key, &of.stored(), &of.operand(value)?).ok()?;
+        }
+        Some(self.bound(key))
+    }
+
+    /// The bound on entries that stands for a bound on the key encodings of the parts, one after the other.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bound(&self, parts: Vec<u8>) -> Vec<u8> {
+        if self.parts.len() == 1 {
+            return parts;
+        }
+        let mut bound = Vec::new();
+        codec::put_bytes_prefix(&mut bound, &parts);
+        bound
+    }
+
+    /// An encoded value in its readable form.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn readable(&self, encoded: &[u8]) -> Option<Value> {
+        match (self.parts.as_slice(), self.value_type.value_of_key(encoded)?) {
+            ([only], value) => only.readable(value).ok(),
+            (parts, Value::Bytes(bytes)) => {
+                let mut rest = bytes.as_slice();
+                let part =
+                    |of: &LogicalType| of.readable(codec::take_value(&mut rest, &of.stored()).ok()?).ok();
+                parts.iter().map(part).collect::<Option<_>>().map(Value::List)
+            }
+            _ => None,
         }
     }
 
@@ -117,21 +187,42 @@ impl IndexKeys {
         gathered
     }
 
-    /// Whether a valid record can have values that the index rejects: a function may return NaN or an infinity.
+    /// Whether a valid record can have values that the index rejects: a function may return NaN or an infinity, or a
+    /// type whose `KeyField` is written by hand.
     #[must_use]
     pub fn may_refuse(&self) -> bool {
-        matches!(self.source, Source::Function(_)) && self.value_type.has_floats()
+        matches!(self.source, Source::Function { may_refuse: true, .. })
     }
 
     /// Functions encode Rust values, which have not been checked, unlike the bytes of records.
-    fn check_finite(&self, function: &str, values: &IndexValues) -> Result<(), RecordError> {
-        if !self.value_type.has_floats()
-            || values.iter().all(|value| self.value_type.value_of_key(value).is_some())
-        {
+    fn check_encoding(&self, function: &str, values: &IndexValues) -> Result<(), RecordError> {
+        if !self.may_refuse() || values.iter().all(|value| self.value_type.value_of_key(value).is_some()) {
             return Ok(());
         }
         let field = format!("{function}()");
-        Err(RecordError::NotFinite { field, found: "NaN or an infinite number".to_owned() })
+        Err(match self.value_type.has_floats() {
+            true => RecordError::NotFinite { field, found: "NaN or an infinite number".to_owned() },
+            false => {
+                RecordError::Refused { field, problem: format!("`KeyField` writes no {}", self.value_type) }
+            }
+        })
+    }
+
+    fn gather_paths(
+        &self,
+        paths: &[FieldPath],
+        fields: &[Value],
+        key: &mut Vec<u8>,
+    ) -> Result<(), RecordError> {
+        let mut parts = Vec::new();
+        for path in paths {
+            let value = path.value(fields.get(path.first_field()).unwrap_or(&Value::Null))?;
+            codec::put_value(if paths.len() == 1 { key } else { &mut parts }, &path.of().stored(), &value)?;
+        }
+        if self.parts.len() > 1 {
+            codec::put_bytes(key, &parts);
+        }
+        Ok(())
     }
 
     fn gather(
@@ -142,9 +233,17 @@ impl IndexKeys {
     ) -> Result<(), RecordError> {
         let place = match &self.source {
             Source::Field(place) | Source::Each(place) => *place,
-            Source::Function(function) => {
-                function.gather(record, values)?;
-                return self.check_finite(function.name(), values);
+            Source::Paths(paths) => {
+                let fields = shape.decode_first(
+                    record,
+                    paths.iter().map(|path| path.first_field() + 1).max().unwrap_or(0),
+                )?;
+                return values.try_push(|key| self.gather_paths(paths, &fields, key));
+            }
+            Source::Function { function, conversion, .. } => {
+                let converted = conversion.as_ref().map(|(table, own)| own.convert(record, table, None));
+                function.gather(converted.transpose()?.as_deref().unwrap_or(record), values)?;
+                return self.check_encoding(function.name(), values);
             }
         };
         let mut reader = Reader::new(record);
@@ -160,6 +259,28 @@ impl IndexKeys {
         }
         Ok(())
     }
+}
+
+fn of_function(
+    def: &TableDef,
+    layout: &Arc<Layout>,
+    index: &IndexDef,
+    name: &str,
+) -> Result<(Source, Vec<LogicalType>), IndexError> {
+    let (table, index) = (def.name.clone(), index.name.clone());
+    let Some(function) = IndexFunction::named(name) else {
+        return Err(IndexError::NoSuchFunction { table, index, function: name.to_owned() });
+    };
+    let types = function.types.map(|types| types());
+    let own = types.as_ref().map(|types| &types.record.layout).filter(|own| !own.encodes_as(layout));
+    if let Some(Err(why)) = own.map(|own| Merge::Beside.fields(layout.fields(), own.fields(), "")) {
+        return Err(IndexError::OtherRecords { table, index, why });
+    }
+    let conversion = own.map(|own| (Arc::clone(layout), Arc::clone(own)));
+    let may_refuse =
+        function.value_type().has_floats() || types.as_ref().is_some_and(|types| !types.is_verified);
+    let value = types.map_or_else(|| LogicalType::plain(&function.value_type()), |types| types.value);
+    Ok((Source::Function { function, conversion, may_refuse }, vec![value]))
 }
 
 #[cfg(test)]

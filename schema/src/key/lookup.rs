@@ -88,8 +88,36 @@ pub trait CompoundKey {
     type Leading;
 }
 
+/// The first fields of the compound key `K`, as a tuple: `("kitchen",)` of the key `(String, u64)`. It selects the
+/// records whose first key fields are exactly these.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` are not the first fields of the key `{K}`",
+    note = "write them as a tuple, one field as (value,)"
+)]
+pub trait KeyPrefix<K> {
+    /// The bytes with which the encodings of all those keys begin.
+    fn to_prefix(&self) -> Key;
+}
+
+macro_rules! impl_prefixes {
+    ([$($part:ident $query:ident)*] $next:ident $next_query:ident $($later:ident $later_query:ident)*) => {
+        impl<$($part, $query: KeyFor<$part>,)* $next, $next_query: KeyFor<$next>, $($later),*>
+            KeyPrefix<($($part,)* $next, $($later,)*)> for ($($query,)* $next_query,)
+        {
+            fn to_prefix(&self) -> Key {
+                KeyFor::<($($part,)* $next,)>::to_key(self)
+            }
+        }
+
+        impl_prefixes!([$($part $query)* $next $next_query] $($later $later_query)*);
+    };
+    ([$($all:tt)*]) => {};
+}
+
 macro_rules! impl_tuple {
     ($($part:ident $query:ident $place:tt),+) => {
+        impl_prefixes!([] $($part $query)+);
+
         impl<$($part),+> CompoundKey for ($($part,)+) {
             type Leading = A;
         }

@@ -5,8 +5,8 @@ use serde_json::Value as Json;
 use crate::error::{KeyError, RecordError};
 use crate::key::codec;
 use crate::key::encoded::Key;
-use crate::record::field_type::{FieldDef, FieldType};
-use crate::record::json_text::read_json;
+use crate::layout::table_layout::Layout;
+use crate::record::field_type::FieldDef;
 use crate::record::value::Value;
 use crate::record::value_codec::{self, Reader};
 use crate::table::definition::TableDef;
@@ -59,12 +59,12 @@ impl TableDef {
     /// [`KeyError`] if there are more values than key fields, or one is of another type.
     pub fn key_of_parts(&self, parts: &[Value]) -> Result<Key, KeyError> {
         if parts.len() > self.key.len() {
-            return Err(self.wrong_count(parts.len()));
+            return Err(self.plain().wrong_count(self, parts.len()));
         }
         let mut key = Vec::new();
         for (field, value) in self.key_fields().zip(parts) {
             codec::put_value(&mut key, &field.field_type, value)
-                .map_err(|error| self.invalid_key(error.within(&field.name).to_string()))?;
+                .map_err(|error| self.plain().invalid_key(self, error.within(&field.name).to_string()))?;
         }
         Ok(Key::from_bytes(key))
     }
@@ -87,12 +87,7 @@ impl TableDef {
     /// # Errors
     /// [`KeyError`] if the bytes are no key of this table, or a float in it is NaN or infinite.
     pub fn key_to_json(&self, key: &[u8]) -> Result<Json, KeyError> {
-        let values = self.values_of_key(key)?;
-        let json = self.key_fields().zip(&values).map(|(field, value)| {
-            value.to_json().map_err(|error| self.invalid_key(error.within(&field.name).to_string()))
-        });
-        let mut json = json.collect::<Result<Vec<_>, _>>()?;
-        Ok(if json.len() == 1 { json.remove(0) } else { Json::Array(json) })
+        self.plain().key_to_json(self, key)
     }
 
     /// The key given as JSON: a bare value (or an array of one) for a key of one field, an array with a value for
@@ -101,18 +96,11 @@ impl TableDef {
     /// # Errors
     /// [`KeyError::Invalid`] says what was found and how a key of this table is written.
     pub fn key_from_json(&self, json: &Json) -> Result<Key, KeyError> {
-        let parts = match json {
-            Json::Array(parts) => parts.as_slice(),
-            single => std::slice::from_ref(single),
-        };
-        if parts.len() != self.key.len() {
-            return Err(self.wrong_count(parts.len()));
-        }
-        self.key_of_parts(&self.parts_from_json(parts)?)
+        self.plain().key_from_json(self, json)
     }
 
     /// The key as an operator writes it: for a key of one field its value as plain text (see
-    /// [`FieldType::from_text`]), for a compound key a JSON array.
+    /// [`FieldType::from_text`](crate::FieldType::from_text)), for a compound key a JSON array.
     ///
     /// ```
     /// # use tabularaft_schema::{FieldType, TableDef};
@@ -130,16 +118,7 @@ impl TableDef {
     /// # Errors
     /// [`KeyError::Invalid`] says what was found and how a key of this table is written.
     pub fn parse_key(&self, text: &str) -> Result<Key, KeyError> {
-        let mut fields = self.key_fields();
-        if let (Some(field), None) = (fields.next(), fields.next()) {
-            let value = field.field_type.from_text(text);
-            let value = value.map_err(|error| self.invalid_key(error.within(&field.name).to_string()))?;
-            return self.key_of_parts(&[value]);
-        }
-        match read_json(text.as_bytes()) {
-            Ok(json) => self.key_from_json(&json),
-            Err(_) => Err(self.invalid_key("the text is no JSON array".to_owned())),
-        }
+        self.plain().parse_key(self, text)
     }
 
     /// The bytes that the wanted keys start with. Plain text means all keys whose first field starts with it; for
@@ -152,46 +131,11 @@ impl TableDef {
     /// [`KeyError::NoPrefix`] if the first field is neither string nor bytes, [`KeyError::Invalid`] if the text or
     /// JSON does not fit the key.
     pub fn key_prefix(&self, text: &str) -> Result<Key, KeyError> {
-        if self.key.len() > 1 && text.starts_with('[') {
-            let Ok(Json::Array(parts)) = read_json(text.as_bytes()) else {
-                return Err(self.invalid_key("the text is no JSON array".to_owned()));
-            };
-            return self.key_of_parts(&self.parts_from_json(&parts)?);
-        }
-        let Some(field) = self.key_fields().next() else {
-            return Err(self.invalid_key("the table has no key".to_owned()));
-        };
-        let mut key = Vec::new();
-        let field_type = match &field.field_type {
-            FieldType::Optional(inner) => {
-                codec::put_some(&mut key);
-                &**inner
-            }
-            field_type => field_type,
-        };
-        match field_type.from_text(text) {
-            Ok(Value::String(start)) => codec::put_bytes_prefix(&mut key, start.as_bytes()),
-            Ok(Value::Bytes(start)) => codec::put_bytes_prefix(&mut key, &start),
-            Err(error) if *field_type == FieldType::Bytes => {
-                return Err(self.invalid_key(error.within(&field.name).to_string()));
-            }
-            _ => {
-                let (field, field_type) = (field.name.clone(), field.field_type.to_string());
-                return Err(KeyError::NoPrefix { table: self.name.clone(), field, field_type });
-            }
-        }
-        Ok(Key::from_bytes(key))
+        self.plain().key_prefix(self, text)
     }
 
-    fn parts_from_json(&self, parts: &[Json]) -> Result<Vec<Value>, KeyError> {
-        if parts.len() > self.key.len() {
-            return Err(self.wrong_count(parts.len()));
-        }
-        let read = |(field, json): (&FieldDef, &Json)| {
-            let value = field.field_type.from_json(json);
-            value.map_err(|error| self.invalid_key(error.within(&field.name).to_string()))
-        };
-        self.key_fields().zip(parts).map(read).collect()
+    fn plain(&self) -> Layout {
+        Layout::of_shape(&self.shape)
     }
 
     fn key_field(&self, name: &str) -> Result<&FieldDef, RecordError> {
@@ -199,20 +143,6 @@ impl TableDef {
             field: name.to_owned(),
             known: self.shape.field_names(),
         })
-    }
-
-    fn wrong_count(&self, values: usize) -> KeyError {
-        self.invalid_key(format!("the number of values is {values} and not {}", self.key.len()))
-    }
-
-    fn invalid_key(&self, problem: String) -> KeyError {
-        let fields: Vec<_> =
-            self.key_fields().map(|field| format!("{}:{}", field.name, field.field_type)).collect();
-        let expected = match fields.as_slice() {
-            [only] => only.clone(),
-            _ => format!("a JSON array [{}]", fields.join(", ")),
-        };
-        KeyError::Invalid { table: self.name.clone(), problem, expected }
     }
 }
 
@@ -226,6 +156,7 @@ mod tests {
 
     use super::*;
     use crate::key::lookup::KeyFor;
+    use crate::record::field_type::FieldType;
 
     fn table(key: &[&str]) -> TableDef {
         let def = TableDef::builder("t").unwrap();

@@ -134,7 +134,12 @@ pub fn require_modules(names: &[&str]) -> Result<(), MissingModules> {
 /// # Errors
 /// [`Error::Module`](crate::error::Error::Module) if two modules contradict each other or a hook fails.
 pub fn boot_modules() -> Result<Vec<TableDef>> {
-    Ok(boot(&registered_modules())?.0.into_values().collect())
+    Ok(boot_all()?.tables.into_values().collect())
+}
+
+/// As [`boot_modules`], with the record types.
+pub fn boot_all() -> Result<Boot> {
+    boot(&registered_modules())
 }
 
 /// Runs the boot hooks of these modules and returns the tables they need.

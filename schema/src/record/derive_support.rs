@@ -1,7 +1,17 @@
-//! What the code made by `#[derive(Record)]` calls. Not public API.
+//! What the code made by the derive macros calls. Not public API.
 
+use std::collections::{BTreeSet, HashSet, VecDeque};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value as Json;
+
+use crate::handles::field::Field;
 use crate::index::definition::{IndexDef, IndexOn};
 use crate::key::field_types::KeyField;
+use crate::logical::logical_type::{LogicalType, Named};
+use crate::record::declaration::Declaration;
+use crate::record::typed::Record;
 use crate::table::builder::TableDefBuilder;
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
@@ -46,13 +56,89 @@ fn add_index(builder: TableDefBuilder, name: &str, on: IndexOn, unique: bool) ->
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is no list whose items can be indexed",
     label = "not a list of a key type",
-    note = "#[index(each)] is for Vec<T>, where T may be part of a key; Vec<u8> is a value of its own: write #[index]"
+    note = "#[index(each)] is for lists and sets of T, where T may be part of a key; Vec<u8> is a value of its own: write #[index]"
 )]
-pub trait ListOfKeys {}
+pub trait ListOfKeys {
+    /// The type of an item.
+    type Item;
+}
 
-impl<T: KeyField> ListOfKeys for Vec<T> {}
+macro_rules! impl_list {
+    ($($list:ty),+) => {$(
+        impl<T: KeyField> ListOfKeys for $list {
+            type Item = T;
+        }
+    )+};
+}
+
+impl_list!(Vec<T>, VecDeque<T>, BTreeSet<T>);
+
+impl<T: KeyField, S> ListOfKeys for HashSet<T, S> {
+    type Item = T;
+}
 
 /// The definition. What the macro cannot see (the nesting of types) is checked when the table is created.
 pub fn finish(builder: TableDefBuilder) -> TableDef {
     builder.0
+}
+
+/// Adds a secondary index over several fields, or over a nested one.
+pub fn fields_index(
+    builder: TableDefBuilder,
+    name: &str,
+    paths: Vec<String>,
+    unique: bool,
+) -> TableDefBuilder {
+    let on = match paths.as_slice() {
+        [field] if builder.0.shape.field(field).is_some() => IndexOn::Field(field.clone()),
+        _ => IndexOn::Fields(paths),
+    };
+    add_index(builder, name, on, unique)
+}
+
+/// The path of a field that can be indexed.
+#[must_use]
+pub fn indexed_path<R, T: KeyField>(field: Field<R, T>) -> String {
+    field.name()
+}
+
+/// A field or a variant with its former names and its default.
+#[must_use]
+pub fn named(name: &str, of: LogicalType, aliases: &[&str], default: Option<Json>) -> Named {
+    let aliases = aliases.iter().map(|alias| (*alias).to_owned()).collect();
+    Named { aliases, default, ..Named::new(name, of) }
+}
+
+/// A default in its JSON form; `None` if a table cannot hold it.
+pub fn default_of<T: Serialize + ?Sized>(of: &LogicalType, value: &T) -> Option<Json> {
+    of.value_of(value).and_then(|value| of.to_json(&value)).ok()
+}
+
+/// The default of a field that is stored as JSON and has none of its own: `null` if it is an `Option`.
+#[must_use]
+pub fn null_if_read<T: DeserializeOwned>() -> Option<Json> {
+    T::deserialize(Json::Null).ok().map(|_| Json::Null)
+}
+
+/// The declaration of a record. `by_hand` says for each field whether its bytes have to be checked; `skips` whether serde
+/// may leave a field out.
+#[must_use]
+pub fn declare(def: TableDef, fields: Vec<Named>, by_hand: &[bool], skips: bool) -> Declaration {
+    let by_hand = by_hand.iter().enumerate().filter(|(_, by_hand)| **by_hand).map(|(place, _)| place);
+    Declaration::new(def, fields, Some(by_hand.collect()), skips)
+}
+
+/// Migrates an encoded record by its types, for the macro.
+///
+/// # Errors
+/// The message of the conversion, or that the bytes are no record of the old type.
+pub fn migrate_records<Old, New>(record: &[u8]) -> Result<Vec<u8>, String>
+where
+    Old: Record,
+    New: Record + TryFrom<Old>,
+    New::Error: std::fmt::Display,
+{
+    let old = Old::decode(record).map_err(|error| error.to_string())?;
+    let new = New::try_from(old).map_err(|error| error.to_string())?;
+    new.encode().map_err(|error| error.to_string())
 }

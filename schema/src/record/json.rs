@@ -9,6 +9,7 @@ use serde_json::{Number, Value as Json};
 
 use crate::error::{RecordError, shortened};
 use crate::key::single_value::exact_f64;
+use crate::layout::table_layout::Layout;
 use crate::record::field_type::FieldType;
 use crate::record::json_text::read_json;
 use crate::record::shape::RecordShape;
@@ -35,26 +36,7 @@ impl RecordShape {
     /// # Errors
     /// [`RecordError`] names the field that is missing, unknown or of another type, and says what was expected.
     pub fn from_json(&self, json: &Json) -> Result<Vec<u8>, RecordError> {
-        let Json::Object(object) = json else {
-            return Err(RecordError::NotAnObject { known: self.field_names(), found: kind_name(json) });
-        };
-        if let Some(field) = object.keys().find(|name| self.field(name).is_none()) {
-            return Err(RecordError::UnknownField { field: shortened(field), known: self.field_names() });
-        }
-        let mut values = Vec::with_capacity(self.fields.len());
-        for field in &self.fields {
-            values.push(match (object.get(&field.name), &field.field_type) {
-                (Some(json), field_type) => {
-                    field_type.from_json(json).map_err(|error| error.within(&field.name))?
-                }
-                (None, FieldType::Optional(_)) => Value::Null,
-                (None, field_type) => {
-                    let (field, expected) = (field.name.clone(), field_type.to_string());
-                    return Err(RecordError::MissingField { field, expected });
-                }
-            });
-        }
-        self.encode(&values)
+        Layout::of_shape(self).from_json(json)
     }
 }
 
@@ -174,7 +156,7 @@ fn float(number: &Number) -> Result<f64, RecordError> {
     })
 }
 
-const fn kind_name(json: &Json) -> &'static str {
+pub(crate) const fn kind_name(json: &Json) -> &'static str {
     match json {
         Json::Null => "null",
         Json::Bool(_) => "a boolean",
@@ -186,7 +168,7 @@ const fn kind_name(json: &Json) -> &'static str {
 }
 
 /// Numbers are shown, since it is their range that is most often wrong; other content is not.
-fn describe(json: &Json) -> String {
+pub(crate) fn describe(json: &Json) -> String {
     match json {
         Json::Number(number) => format!("the number {number}"),
         _ => kind_name(json).to_owned(),

@@ -1,5 +1,6 @@
 //! Records: Rust types, field types, and the forms in which records travel: postcard bytes, values and JSON.
 
+pub(crate) mod declaration;
 pub(crate) mod derive_support;
 pub(crate) mod field_type;
 pub(crate) mod json;

@@ -1,115 +1,187 @@
 //! The Rust types a record's fields may have.
 
-use std::collections::{BTreeMap, HashMap};
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
+use std::num::NonZero;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
+use crate::logical::integer::Integer;
+use crate::logical::logical_type::LogicalType;
 use crate::name::{NodeName, TableName};
 use crate::record::field_type::FieldType;
 
 /// A Rust type that may be a field of a record.
 ///
-/// `bool`, `u16` to `u64`, `usize`, `i16` to `i64`, `isize`, `f64`, `String`, `Box<str>`, `Arc<str>`, [`NodeName`],
-/// [`TableName`], `Vec<u8>`, and of these `Option<T>`, `Vec<T>`, `BTreeMap<String, T>`, `HashMap<String, T>`.
+/// The numbers, texts, collections, tuples, times and addresses of the standard library implement it, and so does
+/// `serde_json::Value`. The Cargo features `uuid`, `chrono`, `jiff` and `time` add the UUID and the timestamps of those
+/// crates. `docs/reference/records.md` lists all types with their JSON forms.
 ///
-/// A type of the application's own may implement it too, typically a newtype. An implementation MUST
-///
-/// * serialise, with serde and `postcard`, to the very bytes of the [`FieldType`] it states. A newtype around one of
-///   the types above does so by `#[derive(Serialize, Deserialize)]`;
-/// * state the same type for ever, or records written before can no longer be read.
+/// Derive it for the application's own structs, enums and newtypes. Any other type that serde can write is stored as
+/// JSON if its field has the attribute `#[record(serde)]`.
 ///
 /// ```
 /// use serde::{Deserialize, Serialize};
-/// use tabularaft_schema::{FieldShape, FieldType};
+/// use tabularaft_schema::{FieldShape, Record};
 ///
-/// #[derive(Serialize, Deserialize)]
-/// struct ClientId(String);
+/// #[derive(FieldShape, Serialize, Deserialize)]
+/// #[record(crate = "tabularaft_schema")]
+/// enum Body { Text(String), Image { url: String, width: u16 } }
 ///
-/// impl FieldShape for ClientId {
-///     fn field_type() -> FieldType {
-///         String::field_type()
-///     }
+/// #[derive(Record, Serialize, Deserialize)]
+/// #[record(table = "post", crate = "tabularaft_schema")]
+/// struct Post {
+///     #[key]
+///     id: u64,
+///     body: Body,
+///     #[record(serde)]
+///     file: std::path::PathBuf,
 /// }
 /// ```
 ///
-/// Types whose bytes differ are refused when the program is compiled:
+/// Without the derive or the attribute a type is refused when the program is compiled:
 ///
 /// ```compile_fail,E0277
 /// # use serde::{Deserialize, Serialize};
 /// # use tabularaft_schema::Record;
 /// #[derive(Record, Serialize, Deserialize)]
-/// #[record(table = "route", crate = "tabularaft_schema")]
-/// struct Route {
+/// #[record(table = "post", crate = "tabularaft_schema")]
+/// struct Post {
 ///     #[key]
-///     topic: String,
-///     qos: u8, // error: `u8` cannot be a field of a record … write u16 instead of u8
+///     id: u64,
+///     file: std::path::PathBuf, // error: `PathBuf` cannot be a field of a record
 /// }
 /// ```
+///
+/// An implementation by hand MUST serialise, with serde and `postcard`, to the very bytes of the [`FieldType`] that it
+/// states, and MUST state the same type for ever. Each write of a record with such a field is checked for that.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be a field of a record",
     label = "not a field type of a table",
-    note = "fields may be bool, u16, u32, u64, usize, i16, i32, i64, isize, f64, String, Box<str>, Arc<str>, NodeName, Vec<u8>, Bytes, and Option<T>, Vec<T>, BTreeMap<String, T>, HashMap<String, T> of these",
-    note = "write u16 instead of u8, i16 instead of i8, f64 instead of f32; nested structs are not supported"
+    note = "write #[derive(FieldShape)] above a type of your own, or #[record(serde)] above the field to store any serde type as JSON",
+    note = "Uuid and the timestamps of chrono, jiff and time need the Cargo feature of that name"
 )]
 pub trait FieldShape {
-    /// Whether serde always writes the same value as the same bytes; false if a `HashMap` is inside.
+    /// Whether serde always writes the same value as the same bytes; false if a `HashMap` or a set is inside.
     const ORDERED: bool = true;
+
+    /// False for an implementation by hand, whose bytes are checked at each write.
+    #[doc(hidden)]
+    const VERIFIED: bool = false;
+
+    /// Whether Rust orders the values as their stored bytes are ordered, which holds for plain text.
+    #[doc(hidden)]
+    const IS_TEXT: bool = false;
 
     /// The field type this Rust type is stored as.
     fn field_type() -> FieldType;
+
+    /// What the stored values mean.
+    #[doc(hidden)]
+    #[must_use]
+    fn logical_type() -> LogicalType {
+        LogicalType::plain(&Self::field_type())
+    }
 }
 
+/// Implements the trait. After the type come its logical type, the types inside it, and the condition for `ORDERED`.
 macro_rules! impl_shape {
-    ($($variant:ident: $($rust:ty),+;)+) => {$($(
-        impl FieldShape for $rust {
+    ($($(#[$feature:meta])? [$($generic:tt)*] $rust:ty => $of:expr $(, of($($inner:ident)+))? $(, ordered($ordered:expr))? $(, text($text:expr))?;)+) => {$(
+        $(#[$feature])?
+        impl<$($generic)*> FieldShape for $rust {
+            const ORDERED: bool = true $($(&& $inner::ORDERED)+)? $(&& $ordered)?;
+            const VERIFIED: bool = true $($(&& $inner::VERIFIED)+)?;
+            $(const IS_TEXT: bool = $text;)?
+
             fn field_type() -> FieldType {
-                FieldType::$variant
+                Self::logical_type().stored()
+            }
+
+            fn logical_type() -> LogicalType {
+                $of
             }
         }
-    )+)+};
+    )+};
 }
 
-// u8, i8 and f32 are left out on purpose: postcard writes u8 and i8 as one plain byte and f32 as four, not as the
-// variable-length integers and the eight bytes the field types stand for.
+macro_rules! impl_integers {
+    ($($rust:ty),+) => {impl_shape! {$(
+        [] $rust => LogicalType::Integer(Integer { signed: <$rust>::MIN != 0, bits: <$rust>::BITS, nonzero: false });
+        [] NonZero<$rust> => LogicalType::Integer(Integer { signed: <$rust>::MIN != 0, bits: <$rust>::BITS, nonzero: true });
+    )+}};
+}
+
+impl_integers!(u8, u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize);
+
+fn inner<T: FieldShape>() -> Box<LogicalType> {
+    Box::new(T::logical_type())
+}
+
+/// Lists and arrays of `u8` are bytes.
+fn unless_bytes<T: FieldShape>(
+    bytes: LogicalType,
+    list: impl FnOnce(Box<LogicalType>) -> LogicalType,
+) -> LogicalType {
+    match T::logical_type() {
+        LogicalType::Integer(Integer::U8) => bytes,
+        item => list(item.into()),
+    }
+}
+
 impl_shape! {
-    Bool: bool;
-    U64: u16, u32, u64, usize;
-    I64: i16, i32, i64, isize;
-    F64: f64;
-    String: String, Box<str>, Arc<str>, NodeName, TableName;
-    Bytes: Vec<u8>, bytes::Bytes;
+    [] bool => LogicalType::Bool;
+    [] f32 => LogicalType::F32;
+    [] f64 => LogicalType::F64;
+    [] char => LogicalType::Char;
+    [] String => LogicalType::String, text(true);
+    [] Box<str> => LogicalType::String, text(true);
+    [] Arc<str> => LogicalType::String, text(true);
+    [] NodeName => LogicalType::NodeName;
+    [] TableName => LogicalType::TableName;
+    [] bytes::Bytes => LogicalType::Bytes;
+    [] Duration => LogicalType::Duration;
+    [] SystemTime => LogicalType::SystemTime;
+    [] IpAddr => LogicalType::Ip;
+    [] Ipv4Addr => LogicalType::Ipv4;
+    [] Ipv6Addr => LogicalType::Ipv6;
+    [] SocketAddr => LogicalType::SocketAddr;
+    [] serde_json::Value => LogicalType::Json;
+    [] () => LogicalType::unit();
+    #[cfg(feature = "uuid")]
+    [] uuid::Uuid => LogicalType::Uuid;
+    #[cfg(feature = "chrono")]
+    [] chrono::DateTime<chrono::Utc> => LogicalType::Timestamp;
+    #[cfg(feature = "jiff")]
+    [] jiff::Timestamp => LogicalType::Timestamp;
+    #[cfg(feature = "time")]
+    [] time::OffsetDateTime => LogicalType::Timestamp;
+    [T: FieldShape] Box<T> => T::logical_type(), of(T);
+    [T: FieldShape] Arc<T> => T::logical_type(), of(T);
+    [T: FieldShape] Option<T> => LogicalType::Optional(inner::<T>()), of(T);
+    [T: FieldShape] Vec<T> => unless_bytes::<T>(LogicalType::Bytes, LogicalType::List), of(T);
+    [T: FieldShape] VecDeque<T> => Vec::<T>::logical_type(), of(T);
+    [T: FieldShape, const N: usize] [T; N] =>
+        unless_bytes::<T>(LogicalType::ByteArray(N), |item| LogicalType::Array(item, N)), of(T);
+    [T: FieldShape] BTreeSet<T> => LogicalType::Set(inner::<T>()), of(T), ordered(T::IS_TEXT);
+    [T: FieldShape, S] HashSet<T, S> => LogicalType::Set(inner::<T>()), of(T), ordered(false);
+    [K: FieldShape, V: FieldShape] BTreeMap<K, V> =>
+        LogicalType::Map(inner::<K>(), inner::<V>()), of(K V), ordered(K::IS_TEXT);
+    [K: FieldShape, V: FieldShape, S] HashMap<K, V, S> =>
+        LogicalType::Map(inner::<K>(), inner::<V>()), of(K V), ordered(false);
 }
 
-impl<T: FieldShape> FieldShape for Option<T> {
-    const ORDERED: bool = T::ORDERED;
-
-    fn field_type() -> FieldType {
-        FieldType::optional(T::field_type())
-    }
+macro_rules! impl_tuples {
+    () => {};
+    ($first:ident $($item:ident)*) => {
+        impl_shape! {
+            [$first: FieldShape, $($item: FieldShape),*] ($first, $($item,)*) =>
+                LogicalType::Tuple(vec![$first::logical_type(), $($item::logical_type()),*]), of($first $($item)*);
+        }
+        impl_tuples!($($item)*);
+    };
 }
 
-impl<T: FieldShape> FieldShape for Vec<T> {
-    const ORDERED: bool = T::ORDERED;
-
-    fn field_type() -> FieldType {
-        FieldType::list(T::field_type())
-    }
-}
-
-impl<T: FieldShape> FieldShape for BTreeMap<String, T> {
-    const ORDERED: bool = T::ORDERED;
-
-    fn field_type() -> FieldType {
-        FieldType::map(T::field_type())
-    }
-}
-
-impl<T: FieldShape, S> FieldShape for HashMap<String, T, S> {
-    const ORDERED: bool = false;
-
-    fn field_type() -> FieldType {
-        FieldType::map(T::field_type())
-    }
-}
+impl_tuples!(A B C D E F G H I J K L);
 
 #[cfg(test)]
 mod tests {

@@ -4,8 +4,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::error::RecordError;
+use crate::handles::index::Handles;
 use crate::key::encoded::Key;
 use crate::key::lookup::KeyFor;
+use crate::record::declaration::Declaration;
 use crate::table::definition::TableDef;
 
 /// A Rust type whose values are the records of a table; made by `#[derive(Record)]`.
@@ -48,6 +50,7 @@ use crate::table::definition::TableDef;
 /// | `load_order = 0` | tables of higher order are loaded earlier | `0` |
 /// | `record_bytes_max = 65536` | the most bytes a record may have | none |
 /// | `index(name = "…", function = "…")` | a secondary index over what a [registered function](crate::register_index_function) makes of a record; `unique` may follow | none |
+/// | `index(name = "…", fields(room, sent))` | a secondary index over up to four fields; a nested one is written with its type, as `home.city: String`; `unique` may follow | none |
 /// | `read_only` | writes are refused until it is changed at run time | no |
 /// | `ttl = "30s"` or `ttl_ms = 30000` | how long after its last write a record is deleted; units `ms`, `s`, `m`, `h`, `d` | never |
 /// | `records_max = 1000`, `bytes_max = 1000000` | how much the table may hold | no limit |
@@ -57,9 +60,11 @@ use crate::table::definition::TableDef;
 ///
 /// `#[key]` on one field, or on several for a compound key in the order of the fields. `#[index]` for a secondary
 /// index over the field's value, in parentheses `unique` if no two records may have the same value, `each` for the
-/// items of a list one by one, `name = "…"` for another name than the field's. `#[serde(rename = "…")]` names the
-/// field in the table as well. Serde attributes that change what is written (`skip`, `flatten`, `with`, …) are
-/// rejected, since the bytes would no longer be those of the table's definition.
+/// items of a list one by one, `name = "…"` for another name than the field's. `#[record(serde)]` stores a field of any
+/// serde type as JSON.
+///
+/// Serde's `rename`, `rename_all`, `alias`, `default`, `skip` and `skip_serializing_if` mean in the table what they mean
+/// to serde. A field with `with` is stored as the JSON that its functions write. `flatten` is refused.
 ///
 /// # Contract
 ///
@@ -74,8 +79,8 @@ pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The name of the table.
     const TABLE: &'static str;
 
-    /// Whether serde always writes equal records as equal bytes. False if a `HashMap` is inside; then
-    /// [`encode`](Self::encode) puts the maps in order.
+    /// Whether serde always writes equal records as equal bytes. False if a `HashMap` or a set is inside; then
+    /// [`encode`](Self::encode) puts them in order.
     const ORDERED: bool = true;
 
     /// The definition of the table.
@@ -87,26 +92,45 @@ pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The record as bytes, in its one encoding.
     ///
     /// # Errors
-    /// [`RecordError::Encode`] if the type's own `Serialize` refuses.
+    /// [`RecordError`] if a value cannot be stored, or an implementation by hand breaks its contract.
+    #[inline]
     fn encode(&self) -> Result<Vec<u8>, RecordError> {
-        let encode_error = |problem: String| RecordError::Encode { table: Self::TABLE, problem };
-        let bytes = postcard::to_stdvec(self).map_err(|error| encode_error(error.to_string()))?;
-        if Self::ORDERED {
-            return Ok(bytes);
-        }
-        Self::table_def().shape.canonical(&bytes).map(std::borrow::Cow::into_owned)
+        Self::declaration().encode(self)
     }
 
     /// The record of these bytes.
     ///
     /// # Errors
-    /// [`RecordError::Decode`] if they are no record of this type, [`RecordError::TrailingBytes`] if more bytes
-    /// follow it.
+    /// [`RecordError::Decode`] with the key and the field if they are no record of this type,
+    /// [`RecordError::TrailingBytes`] if more bytes follow it.
+    #[inline]
     fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        match postcard::take_from_bytes(bytes) {
-            Ok((record, [])) => Ok(record),
-            Ok((_, rest)) => Err(RecordError::TrailingBytes { bytes: rest.len() }),
-            Err(error) => Err(RecordError::Decode { table: Self::TABLE, problem: error.to_string() }),
-        }
+        Self::declaration().decode(bytes)
+    }
+
+    /// A struct with a [`Field`](crate::Field) for each field of a derived record, under the same names.
+    #[must_use]
+    fn fields() -> <Self as Handles>::Fields
+    where
+        Self: Handles,
+    {
+        Self::handles().0
+    }
+
+    /// A struct with an [`IndexHandle`](crate::IndexHandle) for each index that a derived record declares. An index
+    /// without a name of its own has that of its field.
+    #[must_use]
+    fn indexes() -> <Self as Handles>::Indexes
+    where
+        Self: Handles,
+    {
+        Self::handles().1
+    }
+
+    /// The definition with the logical types.
+    #[doc(hidden)]
+    #[must_use]
+    fn declaration() -> &'static Declaration {
+        Declaration::by_hand::<Self>()
     }
 }

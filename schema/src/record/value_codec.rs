@@ -137,7 +137,7 @@ pub(crate) fn mistyped(field_type: &FieldType, value: &Value) -> RecordError {
     }
 }
 
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
+pub(crate) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     while value > 0x7f {
         out.push(value.to_le_bytes()[0] | 0x80);
         value >>= 7;
@@ -145,7 +145,7 @@ fn put_varint(out: &mut Vec<u8>, mut value: u64) {
     out.push(value.to_le_bytes()[0]);
 }
 
-fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
@@ -226,6 +226,11 @@ impl<'a> Reader<'a> {
     pub(crate) fn count(&mut self, field_type: &FieldType) -> Result<u64, RecordError> {
         let count = self.varint(field_type)?;
         if count > self.rest.len() as u64 { Err(self.malformed(field_type, ENDS_EARLY)) } else { Ok(count) }
+    }
+
+    /// As [`count`](Self::count), where the type is not at hand.
+    pub(crate) fn items(&mut self) -> Result<u64, RecordError> {
+        self.count(&FieldType::U64)
     }
 
     /// The next name of a map, after `last`.

@@ -146,6 +146,10 @@ impl TableDef {
                 }),
             },
             IndexOn::Function(function) => Ok(check_identifier("function name", function)?),
+            // The layout says whether the paths lead anywhere.
+            IndexOn::Fields(paths) => {
+                self.check_count("fields in an index", paths.len(), 1, Self::KEY_FIELDS_MAX)
+            }
         }
     }
 

@@ -231,6 +231,9 @@ impl<'a> Applier<'a> {
                 Effect::Schema(change) => {
                     self.state.apply_schema(change, position.log_index(), self.shared)?
                 }
+                Effect::Layout(change) => {
+                    self.state.apply_layout(change, position.log_index(), self.shared)?
+                }
                 Effect::Member(change) => self.state.apply_member(change, position.log_index()),
                 Effect::Barrier { token } => barrier = Some(*token),
                 Effect::Clock { at_ms, upto } => {
@@ -274,7 +277,7 @@ impl State {
             }
             if self.recorder.is_on() && !rewrites {
                 let in_present_form = |old| in_present_form(&table.def, table.upgrade.as_deref(), old);
-                self.recorder.record(&table.def, effect, changed.old.map(in_present_form));
+                self.recorder.record(&table.def, &table.layout, effect, changed.old.map(in_present_form));
             }
         }
         self.note_changed(id);

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, Schema, SchemaChange, Table, TableId};
+use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::{CopyMode, Schema, SchemaChange, SchemaError, Table, TableId};
 
 use crate::apply::writer_state::State;
 use crate::entry::position::LogIndex;
@@ -21,7 +22,36 @@ impl State {
         at: LogIndex,
         shared: &Arc<Shared>,
     ) -> Result<(), StoreError> {
-        let next = match self.cluster.schema.apply(change) {
+        let touched = self.cluster.schema.touched_by(change).into_iter().map(|table| table.id).collect();
+        let next = self.cluster.schema.apply(change);
+        if let (SchemaChange::RenameNode { from, to }, Ok(Some(_))) = (change, &next)
+            && *from == self.node
+        {
+            self.node = to.clone();
+        }
+        self.take_schema(next, touched, at, shared)
+    }
+
+    /// As [`apply_schema`](Self::apply_schema), for a change with a layout.
+    pub(crate) fn apply_layout(
+        &mut self,
+        change: &LayoutChange,
+        at: LogIndex,
+        shared: &Arc<Shared>,
+    ) -> Result<(), StoreError> {
+        let touched = self.cluster.schema.table(change.table()).into_iter().map(|table| table.id).collect();
+        self.take_schema(self.cluster.schema.apply_layout(change), touched, at, shared)
+    }
+
+    /// `touched` are the existing tables that may have changed.
+    fn take_schema(
+        &mut self,
+        next: Result<Option<Schema>, SchemaError>,
+        mut touched: Vec<TableId>,
+        at: LogIndex,
+        shared: &Arc<Shared>,
+    ) -> Result<(), StoreError> {
+        let next = match next {
             Ok(Some(next)) => next,
             Ok(None) => return Ok(()),
             Err(error) => {
@@ -29,14 +59,8 @@ impl State {
                 return Ok(());
             }
         };
-        if let SchemaChange::RenameNode { from, to } = change
-            && *from == self.node
-        {
-            self.node = to.clone();
-        }
         let before = std::mem::replace(&mut self.cluster.schema, Arc::new(next));
-        let touched = before.touched_by(change).into_iter().map(|table| table.id);
-        let touched: Vec<TableId> = touched.chain([before.next_table_id()]).collect();
+        touched.push(before.next_table_id());
         for id in &touched {
             let was_held = self.tables.contains_key(id);
             if let Some(request) = self.follow_schema(*id, &before, at)? {
@@ -79,7 +103,7 @@ impl State {
 
     fn follow_definition(&mut self, table: &Table) {
         let Some(state) = self.tables.get_mut(&table.id) else { return };
-        if let Some(entries) = state.follow_definition(table) {
+        if let Some(entries) = state.follow_definition(&self.cluster.schema, table) {
             self.garbage.extend(entries.into_iter().map(|entries| Box::new(entries) as Garbage));
             self.note_changed(table.id);
         }

@@ -144,7 +144,7 @@ impl State {
     pub(crate) fn insert_table(&mut self, mut table: TableState) {
         let id = table.id;
         if let Some(known) = self.cluster.schema.table_by_id(id) {
-            table.follow_definition(known);
+            table.follow_definition(&self.cluster.schema, known);
         }
         if let Some(replaced) = self.tables.insert(id, table) {
             self.garbage.push(Box::new(replaced));

@@ -1,7 +1,9 @@
 //! Reading a backup from bytes as they come.
 
 use std::io::Read;
+use std::sync::Arc;
 
+use tabularaft_schema::Layout;
 use xxhash_rust::xxh3::Xxh3;
 
 use super::error::BackupError;
@@ -26,6 +28,8 @@ pub struct BackupDecoder {
     stage: Stage,
     definitions: u32,
     tables: Vec<BackupTable>,
+    /// The layout of the last table, which is the next item.
+    layout: Option<Arc<Layout>>,
     summary: TableSummary,
     total: BackupSummary,
 }
@@ -53,6 +57,7 @@ impl BackupDecoder {
             stage: Stage::Preamble,
             definitions: 0,
             tables: Vec::new(),
+            layout: None,
             summary: TableSummary::default(),
             total: BackupSummary::default(),
         }
@@ -72,6 +77,9 @@ impl BackupDecoder {
     /// # Errors
     /// The bytes are no backup, one of a newer format, or damaged. The decoder cannot be used any more.
     pub fn next_item(&mut self) -> Result<Option<BackupItem>, BackupError> {
+        if let Some(layout) = self.layout.take() {
+            return Ok(Some(BackupItem::Layout(layout)));
+        }
         if self.stage == Stage::Preamble && !self.preamble()? {
             return Ok(None);
         }
@@ -197,7 +205,14 @@ impl BackupDecoder {
     }
 
     fn table(&mut self, end: usize) -> Result<BackupItem, BackupError> {
-        let TableForm::V1(table) = self.payload(end)?;
+        let table = match self.payload(end)? {
+            TableForm::V1(table) => table,
+            TableForm::V2(table, layout) => {
+                layout.check_table(&table.def).map_err(|error| self.damaged(error.to_string()))?;
+                self.layout = Some(layout);
+                table
+            }
+        };
         self.tables.push(table.clone());
         if self.tables.len() as u64 == u64::from(self.definitions) {
             self.stage = Stage::Records(self.next_with_records(0));

@@ -102,6 +102,9 @@ pub enum BackupError {
     /// The tables cannot be read.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// A layout is not that of its table.
+    #[error(transparent)]
+    Layout(#[from] tabularaft_schema::TableDefError),
 }
 
 impl BackupError {

@@ -1,6 +1,9 @@
 //! The bytes of a backup. Persistent: add, never change or reuse; `tests/fixtures/backup-v1` is opened by every build.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::Layout;
 
 use super::item::{BackupHeader, BackupTable};
 use crate::data_dir::incarnation::Incarnation;
@@ -8,7 +11,9 @@ use crate::os::checksummed::Header;
 use crate::table::content_digest::ContentDigest;
 
 /// The first bytes of a backup.
-pub(super) const PREAMBLE: Header = Header { magic: *b"TABRBAK\n", version: 1 };
+pub(super) const PREAMBLE: Header = Header { magic: *b"TABRBAK\n", version: 2 };
+/// Those of a backup without layouts, which release 0.1.0 reads.
+pub(super) const FIRST_PREAMBLE: Header = Header { version: 1, ..PREAMBLE };
 pub(super) const FRAME_HEAD_BYTES: usize = 9;
 
 /// No frame's payload is longer; the largest record is an eighth of it.
@@ -46,6 +51,8 @@ pub(super) enum HeaderForm {
 #[derive(Serialize, Deserialize)]
 pub(super) enum TableForm {
     V1(BackupTable),
+    /// Since format 2.
+    V2(BackupTable, Arc<Layout>),
 }
 
 /// Precedes the records of a chunk.

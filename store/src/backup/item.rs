@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Record, RecordError, TableDef, TableId};
+use tabularaft_schema::{Layout, Record, RecordError, TableDef, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
 use crate::entry::position::LogIndex;
@@ -98,6 +98,8 @@ pub enum BackupItem {
     },
     /// The backup is complete, and its digest is correct.
     End(BackupSummary),
+    /// The layout of the table whose definition came last, if it has one.
+    Layout(Arc<Layout>),
 }
 
 /// A record of a backup with the table it is of.
@@ -115,12 +117,22 @@ impl BackedUp {
     /// The record as its Rust type.
     ///
     /// # Errors
-    /// [`RecordError`] if its table is another one than `R` declares.
+    /// [`RecordError`] if its table has other fields than `R`, or fields with logical types such as a nested struct.
+    /// [`BackupReader::decode`](crate::BackupReader::decode) reads those.
     pub fn decode<R: Record>(&self) -> Result<R, RecordError> {
+        let declared = R::declaration();
+        if declared.def.shape.fields != self.def.shape.fields || !declared.layout.fits_its_shape() {
+            let problem = format!(
+                "the shape of table {} does not say that it fits; use `BackupReader::decode`",
+                self.def.name
+            );
+            return Err(RecordError::Decode { table: R::TABLE, problem });
+        }
         R::decode(&self.record.record)
     }
 
-    /// The record as a JSON object.
+    /// The record as a JSON object of its stored values; [`BackupReader::to_json`](crate::BackupReader::to_json) gives
+    /// their readable forms.
     ///
     /// # Errors
     /// [`RecordError`] if a float in it is NaN or infinite, or the bytes are no record of the table.

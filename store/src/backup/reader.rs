@@ -6,6 +6,8 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
+use tabularaft_schema::{Layout, Record, RecordError};
+
 use super::decoder::BackupDecoder;
 use super::error::BackupError;
 use super::item::{
@@ -19,9 +21,9 @@ use super::item::{
 /// ```no_run
 /// use tabularaft_store::BackupReader;
 ///
-/// for entry in BackupReader::open("monday.backup".as_ref())? {
-///     let entry = entry?;
-///     println!("{}: {}", entry.def.name, entry.to_json().unwrap());
+/// let mut backup = BackupReader::open("monday.backup".as_ref())?;
+/// while let Some(entry) = backup.next().transpose()? {
+///     println!("{}: {}", entry.def.name, backup.to_json(&entry).unwrap());
 /// }
 /// # Ok::<(), tabularaft_store::BackupError>(())
 /// ```
@@ -31,6 +33,7 @@ pub struct BackupReader<R = File> {
     decoder: BackupDecoder,
     header: BackupHeader,
     tables: Vec<BackupTable>,
+    layouts: Vec<Arc<Layout>>,
     summaries: Vec<(usize, TableSummary)>,
     /// Records that were read but not returned yet, and the index of their table.
     pending: (usize, VecDeque<BackupRecord>),
@@ -64,6 +67,7 @@ impl<R: Read> BackupReader<R> {
             input,
             header: BackupHeader::default(),
             tables: Vec::new(),
+            layouts: Vec::new(),
             summaries: Vec::new(),
             pending: (0, VecDeque::new()),
             ahead: None,
@@ -73,7 +77,14 @@ impl<R: Read> BackupReader<R> {
         loop {
             match reader.decoder.read_item(&mut reader.input)? {
                 Some(BackupItem::Header(header)) => reader.header = header,
-                Some(BackupItem::Table(table)) => reader.tables.push(table),
+                Some(BackupItem::Table(table)) => {
+                    reader.layouts.push(Arc::new(Layout::of_shape(&table.def.shape)));
+                    reader.tables.push(table);
+                }
+                Some(BackupItem::Layout(layout)) => {
+                    reader.layouts.pop();
+                    reader.layouts.push(layout);
+                }
                 first => {
                     reader.ahead = first;
                     return Ok(reader);
@@ -90,6 +101,31 @@ impl<R: Read> BackupReader<R> {
     /// All tables, in the order in which their records come.
     pub fn tables(&self) -> &[BackupTable] {
         &self.tables
+    }
+
+    /// The layout of each table, in the same order.
+    pub fn layouts(&self) -> &[Arc<Layout>] {
+        &self.layouts
+    }
+
+    fn layout_of(&self, entry: &BackedUp) -> Arc<Layout> {
+        self.layouts.get(entry.table).map_or_else(|| Arc::new(Layout::of_shape(&entry.def.shape)), Arc::clone)
+    }
+
+    /// A record of this backup as its Rust type, which may be of another record version than its table.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the type cannot hold it.
+    pub fn decode<T: Record>(&self, entry: &BackedUp) -> Result<T, RecordError> {
+        self.layout_of(entry).decode(&entry.def, &entry.record.record)
+    }
+
+    /// A record of this backup as a JSON object, with each field in its readable form.
+    ///
+    /// # Errors
+    /// [`RecordError`] if it is no record of its table.
+    pub fn to_json(&self, entry: &BackedUp) -> Result<serde_json::Value, RecordError> {
+        self.layout_of(entry).to_json(&entry.record.record)
     }
 
     /// The totals of each table whose records have all been read, with the table's index.
@@ -123,7 +159,7 @@ impl<R: Read> BackupReader<R> {
                 Some(BackupItem::Records { table, records }) => return Ok(Some((table, records))),
                 Some(BackupItem::TableEnd { table, summary }) => self.summaries.push((table, summary)),
                 Some(BackupItem::End(summary)) => self.end = Some(summary),
-                Some(BackupItem::Header(_) | BackupItem::Table(_)) => {}
+                Some(BackupItem::Header(_) | BackupItem::Table(_) | BackupItem::Layout(_)) => {}
                 None => return Ok(None),
             }
         }

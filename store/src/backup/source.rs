@@ -53,7 +53,9 @@ impl BackupSource {
             }
             records_total += copy.len();
         }
-        let writer = BackupWriter::new("the backup", Vec::new(), header, tables.clone())?;
+        let known = tables.iter().filter_map(|table| view.schema().table_by_id(table.id));
+        let layouts: Vec<_> = known.map(|table| view.schema().layout(table)).collect();
+        let writer = BackupWriter::with_layouts("the backup", Vec::new(), header, tables.clone(), &layouts)?;
         Ok(Self { view, writer, tables, at: 0, cursor: None, records_total, records: 0, end: None })
     }
 

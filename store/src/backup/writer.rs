@@ -1,13 +1,15 @@
 //! Writing a backup record by record.
 
 use std::io::Write;
+use std::sync::Arc;
 
+use tabularaft_schema::{IndexOn, Layout};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::error::BackupError;
 use super::form::{
-    CHUNK_BYTES, ChunkHead, EndForm, FrameKind, HeaderForm, PREAMBLE, RecordForm, TableEndForm, TableForm,
-    encode, frame_head,
+    CHUNK_BYTES, ChunkHead, EndForm, FIRST_PREAMBLE, FrameKind, HeaderForm, PREAMBLE, RecordForm,
+    TableEndForm, TableForm, encode, frame_head,
 };
 use super::item::{BackupHeader, BackupRecord, BackupSummary, BackupTable, TableSummary};
 use crate::os::checksummed::Header;
@@ -50,6 +52,31 @@ impl<W: Write> BackupWriter<W> {
         header: &BackupHeader,
         tables: Vec<BackupTable>,
     ) -> Result<Self, BackupError> {
+        Self::with_layouts(name, out, header, tables, &[])
+    }
+
+    /// As [`new`](Self::new), with a layout for each table, as [`BackupReader::layouts`](crate::BackupReader::layouts) has
+    /// them. Without its layout a table is restored with the stored types of its fields, such as bytes for a UUID.
+    ///
+    /// # Errors
+    /// The output cannot be written, or a layout is not that of its table.
+    pub fn with_layouts(
+        name: impl Into<String>,
+        out: W,
+        header: &BackupHeader,
+        tables: Vec<BackupTable>,
+        layouts: &[Arc<Layout>],
+    ) -> Result<Self, BackupError> {
+        let form = |(at, table): (usize, &BackupTable)| {
+            let is_over_paths = table.def.indexes.iter().any(|index| matches!(index.on, IndexOn::Fields(_)));
+            match layouts.get(at).filter(|layout| is_over_paths || !layout.is_only(&table.def.shape)) {
+                Some(layout) => {
+                    layout.check_table(&table.def).map(|()| TableForm::V2(table.clone(), Arc::clone(layout)))
+                }
+                None => Ok(TableForm::V1(table.clone())),
+            }
+        };
+        let forms = tables.iter().enumerate().map(form).collect::<Result<Vec<_>, _>>()?;
         let mut writer = Self {
             name: name.into(),
             out,
@@ -63,12 +90,13 @@ impl<W: Write> BackupWriter<W> {
             total: BackupSummary::default(),
         };
         let mut preamble = [0; Header::BYTES];
-        PREAMBLE.seal(&mut preamble);
+        let has_layouts = forms.iter().any(|form| matches!(form, TableForm::V2(..)));
+        if has_layouts { PREAMBLE } else { FIRST_PREAMBLE }.seal(&mut preamble);
         writer.write(&preamble)?;
         let form = HeaderForm::V1 { header: header.clone(), tables: tables.len() as u32 };
         writer.frame(FrameKind::Header, &encode(&form))?;
-        for table in &tables {
-            writer.frame(FrameKind::Table, &encode(&TableForm::V1(table.clone())))?;
+        for form in &forms {
+            writer.frame(FrameKind::Table, &encode(form))?;
         }
         writer.tables = tables;
         Ok(writer)

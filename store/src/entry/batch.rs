@@ -12,6 +12,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::{IndexDef, IndexOn, SchemaChange};
 
 use crate::entry::effect::Effect;
 use crate::entry::request::{Decided, OpResult};
@@ -123,8 +124,16 @@ const LENGTH_BYTES_MAX: usize = 5;
 
 impl Effect {
     /// The lowest feature level that has this effect.
-    fn feature_level(&self) -> u8 {
+    pub fn feature_level(&self) -> u8 {
+        let is_over_paths = |index: &IndexDef| matches!(index.on, IndexOn::Fields(_));
         match self {
+            Effect::Layout(_) => feature_level::LAYOUTS,
+            Effect::Schema(SchemaChange::CreateTable(def)) if def.indexes.iter().any(is_over_paths) => {
+                feature_level::LAYOUTS
+            }
+            Effect::Schema(SchemaChange::AddIndex { index, .. }) if is_over_paths(index) => {
+                feature_level::LAYOUTS
+            }
             Effect::Member(MemberChange::RaiseLevel { level, .. }) => *level,
             _ => feature_level::FIRST,
         }
@@ -144,6 +153,7 @@ impl Effect {
             }
             Effect::Clear { .. } | Effect::Barrier { .. } | Effect::Clock { .. } => of_place,
             Effect::Schema(change) => encoded(postcard::to_stdvec(change)),
+            Effect::Layout(change) => encoded(postcard::to_stdvec(change)),
             Effect::Member(change) => encoded(postcard::to_stdvec(change)),
         }
     }
@@ -197,6 +207,7 @@ impl Effect<&[u8]> {
             }
             Self::Clear { table, version } => Effect::Clear { table, version },
             Self::Schema(change) => Effect::Schema(change),
+            Self::Layout(change) => Effect::Layout(change),
             Self::Member(change) => Effect::Member(change),
             Self::Barrier { token } => Effect::Barrier { token },
             Self::Clock { at_ms, upto } => Effect::Clock { at_ms, upto },

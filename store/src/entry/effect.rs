@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{SchemaChange, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
@@ -70,6 +71,8 @@ pub enum Effect<B = Bytes> {
         /// Every version up to this one had been written by then.
         upto: u64,
     },
+    /// A table is created with a layout, or gets another one.
+    Layout(LayoutChange),
 }
 
 impl Effect {
@@ -80,7 +83,11 @@ impl Effect {
             | Effect::Delete { version, .. }
             | Effect::DeleteKey { version, .. }
             | Effect::Clear { version, .. } => Some(*version),
-            Effect::Schema(_) | Effect::Member(_) | Effect::Barrier { .. } | Effect::Clock { .. } => None,
+            Effect::Schema(_)
+            | Effect::Layout(_)
+            | Effect::Member(_)
+            | Effect::Barrier { .. }
+            | Effect::Clock { .. } => None,
         }
     }
 
@@ -91,7 +98,11 @@ impl Effect {
             | Effect::Delete { table, .. }
             | Effect::DeleteKey { table, .. }
             | Effect::Clear { table, .. } => Some(*table),
-            Effect::Schema(_) | Effect::Member(_) | Effect::Barrier { .. } | Effect::Clock { .. } => None,
+            Effect::Schema(_)
+            | Effect::Layout(_)
+            | Effect::Member(_)
+            | Effect::Barrier { .. }
+            | Effect::Clock { .. } => None,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{TableDef, TableId};
+use tabularaft_schema::{Layout, TableDef, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
 use crate::entry::position::Position;
@@ -31,6 +31,8 @@ pub enum Change {
         table: TableId,
         /// The table's definition then.
         def: Arc<TableDef>,
+        /// Its layout then.
+        layout: Arc<Layout>,
         /// The storage key: the encoded key, and in a bag a digest of the record after it.
         key: Bytes,
         /// What was under the key before.
@@ -44,6 +46,8 @@ pub enum Change {
         table: TableId,
         /// The table's definition then.
         def: Arc<TableDef>,
+        /// Its layout then.
+        layout: Arc<Layout>,
         /// The storage key.
         key: Bytes,
         /// What was under the key.
@@ -118,6 +122,26 @@ impl Change {
     #[must_use]
     pub fn def(&self) -> Option<&Arc<TableDef>> {
         self.table_and_def().map(|(_, def)| def)
+    }
+
+    /// The layout of the record that has changed.
+    #[must_use]
+    pub fn layout(&self) -> Option<&Arc<Layout>> {
+        match self {
+            Change::Put { layout, .. } | Change::Delete { layout, .. } => Some(layout),
+            Change::Clear { .. } | Change::Table { .. } | Change::Member(_) => None,
+        }
+    }
+
+    /// Whether the record that was under the key could not be migrated, so that it has another shape than the table.
+    #[must_use]
+    pub fn has_unmigrated_record(&self) -> bool {
+        match self {
+            Change::Put { old: Some(old), def, .. } | Change::Delete { old, def, .. } => {
+                old.record_version() != def.shape.version
+            }
+            _ => false,
+        }
     }
 
     /// The storage key of the record that has changed.

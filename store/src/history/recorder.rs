@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tabularaft_schema::{Schema, TableDef, TableId};
+use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
 use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 use crate::entry::effect::Effect;
@@ -53,23 +53,33 @@ impl Recorder {
     }
 
     /// A record has changed, or all records of a table.
-    pub(crate) fn record(&mut self, def: &Arc<TableDef>, effect: Effect, old: Option<Row>) {
+    pub(crate) fn record(
+        &mut self,
+        def: &Arc<TableDef>,
+        layout: &Arc<Layout>,
+        effect: Effect,
+        old: Option<Row>,
+    ) {
         if self.entry_bytes > self.bytes_max {
             return;
         }
-        let def = Arc::clone(def);
+        let (def, layout) = (Arc::clone(def), Arc::clone(layout));
         let change = match effect {
             Effect::Put { table, key, value, version, owner } => {
-                Change::Put { table, def, key, old, new: NewRow { value, version, owner } }
+                Change::Put { table, def, layout, key, old, new: NewRow { value, version, owner } }
             }
             Effect::Delete { table, key, .. } => match old {
-                Some(old) => Change::Delete { table, def, key, old },
+                Some(old) => Change::Delete { table, def, layout, key, old },
                 None => return,
             },
             Effect::Clear { table, .. } => Change::Clear { table, def },
             // Recorded as the deletions of its records.
             Effect::DeleteKey { .. } => return,
-            Effect::Schema(_) | Effect::Member(_) | Effect::Barrier { .. } | Effect::Clock { .. } => return,
+            Effect::Schema(_)
+            | Effect::Layout(_)
+            | Effect::Member(_)
+            | Effect::Barrier { .. }
+            | Effect::Clock { .. } => return,
         };
         self.entry_bytes += change.bytes();
         self.entry.push(change);

@@ -105,6 +105,23 @@ impl IndexBounds {
         Self { low, high }
     }
 
+    /// The entries that are within both bounds.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        fn endpoint(bound: &Bound<Vec<u8>>) -> Option<(&[u8], bool)> {
+            match bound {
+                Bound::Included(bytes) => Some((bytes, false)),
+                Bound::Excluded(bytes) => Some((bytes, true)),
+                Bound::Unbounded => None,
+            }
+        }
+        // At equal bytes the excluding bound is the tighter one, at either end.
+        let low = if endpoint(&self.low) >= endpoint(&other.low) { self.low } else { other.low };
+        let tightness = |bound| endpoint(bound).map(|(bytes, excluded)| (std::cmp::Reverse(bytes), excluded));
+        let high = if tightness(&self.high) >= tightness(&other.high) { self.high } else { other.high };
+        Self { low, high }
+    }
+
     /// The entries within these bounds that follow `entry` in the direction of reading.
     #[must_use]
     pub fn after(self, entry: &[u8], reverse: bool) -> Self {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use tabularaft_schema::{IndexDef, IndexError, IndexKeys, TableDef};
+use tabularaft_schema::{IndexDef, IndexError, IndexKeys, Layout, TableDef};
 
 use super::entry_set::{EntryChanges, EntrySet};
 use super::view::{IndexView, ViewedEntries};
@@ -59,11 +59,8 @@ impl BuildProgress {
 }
 
 impl SecondaryIndex {
-    pub(crate) fn new(table: &TableDef, def: &IndexDef, content: Content) -> Self {
-        let keys = IndexKeys::new(table, def).map(Arc::new).map_err(Arc::new);
-        if let Err(error) = &keys {
-            tracing::warn!(%error, "a secondary index is not available on this node");
-        }
+    pub(crate) fn new(table: &TableDef, layout: &Arc<Layout>, def: &IndexDef, content: Content) -> Self {
+        let keys = IndexKeys::with_layout(table, layout, def).map(Arc::new).map_err(Arc::new);
         Self { def: Arc::new(def.clone()), active: true, keys, content }
     }
 

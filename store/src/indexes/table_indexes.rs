@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, RecordShape, Table, TableDef, Upgrade};
+use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, Table, TableDef, Upgrade};
 
 use super::entries::values_of;
 use super::entry_set::{EntryChanges, EntrySet};
@@ -39,8 +39,8 @@ pub(crate) struct Begun {
 
 impl TableIndexes {
     /// The indexes of a table without records.
-    pub(crate) fn empty(def: &TableDef) -> Self {
-        let ready = |index| SecondaryIndex::new(def, index, Content::Ready(EntrySet::default()));
+    pub(crate) fn empty(def: &TableDef, layout: &Arc<Layout>) -> Self {
+        let ready = |index| SecondaryIndex::new(def, layout, index, Content::Ready(EntrySet::default()));
         Self { all: def.indexes.iter().map(ready).collect(), scratch: Scratch::default() }
     }
 
@@ -102,24 +102,33 @@ impl TableIndexes {
         self.all.iter().all(|index| index.active != building.contains(&index.def.name))
     }
 
-    /// Adapts the indexes to a changed definition. If the shape of the records has changed, an index has to be
-    /// rebuilt unless its values are certain to be the same. Returns the entries that are no longer needed.
+    /// Adapts the indexes to a changed definition. `before` is the former layout if the records are rewritten; then an
+    /// index has to be rebuilt unless its values are certain to be the same. Returns the entries that are no longer needed.
     pub(crate) fn follow(
         &mut self,
-        before: &RecordShape,
+        before: Option<&Layout>,
         table: &Table,
+        layout: &Arc<Layout>,
         upgrade: Option<&Upgrade>,
     ) -> Vec<EntrySet> {
         let def = &table.def;
-        let is_same = |index: &IndexDef| {
-            let automatic = upgrade.is_some_and(Upgrade::is_automatic);
-            *before == def.shape || (automatic && index.on.is_same_in(before, &def.shape))
+        let is_same = |known: &SecondaryIndex, wanted: &IndexDef| match before {
+            None => *known.def == *wanted,
+            Some(before) => {
+                known.def.name == wanted.name
+                    && known.keys.is_ok()
+                    && upgrade.is_some_and(Upgrade::is_automatic)
+                    && known.def.on.keeps_entries(before, layout)
+            }
         };
         let mut known = std::mem::take(&mut self.all);
         for wanted in &def.indexes {
-            let kept = known.iter().position(|index| *index.def == *wanted).filter(|_| is_same(wanted));
+            let kept = known.iter().position(|index| is_same(index, wanted));
             let content = kept.map_or(Content::Wanted, |at| known.swap_remove(at).content);
-            let mut index = SecondaryIndex::new(def, wanted, content);
+            let mut index = SecondaryIndex::new(def, layout, wanted, content);
+            if let Err(error) = &index.keys {
+                tracing::warn!(%error, "a secondary index is not available on this node");
+            }
             index.active = !table.building.contains(&wanted.name);
             self.all.push(index);
         }

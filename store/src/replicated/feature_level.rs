@@ -8,8 +8,11 @@
 /// The level of release 0.1.0.
 pub const FIRST: u8 = 1;
 
+/// Tables have layouts, and indexes may be over several fields or nested ones.
+pub const LAYOUTS: u8 = 2;
+
 /// The newest level that this build understands. New clusters start at it.
-pub const NEWEST: u8 = FIRST;
+pub const NEWEST: u8 = LAYOUTS;
 
 /// A level that no release has, with which tests raise the level of a cluster.
 #[cfg(feature = "test-hooks")]

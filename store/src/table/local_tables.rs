@@ -111,7 +111,12 @@ impl LocalTables {
                 });
                 let before = write.apply(change)?;
                 if let Body::Disk(_) = table.body {
-                    table.indexes.note(&table.def, None, change, before.as_ref().map(Row::as_row_ref));
+                    table.indexes.note(
+                        &table.def,
+                        table.upgrade.as_deref(),
+                        change,
+                        before.as_ref().map(Row::as_row_ref),
+                    );
                 }
             }
             if let Body::Memory { .. } = table.body {

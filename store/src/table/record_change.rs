@@ -23,7 +23,11 @@ impl<'a> RecordChange<'a> {
             }
             Effect::Delete { key, .. } | Effect::DeleteKey { key, .. } => Some(Self::Delete { key }),
             Effect::Clear { .. } => Some(Self::Clear),
-            Effect::Schema(_) | Effect::Member(_) | Effect::Barrier { .. } | Effect::Clock { .. } => None,
+            Effect::Schema(_)
+            | Effect::Layout(_)
+            | Effect::Member(_)
+            | Effect::Barrier { .. }
+            | Effect::Clock { .. } => None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, Table, TableDef, TableId, TableKind, Upgrade};
+use tabularaft_schema::{CopyMode, Layout, Schema, Table, TableDef, TableId, TableKind, Upgrade};
 
 use crate::checkpoint::{DiskTable, Generation, TableJob, TableWork, TablesFile};
 use crate::copy::{LoadedRecords, LoadedTable};
@@ -25,6 +25,8 @@ use crate::table::view::{CopyState, Records, TableView};
 pub(crate) struct TableState {
     pub(crate) id: TableId,
     pub(crate) def: Arc<TableDef>,
+    /// The plain one of the shape, until the table [follows its definition](Self::follow_definition).
+    pub(crate) layout: Arc<Layout>,
     pub(crate) mode: CopyMode,
     /// Effects of entries at lower log indexes are already in the records. Greater than the applied index while the
     /// records come from a peer that was ahead; the table cannot be read until then.
@@ -102,10 +104,12 @@ impl TableState {
             _ => Body::in_memory(new_memory(&def), true),
         };
         let saved = on_disk.then(Saved::default);
-        let indexes = TableIndexes::empty(&def);
+        let layout = Arc::new(Layout::of_shape(&def.shape));
+        let indexes = TableIndexes::empty(&def, &layout);
         Self {
             id,
             def,
+            layout,
             mode,
             from,
             loading: None,
@@ -201,23 +205,35 @@ impl TableState {
     fn become_empty(&mut self, index: u64, file: Option<&Arc<TablesFile>>) {
         let mut indexes = std::mem::take(&mut self.indexes);
         indexes.clear();
-        let upgrade = self.upgrade.take();
-        *self =
-            Self { indexes, upgrade, ..Self::empty(self.id, Arc::clone(&self.def), self.mode, index, file) };
+        let (upgrade, layout) = (self.upgrade.take(), Arc::clone(&self.layout));
+        *self = Self {
+            indexes,
+            upgrade,
+            layout,
+            ..Self::empty(self.id, Arc::clone(&self.def), self.mode, index, file)
+        };
     }
 
     /// Applies a changed definition. Returns entries of indexes that are no longer needed; `None` if nothing has
     /// changed.
-    pub(crate) fn follow_definition(&mut self, table: &Table) -> Option<Vec<EntrySet>> {
+    pub(crate) fn follow_definition(&mut self, schema: &Schema, table: &Table) -> Option<Vec<EntrySet>> {
+        let layout = schema.layout(table);
         // The former versions change with the definition, except when the last of them is dropped.
         let upgraded = self.upgrade.is_some() != table.former.is_empty();
-        if Arc::ptr_eq(&self.def, &table.def) && upgraded && self.indexes.agree_with(&table.building) {
+        let is_same = Arc::ptr_eq(&self.def, &table.def) && Arc::ptr_eq(&self.layout, &layout);
+        if is_same && upgraded && self.indexes.agree_with(&table.building) {
             return None;
         }
-        self.upgrade = (!table.former.is_empty()).then(|| Arc::new(Upgrade::of(table)));
-        let before = std::mem::replace(&mut self.def, Arc::clone(&table.def));
+        self.upgrade = (!table.former.is_empty()).then(|| Arc::new(schema.upgrade(table)));
+        let is_rewritten = std::mem::replace(&mut self.def, Arc::clone(&table.def)).shape != table.def.shape;
+        let before = std::mem::replace(&mut self.layout, layout);
         self.view = None;
-        Some(self.indexes.follow(&before.shape, table, self.upgrade.as_deref()))
+        Some(self.indexes.follow(
+            is_rewritten.then_some(&before),
+            table,
+            &self.layout,
+            self.upgrade.as_deref(),
+        ))
     }
 
     /// Installs the records that were copied at log index `at`, and applies the changes after it.
@@ -279,6 +295,7 @@ impl TableState {
         let view = Arc::new(TableView {
             id: self.id,
             def: Arc::clone(&self.def),
+            layout: Arc::clone(&self.layout),
             mode: self.mode,
             state: self.state(applied),
             records: self.records(),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, IndexValues, Key, TableDef, TableId, TableKind, Upgrade};
+use tabularaft_schema::{CopyMode, IndexValues, Key, Layout, TableDef, TableId, TableKind, Upgrade};
 
 use crate::copy::CopyChunk;
 use crate::entry::position::LogIndex;
@@ -26,6 +26,7 @@ use crate::table::stored_record::StoredRecord;
 pub struct TableView {
     pub(crate) id: TableId,
     pub(crate) def: Arc<TableDef>,
+    pub(crate) layout: Arc<Layout>,
     pub(crate) mode: CopyMode,
     pub(crate) state: CopyState,
     pub(crate) records: Records,
@@ -65,6 +66,12 @@ impl TableView {
     /// The table's definition.
     pub fn def(&self) -> &Arc<TableDef> {
         &self.def
+    }
+
+    /// What the fields of its records mean.
+    #[inline]
+    pub fn layout(&self) -> &Arc<Layout> {
+        &self.layout
     }
 
     /// How this node holds the table.

@@ -237,7 +237,7 @@ impl TestCluster {
             .iter()
             .map(|at| self[*at].node().incarnation().map(|incarnation| incarnation.node))
             .collect();
-        let leaders: Vec<_> = nodes.iter().map(|at| self[*at].node().leader()).collect();
+        let leaders: Vec<_> = nodes.iter().map(|at| self[*at].node().leader_id()).collect();
         let leading = nodes.iter().find(|at| self[**at].node().is_leader()).copied();
         let leader = leading.and_then(|at| self[at].node().incarnation()).map(|incarnation| incarnation.node);
         match leading {

@@ -70,7 +70,7 @@ fn restart(world: &mut World, host: Host) {
 fn serves(world: &World, host: Host) -> bool {
     let standing = node(world, host).and_then(Node::standing);
     standing.is_some_and(|standing| standing.failure.is_none())
-        && node(world, host).is_some_and(|node| node.leader().is_some())
+        && node(world, host).is_some_and(|node| node.leader_id().is_some())
 }
 
 /// Restores a backup of a running node after it has written more, with or without a restart in between. Returns
@@ -98,7 +98,7 @@ fn put_back(seed: u64, restarts: bool, bug: Option<Mutation>) -> Vec<String> {
         assert!(
             world.wait(20_000, is_back),
             "seed {seed}, restarts: {restarts}: {:?} does not come back as a new member",
-            node(&world, COPIED).map(|node| (node.standing(), node.leader(), node.incarnation()))
+            node(&world, COPIED).map(|node| (node.standing(), node.leader_id(), node.incarnation()))
         );
         assert!(counted(FOUND_PUT_BACK) > 0);
         let later = write(&mut world, COPIED, "later", 20);
@@ -199,7 +199,7 @@ fn when_the_data_of_all_nodes_is_put_back_they_start_with_what_they_had_then() {
             "seed {seed}: {:?}",
             world
                 .nodes()
-                .map(|(_, node)| (node.standing(), node.leader(), node.incarnation()))
+                .map(|(_, node)| (node.standing(), node.leader_id(), node.incarnation()))
                 .collect::<Vec<_>>()
         );
         let written = write(&mut world, COPIED, "after", 20);

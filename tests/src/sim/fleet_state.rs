@@ -229,7 +229,7 @@ impl FleetState {
         if !situation.outside.is_empty() || situation.sound != situation.members {
             return false;
         }
-        let leaders: BTreeSet<_> = self.world.nodes().map(|(_, node)| node.leader()).collect();
+        let leaders: BTreeSet<_> = self.world.nodes().map(|(_, node)| node.leader_id()).collect();
         leaders.len() == 1 && !leaders.contains(&None)
     }
 
@@ -263,7 +263,7 @@ impl FleetState {
                     format!(
                         "{:?}, leader {:?}, members {:?}, loading {loading:?}",
                         node.standing(),
-                        node.leader(),
+                        node.leader_id(),
                         node.members()
                     )
                 }

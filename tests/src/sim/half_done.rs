@@ -38,7 +38,7 @@ fn node(world: &World, host: Host) -> Option<&Node> {
 fn agreed(world: &World) -> Option<(BTreeSet<NodeName>, BTreeSet<u64>)> {
     let reported = STAY.iter().map(|host| {
         let node = node(world, *host)?;
-        node.leader()?;
+        node.leader_id()?;
         Some((node.members().into_iter().collect(), node.raft_group().into_iter().collect()))
     });
     let reported: Vec<_> = reported.collect::<Option<_>>()?;

@@ -43,7 +43,7 @@ fn writes(world: &mut World, host: Host, key: &'static str) {
     });
     let written = written.unwrap();
     let is_written = world.wait(TOGETHER_MS, |_| written.is_finished());
-    let leaders: Vec<_> = world.nodes().map(|(_, node)| node.leader()).collect();
+    let leaders: Vec<_> = world.nodes().map(|(_, node)| node.leader_id()).collect();
     assert!(
         is_written,
         "machine {host} takes no write, {} ms after it began: {leaders:?}",

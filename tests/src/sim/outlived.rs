@@ -38,7 +38,7 @@ fn agree(world: &World) -> bool {
         .map(|host| {
             let node = world.machines()[host].node()?;
             let standing = node.standing().filter(|standing| standing.failure.is_none())?;
-            node.leader()?;
+            node.leader_id()?;
             Some((standing.applied, words(node)?))
         })
         .collect();
@@ -53,7 +53,7 @@ fn diagnose(world: &World) {
         let view = node.and_then(Node::store_view);
         let tables =
             view.map(|view| view.tables().map(|copy| (copy.state(), copy.len())).collect::<Vec<_>>());
-        println!("{} {standing:?} leader {:?} {tables:?}", machine.name, node.and_then(Node::leader));
+        println!("{} {standing:?} leader {:?} {tables:?}", machine.name, node.and_then(Node::leader_id));
     }
 }
 

@@ -161,7 +161,7 @@ fn a_cluster_that_dies_while_a_node_joins_continues_although_another_ones_machin
         let is_whole = |world: &World| {
             let members = |host: usize| {
                 let node = world.machines()[host].node()?;
-                node.standing().filter(|_| node.leader().is_some()).map(|_| node.members().len())
+                node.standing().filter(|_| node.leader_id().is_some()).map(|_| node.members().len())
             };
             (0..4).all(|host| members(host) == Some(4))
         };

@@ -1,8 +1,7 @@
 //! Migrations of records from one record version to a later one.
 
-mod automatic;
 mod registered;
 mod upgrade;
 
-pub use registered::{Migration, migrate_records};
+pub use registered::Migration;
 pub use upgrade::Upgrade;

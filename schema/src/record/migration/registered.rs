@@ -1,8 +1,6 @@
 //! Migrations that the program brings along.
 
-use std::fmt::Display;
-
-use crate::record::typed::Record;
+use crate::layout::table_layout::Layout;
 use crate::record::value::Value;
 
 /// How records of one version become records of a later one; made by
@@ -12,6 +10,8 @@ pub struct Migration {
     from: fn() -> u32,
     to: fn() -> u32,
     pub(super) step: MigrationStep,
+    /// The layouts of the two Rust types, if the macro has seen them.
+    pub(super) layouts: Option<fn() -> [&'static Layout; 2]>,
 }
 
 /// What is migrated.
@@ -32,7 +32,7 @@ impl Migration {
         to: fn() -> u32,
         migrate: fn(&[u8]) -> Result<Vec<u8>, String>,
     ) -> Self {
-        Self { table, from, to, step: MigrationStep::Records(migrate) }
+        Self { table, from, to, step: MigrationStep::Records(migrate), layouts: None }
     }
 
     /// A migration of values, for shapes of which the program has no types.
@@ -43,16 +43,22 @@ impl Migration {
         to: fn() -> u32,
         migrate: fn(Vec<Value>) -> Result<Vec<Value>, String>,
     ) -> Self {
-        Self { table, from, to, step: MigrationStep::Values(migrate) }
+        Self { table, from, to, step: MigrationStep::Values(migrate), layouts: None }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_layouts(self, layouts: fn() -> [&'static Layout; 2]) -> Self {
+        Self { layouts: Some(layouts), ..self }
     }
 
     /// The migrations of a table from a version to later ones, the highest target version first.
-    pub(super) fn from_version(table: &str, from: u32, to_at_most: u32) -> Vec<(u32, MigrationStep)> {
+    pub(crate) fn from_version(table: &str, from: u32, to_at_most: u32) -> Vec<(u32, &'static Self)> {
         let of_table = inventory::iter::<Self>.into_iter().filter(|migration| migration.table == table);
         let mut found: Vec<_> = of_table
             .filter(|migration| (migration.from)() == from)
-            .map(|migration| ((migration.to)(), migration.step))
-            .filter(|(to, _)| (from + 1..=to_at_most).contains(to))
+            .map(|migration| ((migration.to)(), migration))
+            .filter(|(to, _)| from < *to && *to <= to_at_most)
             .collect();
         found.sort_by_key(|(to, _)| std::cmp::Reverse(*to));
         found
@@ -60,21 +66,6 @@ impl Migration {
 }
 
 inventory::collect!(Migration);
-
-/// Migrates an encoded record by its types, for the macro.
-///
-/// # Errors
-/// The message of the conversion, or that the bytes are no record of the old type.
-pub fn migrate_records<Old, New>(record: &[u8]) -> Result<Vec<u8>, String>
-where
-    Old: Record,
-    New: Record + TryFrom<Old>,
-    New::Error: Display,
-{
-    let old = Old::decode(record).map_err(|error| error.to_string())?;
-    let new = New::try_from(old).map_err(|error| error.to_string())?;
-    new.encode().map_err(|error| error.to_string())
-}
 
 /// Registers a migration in every program this crate is linked into. Write the macro outside of functions.
 ///
@@ -135,6 +126,7 @@ macro_rules! register_migration {
                     || <$new as $crate::Record>::table_def().shape.version,
                     |record| $crate::__private::migrate_records::<$old, $new>(record),
                 )
+                .with_layouts(|| [$crate::Layout::of::<$old>(), $crate::Layout::of::<$new>()])
             }
         };
     };

@@ -1,19 +1,20 @@
 //! All former versions of a table's records, read as its present one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::automatic::Automatic;
 use super::registered::{Migration, MigrationStep};
 use crate::catalog::table::Table;
-use crate::error::MigrationError;
+use crate::error::{MigrationError, RecordError};
+use crate::layout::table_layout::Layout;
+use crate::logical::merge::check_conversion;
 use crate::name::TableName;
-use crate::record::shape::RecordShape;
 
 /// Reads records of former versions of a table as records of its present version.
 ///
 /// Each step uses a registered migration, preferring the one with the highest target version. Without one,
-/// neighbouring versions are converted automatically, provided that fields were only dropped, reordered or made
-/// optional, and that new ones are optional, lists or maps.
+/// neighbouring versions are converted automatically, provided that fields were only dropped, reordered, renamed with
+/// an alias, widened or made optional, and that new ones are optional, lists or maps, or have a default.
 ///
 /// ```
 /// use tabularaft_schema::{FieldType, RecordShape, Schema, SchemaChange, TableDef, Upgrade};
@@ -37,29 +38,45 @@ pub struct Upgrade {
     ways: BTreeMap<u32, Result<Vec<Step>, MigrationError>>,
 }
 
-/// From one version to a later one.
+/// From one layout to a later one.
 #[derive(Debug)]
 struct Step {
-    from: RecordShape,
-    /// `None` for a version that the table never had: migrations between types may pass through one.
-    to: Option<RecordShape>,
-    to_version: u32,
-    how: How,
+    from: Stage,
+    to: Stage,
+    /// `None`: the fields are converted by their names.
+    migration: Option<MigrationStep>,
 }
 
-#[derive(Debug)]
-enum How {
-    Registered(MigrationStep),
-    Automatic(Automatic),
+/// A record version on the way.
+#[derive(Debug, Clone)]
+struct Stage {
+    version: u32,
+    /// `None` for a version that the table never had: migrations between types may pass through one.
+    layout: Option<Arc<Layout>>,
+}
+
+impl Stage {
+    fn of(layout: &Arc<Layout>) -> Self {
+        Self { version: layout.version(), layout: Some(Arc::clone(layout)) }
+    }
 }
 
 impl Upgrade {
     /// How the records of the table's former versions are read.
     #[must_use]
     pub fn of(table: &Table) -> Self {
-        let present = table.def.shape.version;
-        let ways = table.former.iter().map(|shape| (shape.version, way(table, shape, present)));
-        Self { table: table.def.name.clone(), present, ways: ways.collect() }
+        let shapes = table.former.iter().chain([&table.def.shape]);
+        Self::with_layouts(table, &shapes.map(|shape| Arc::new(Layout::of_shape(shape))).collect::<Vec<_>>())
+    }
+
+    /// As [`of`](Self::of), with the layouts of the former shapes and then that of the present one.
+    pub(crate) fn with_layouts(table: &Table, layouts: &[Arc<Layout>]) -> Self {
+        let way_from = |at: usize| match layouts.get(at..) {
+            Some([first, later @ ..]) => way(&table.def.name, &Stage::of(first), later),
+            _ => Ok(Vec::new()),
+        };
+        let ways = table.former.iter().enumerate().map(|(at, shape)| (shape.version, way_from(at)));
+        Self { table: table.def.name.clone(), present: table.def.shape.version, ways: ways.collect() }
     }
 
     /// Checks that records of every former version can be upgraded.
@@ -74,7 +91,7 @@ impl Upgrade {
     /// Whether no registered migration is used, so that every field which kept its name and type kept its values.
     #[must_use]
     pub fn is_automatic(&self) -> bool {
-        let automatic = |step: &Step| matches!(step.how, How::Automatic(_));
+        let automatic = |step: &Step| step.migration.is_none();
         self.ways.values().all(|way| way.as_ref().is_ok_and(|steps| steps.iter().all(automatic)))
     }
 
@@ -93,7 +110,7 @@ impl Upgrade {
             record = step.migrate(&record).map_err(|problem| MigrationError::Refused {
                 table: self.table.clone(),
                 from: step.from.version,
-                to: step.to_version,
+                to: step.to.version,
                 problem,
             })?;
         }
@@ -103,22 +120,23 @@ impl Upgrade {
 
 impl Step {
     fn migrate(&self, record: &[u8]) -> Result<Vec<u8>, String> {
-        let text = |error: crate::error::RecordError| error.to_string();
-        let encode = |values: &[crate::record::value::Value]| match &self.to {
-            Some(shape) => shape.encode(values).map_err(text),
-            None => Err(format!("the table never had records of version {}", self.to_version)),
+        let text = |error: RecordError| error.to_string();
+        let layout = |stage: &Stage| {
+            stage
+                .layout
+                .clone()
+                .ok_or_else(|| format!("the table never had records of version {}", stage.version))
         };
-        let migrated = match &self.how {
-            How::Registered(MigrationStep::Records(migrate)) => migrate(record)?,
-            How::Registered(MigrationStep::Values(migrate)) => {
-                encode(&migrate(self.from.decode(record).map_err(text)?)?)?
+        let migrated = match self.migration {
+            Some(MigrationStep::Records(migrate)) => migrate(record)?,
+            Some(MigrationStep::Values(migrate)) => {
+                let values = migrate(layout(&self.from)?.values(record).map_err(text)?)?;
+                layout(&self.to)?.shape(self.to.version).encode(&values).map_err(text)?
             }
-            How::Automatic(automatic) => {
-                encode(&automatic.migrate(&self.from.decode(record).map_err(text)?))?
-            }
+            None => return layout(&self.to)?.convert(record, &*layout(&self.from)?, None).map_err(text),
         };
-        if let Some(shape) = &self.to {
-            shape
+        if let Some(layout) = &self.to.layout {
+            layout
                 .check(&migrated)
                 .map_err(|error| format!("it makes no record of the new shape: {error}"))?;
         }
@@ -126,42 +144,58 @@ impl Step {
     }
 }
 
-/// The steps from a shape to the present version.
-fn way(table: &Table, from: &RecordShape, present: u32) -> Result<Vec<Step>, MigrationError> {
-    if from.version == present {
+/// The steps from a stage to the last of the later layouts.
+fn way(table: &TableName, from: &Stage, later: &[Arc<Layout>]) -> Result<Vec<Step>, MigrationError> {
+    let (Some((next, rest)), Some(present)) = (later.split_first(), later.last()) else {
         return Ok(Vec::new());
-    }
-    for (to_version, how) in Migration::from_version(table.def.name.as_str(), from.version, present) {
-        let to = table.shape(to_version).cloned();
-        let next = to.clone().unwrap_or_else(|| RecordShape { version: to_version, fields: Vec::new() });
-        if let Ok(rest) = way(table, &next, present) {
-            let first = Step { from: from.clone(), to, to_version, how: How::Registered(how) };
-            return Ok(std::iter::once(first).chain(rest).collect());
+    };
+    // An expansion or a contraction keeps the meaning of all fields, whatever migrations this program has.
+    let keeps_meaning = from.layout.is_some() && next.oldest_version() <= from.version;
+    let names = std::iter::once(table.as_str()).chain(present.record.as_deref()).filter(|_| !keeps_meaning);
+    for (version, migration) in
+        names.flat_map(|name| Migration::from_version(name, from.version, present.version()))
+    {
+        let later =
+            later.get(later.partition_point(|layout| layout.version() < version)..).unwrap_or_default();
+        let (to, later) = match later.split_first() {
+            Some((layout, later)) if layout.version() == version => (Stage::of(layout), later),
+            _ => (Stage { version, layout: None }, later),
+        };
+        if let Ok(rest) = way(table, &to, later) {
+            return Ok(registered(from, to, migration).into_iter().chain(rest).collect());
         }
     }
-    let missing = |to: u32, why: String| MigrationError::Missing {
-        table: table.def.name.clone(),
-        from: from.version,
-        to,
-        why,
+    let convertible = match &from.layout {
+        Some(_) if keeps_meaning => Ok(()),
+        Some(layout) => check_conversion(layout.fields(), next.fields()),
+        None => Err(format!("the table never had records of version {}", from.version)),
     };
-    let known = table.former.iter().chain([&table.def.shape]);
-    let next = known.filter(|shape| shape.version > from.version).min_by_key(|shape| shape.version);
-    let next = next.ok_or_else(|| missing(present, "the present shape is older".to_owned()))?;
-    if from.fields.is_empty() {
-        return Err(missing(
-            next.version,
-            format!("the table never had records of version {}", from.version),
-        ));
-    }
-    let automatic = Automatic::between(from, next).map_err(|why| missing(next.version, why))?;
-    let first = Step {
-        from: from.clone(),
-        to: Some(next.clone()),
-        to_version: next.version,
-        how: How::Automatic(automatic),
+    let missing =
+        |why| MigrationError::Missing { table: table.clone(), from: from.version, to: next.version(), why };
+    convertible.map_err(missing)?;
+    let first = Step { from: from.clone(), to: Stage::of(next), migration: None };
+    Ok(std::iter::once(first).chain(way(table, &Stage::of(next), rest)?).collect())
+}
+
+/// The steps of a registered migration. An expanded table has other bytes than the Rust types of the same versions,
+/// so its records are converted before and after.
+fn registered(from: &Stage, to: Stage, migration: &Migration) -> Vec<Step> {
+    let own = |stage: &Stage, at: usize| {
+        let own = migration.layouts.and_then(|layouts| layouts().get(at).copied());
+        let differs = |own: &&Layout| {
+            stage.layout.as_ref().is_some_and(|table| table.is_declared() && !table.encodes_as(own))
+        };
+        own.filter(differs).map(|own| Stage::of(&Arc::new(own.clone())))
     };
-    Ok(std::iter::once(first).chain(way(table, next, present)?).collect())
+    let (old, new) = (own(from, 0), own(&to, 1));
+    let before = old.clone().map(|old| Step { from: from.clone(), to: old, migration: None });
+    let after = new.clone().map(|new| Step { from: new, to: to.clone(), migration: None });
+    let itself = Step {
+        from: old.unwrap_or_else(|| from.clone()),
+        to: new.unwrap_or(to),
+        migration: Some(migration.step),
+    };
+    before.into_iter().chain([itself]).chain(after).collect()
 }
 
 #[cfg(test)]
@@ -170,6 +204,7 @@ mod tests {
     use crate::catalog::change::SchemaChange;
     use crate::catalog::schema::Schema;
     use crate::record::field_type::FieldType;
+    use crate::record::shape::RecordShape;
     use crate::record::value::Value;
     use crate::table::definition::TableDef;
 

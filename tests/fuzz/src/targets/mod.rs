@@ -26,6 +26,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "backup", run: disk::backup },
     Target { name: "record", run: schema::record },
     Target { name: "record_json", run: schema::record_json },
+    Target { name: "layout", run: schema::layout },
     Target { name: "key", run: schema::key },
     Target { name: "key_text", run: schema::key_text },
     Target { name: "definitions", run: schema::definitions },

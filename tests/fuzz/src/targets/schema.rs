@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use tabularaft::schema::{FieldType, NodeName, Schema, SchemaChange, TableDef, TableKind, TableName};
+use tabularaft::schema::{FieldType, Layout, NodeName, Schema, SchemaChange, TableDef, TableKind, TableName};
 
 /// A table that has a field of every type, and a key of several parts.
 fn table() -> &'static TableDef {
@@ -51,6 +51,20 @@ pub(super) fn record_json(bytes: &[u8]) {
     let Ok(record) = table().shape.from_json(&json) else { return };
     let shown = table().shape.to_json(&record).expect("a record that came from JSON becomes JSON");
     assert_eq!(table().shape.from_json(&shown).ok(), Some(record), "a record survives being shown");
+}
+
+/// A layout in JSON, and in the next line a record of it, stored or in JSON.
+pub(super) fn layout(bytes: &[u8]) {
+    let mut lines = bytes.splitn(2, |byte| *byte == b'\n');
+    let Some(Ok(layout)) = lines.next().map(serde_json::from_slice::<Layout>) else { return };
+    let given = lines.next().unwrap_or_default();
+    let of_json = serde_json::from_slice(given).ok().and_then(|json| layout.from_json(&json).ok());
+    let stored = layout.check(given).is_ok().then(|| given.to_vec());
+    for record in of_json.into_iter().chain(stored) {
+        layout.check(&record).expect("a record that came from JSON passes the check");
+        let shown = layout.to_json(&record).expect("a record that passes the check becomes JSON");
+        assert_eq!(layout.from_json(&shown).ok(), Some(record), "a record survives being shown");
+    }
 }
 
 /// A stored key.

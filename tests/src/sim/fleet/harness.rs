@@ -142,7 +142,7 @@ fn diagnosis(node: &Node) -> String {
         node.incarnation().map(|own| own.to_string()),
         status.phase,
         status.waiting_for,
-        node.leader(),
+        node.leader_id(),
         node.voters()
     )
 }

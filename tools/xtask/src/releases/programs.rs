@@ -71,7 +71,8 @@ fn programs(release: &Release, folder: &Path) -> Result<Vec<PathBuf>, String> {
         let entries = fs::read_dir(source.join(folder)).map_err(|error| format!("{folder}: {error}"))?;
         Ok(entries.flatten().map(|entry| entry.path()).collect())
     };
-    let mut programs = files("cluster/examples")?;
+    let main = |example: PathBuf| if example.is_dir() { example.join("main.rs") } else { example };
+    let mut programs: Vec<PathBuf> = files("cluster/examples")?.into_iter().map(main).collect();
     for page in files("docs/guide")?.into_iter().chain([source.join("README.md")]) {
         let text = fs::read_to_string(&page).map_err(|error| format!("{}: {error}", page.display()))?;
         let stem = page.strip_prefix(&source).unwrap_or(&page).with_extension("");

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use tabularaft_schema::Value;
+use crate::record::value::Value;
 
 /// A condition on records: on fields, and combined with `and`, `or` and `not`.
 ///
 /// ```
-/// use tabularaft::query::field;
+/// use tabularaft_schema::field;
 ///
 /// let filter = field("city").eq("Bern").and(field("age").between(18, 65).or(field("guest").eq(true)));
 /// assert_eq!(filter.to_string(), r#"city = "Bern" and (age between 18 and 65 or guest = true)"#);
@@ -59,7 +59,8 @@ pub enum Condition {
     Contains(Value),
 }
 
-/// Begins a condition on the field of this name.
+/// Begins a condition on the field of this name, or on one inside it by its path, such as `home.city`. Values are
+/// given in their readable form: a UUID as text, a variant by its name.
 #[must_use]
 pub fn field(name: impl Into<String>) -> Operand {
     Operand(Subject::Field(name.into()))
@@ -75,7 +76,6 @@ pub fn by_index(name: impl Into<String>) -> Operand {
 #[derive(Debug, Clone)]
 pub struct Operand(Subject);
 
-#[expect(clippy::wrong_self_convention, reason = "a filter reads as a sentence, which uses its field up")]
 impl Operand {
     /// It is this value; `None` for a missing one.
     #[must_use]
@@ -183,7 +183,9 @@ impl Filter {
     }
 
     /// The conditions that all have to hold.
-    pub(super) fn conjuncts(&self) -> Vec<&Self> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn conjuncts(&self) -> Vec<&Self> {
         match self {
             Self::All(all) => all.iter().flat_map(Self::conjuncts).collect(),
             other => vec![other],
@@ -192,7 +194,9 @@ impl Filter {
 }
 
 impl Subject {
-    pub(super) fn name(&self) -> &str {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn name(&self) -> &str {
         match self {
             Self::Field(name) | Self::Index(name) => name,
         }
@@ -244,6 +248,6 @@ impl fmt::Display for Condition {
 }
 
 /// A value as JSON.
-pub(super) fn text(value: &Value) -> String {
+fn text(value: &Value) -> String {
     value.to_json().map_or_else(|_| format!("{value:?}"), |json| json.to_string())
 }

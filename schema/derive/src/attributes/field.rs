@@ -1,11 +1,13 @@
 //! The fields of the struct, with `#[key]` and `#[index]`.
 
-use proc_macro2::Span;
-use syn::ext::IdentExt as _;
-use syn::spanned::Spanned as _;
-use syn::{Attribute, Data, DeriveInput, Error, Fields, Ident, Meta, Result, Type};
+use std::ops::Deref;
 
-use crate::{name, serde_attributes};
+use syn::spanned::Spanned as _;
+use syn::{Attribute, Data, DeriveInput, Error, Fields, LitStr, Meta, Result};
+
+use crate::attributes::serde_attributes::Serde;
+use crate::attributes::stored_field::StoredField;
+use crate::name;
 
 /// The limits of a table's definition; the schema crate has the same.
 const FIELDS_MAX: usize = 1_024;
@@ -14,10 +16,7 @@ const INDEXES_MAX: usize = 64;
 
 /// A field of the record.
 pub(crate) struct Field {
-    pub(crate) ident: Ident,
-    /// Its name in the table.
-    pub(crate) name: String,
-    pub(crate) ty: Type,
+    stored: StoredField,
     pub(crate) is_key: bool,
     pub(crate) index: Option<Index>,
 }
@@ -37,29 +36,32 @@ pub(crate) fn all(input: &DeriveInput) -> Result<Vec<Field>> {
     let Data::Struct(data) = &input.data else {
         return Err(Error::new(input.ident.span(), "only a struct can be a record"));
     };
-    let Fields::Named(named) = &data.fields else {
+    let Fields::Named(_) = &data.fields else {
         return Err(Error::new(
             input.ident.span(),
             "a record's fields have names: `struct Name { field: Type }`",
         ));
     };
-    let fields = named.named.iter().map(Field::of).collect::<Result<Vec<_>>>()?;
+    let stored = StoredField::all(&data.fields, Serde::of(&input.attrs)?.rename_all.as_ref())?;
+    let is_marked =
+        |attribute: &&Attribute| attribute.path().is_ident("key") || attribute.path().is_ident("index");
+    let skipped = data.fields.iter().filter(|field| stored.iter().all(|(_, kept)| kept.ident != field.ident));
+    if let Some(marked) = skipped.flat_map(|field| &field.attrs).find(is_marked) {
+        return Err(Error::new(marked.span(), "a field that serde skips is not in the table"));
+    }
+    let fields = stored.into_iter().map(Field::of).collect::<Result<Vec<_>>>()?;
     check(&fields).map_err(|message| Error::new(input.ident.span(), message))?;
     Ok(fields)
 }
 
 impl Field {
-    fn of(field: &syn::Field) -> Result<Self> {
-        let ident =
-            field.ident.clone().ok_or_else(|| Error::new(field.span(), "a record's fields have names"))?;
-        let (name, span) = match serde_attributes::field_name(&field.attrs)? {
-            Some(renamed) => (renamed.value(), renamed.span()),
-            None => (ident.unraw().to_string(), ident.span()),
-        };
-        if !name::is_valid(&name) {
+    fn of((stored, field): (StoredField, &syn::Field)) -> Result<Self> {
+        stored.serde.check_field()?;
+        if !name::is_valid(&stored.name) {
+            let span = stored.serde.rename.as_ref().map_or(field.ident.span(), LitStr::span);
             return Err(Error::new(span, format!("invalid field name: {}", name::RULE)));
         }
-        let mut read = Self { ident, name, ty: field.ty.clone(), is_key: false, index: None };
+        let mut read = Self { stored, is_key: false, index: None };
         for attribute in &field.attrs {
             read.read(attribute)?;
         }
@@ -78,15 +80,16 @@ impl Field {
                 return Err(Error::new(attribute.span(), "the field is already indexed"));
             }
             self.index = Some(Index::of(attribute)?);
-        } else if attribute.path().is_ident("record") {
-            return Err(Error::new(attribute.span(), "#[record(…)] belongs to the struct, not to a field"));
         }
         Ok(())
     }
+}
 
-    /// Errors about the field's type are shown where the type is written.
-    pub(crate) fn type_span(&self) -> Span {
-        self.ty.span()
+impl Deref for Field {
+    type Target = StoredField;
+
+    fn deref(&self) -> &StoredField {
+        &self.stored
     }
 }
 

@@ -5,6 +5,7 @@ use quote::{format_ident, quote};
 use syn::meta::ParseNestedMeta;
 use syn::{Attribute, DeriveInput, Error, LitInt, LitStr, Path, Result, parse_quote};
 
+use crate::attributes::struct_index::StructIndex;
 use crate::name;
 
 /// The table's properties, from the struct's attributes.
@@ -23,15 +24,8 @@ pub(crate) struct Table {
     ttl_ms: Option<u64>,
     records_max: Option<u64>,
     bytes_max: Option<u64>,
-    /// Secondary indexes over functions; indexes over fields are declared at the fields.
-    pub(crate) indexes: Vec<FunctionIndex>,
-}
-
-/// A secondary index over the values that a registered function returns for a record.
-pub(crate) struct FunctionIndex {
-    pub(crate) name: String,
-    pub(crate) function: String,
-    pub(crate) unique: bool,
+    /// Secondary indexes over functions and over several fields; the others are declared at their fields.
+    pub(crate) indexes: Vec<StructIndex>,
 }
 
 const KINDS: [(&str, &str); 3] = [("set", "Set"), ("ordered-set", "OrderedSet"), ("bag", "Bag")];
@@ -90,7 +84,7 @@ impl Table {
                 "ttl_ms" => self.ttl_ms = Some(positive(&meta)?),
                 "records_max" => self.records_max = Some(positive(&meta)?),
                 "bytes_max" => self.bytes_max = Some(positive(&meta)?),
-                "index" => self.indexes.push(function_index(&meta)?),
+                "index" => self.indexes.push(StructIndex::of(&meta)?),
                 "crate" => {
                     let path: LitStr = meta.value()?.parse()?;
                     self.crate_path = path.parse_with(Path::parse_mod_style)?;
@@ -157,29 +151,6 @@ fn table_name(meta: &ParseNestedMeta<'_>) -> Result<String> {
         return Ok(literal.value());
     }
     Err(Error::new(literal.span(), format!("invalid table name: {}", name::RULE)))
-}
-
-fn function_index(meta: &ParseNestedMeta<'_>) -> Result<FunctionIndex> {
-    let (mut index_name, mut function, mut unique) = (None, None, false);
-    meta.parse_nested_meta(|meta| {
-        if meta.path.is_ident("name") {
-            index_name = Some(name::index(&meta)?);
-        } else if meta.path.is_ident("function") {
-            function = Some(name::index(&meta)?);
-        } else if meta.path.is_ident("unique") {
-            unique = true;
-        } else {
-            return Err(meta.error("expected name = \"…\", function = \"…\" or unique"));
-        }
-        Ok(())
-    })?;
-    match (index_name, function) {
-        (Some(name), Some(function)) => Ok(FunctionIndex { name, function, unique }),
-        _ => Err(meta.error(
-            "an index of the struct is over a function: index(name = \"…\", function = \"…\"); \
-             write #[index] above a field for one over its value",
-        )),
-    }
 }
 
 fn one_of(meta: &ParseNestedMeta<'_>, variants: [(&'static str, &'static str); 3]) -> Result<&'static str> {
@@ -254,7 +225,7 @@ mod tests {
         .unwrap();
         let index = &table.indexes[0];
         assert_eq!(
-            (index.name.as_str(), index.function.as_str(), index.unique),
+            (index.name.as_str(), index.function.as_deref().unwrap(), index.unique),
             ("by_domain", "domain", true)
         );
         let nameless = message(&parse_quote!(

@@ -1,0 +1,70 @@
+//! The administrative requests that came with layouts.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{Layout, TableDef, TableId, TableName};
+
+use super::table_ref::TableRef;
+
+/// A request about the layout of a table, or with records of a known version.
+///
+/// Persistent: add, never change or reuse.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum LayoutRequest {
+    /// The layout of a table.
+    Layout(TableName),
+    /// The record versions that the running members use.
+    Versions(TableName),
+    /// A table is created with a layout; creating an identical one again is no error.
+    Create {
+        /// Its definition.
+        def: Box<TableDef>,
+        /// Its layout.
+        layout: Arc<Layout>,
+        /// Whether a restore creates it. Its name may be reserved then, and below feature level 2 it gets no layout
+        /// if its shape can store the records.
+        restores: bool,
+    },
+    /// The records of a table get another layout, of a higher record version. An operation.
+    Transform {
+        /// The table.
+        table: TableName,
+        /// The layout.
+        layout: Arc<Layout>,
+        /// Whether it ends only when all records are rewritten.
+        now: bool,
+    },
+    /// A table is contracted to its newest record version. An operation.
+    Contract(TableName),
+    /// Records are written, all of them or none, unless the table has changed its shape.
+    Put {
+        /// The table.
+        table: TableRef,
+        /// The [`TableLayout::stored_version`] for which the records are encoded.
+        stored_version: u32,
+        /// Encoded records.
+        records: Vec<Bytes>,
+    },
+    /// All records of these encoded keys are deleted, at one log index.
+    Delete {
+        /// The table.
+        table: TableRef,
+        /// The keys.
+        keys: Vec<Bytes>,
+    },
+}
+
+/// What converts the records of a table from and to JSON.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TableLayout {
+    /// The table's id.
+    pub id: TableId,
+    /// The version of its shape. It rises whenever the bytes of the records change.
+    pub stored_version: u32,
+    /// The layout.
+    pub layout: Arc<Layout>,
+}

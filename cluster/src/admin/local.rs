@@ -1,0 +1,31 @@
+//! The documents of the operator's command, for the program that embeds the node.
+
+use super::document::{ClusterStatus, TableSummary};
+use super::error::AdminError;
+use super::status;
+use crate::node::handle::Node;
+
+impl Node {
+    /// The status of the cluster, as `store-admin cluster status` shows it. It asks every member, and waits up to a
+    /// second for each.
+    ///
+    /// # Errors
+    ///
+    /// [`AdminError`] while the node restarts.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
+        Box::pin(status::cluster(&self.inner)).await.map(|(status, _)| status)
+    }
+
+    /// All tables by name, with the size of this node's copies. It needs no network.
+    ///
+    /// # Errors
+    ///
+    /// [`AdminError`] while the node restarts.
+    pub fn tables(&self) -> Result<Vec<TableSummary>, AdminError> {
+        status::tables(&self.inner)
+    }
+}

@@ -1,0 +1,91 @@
+//! The forms in which a caller may pass a value for a field.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use crate::name::{NodeName, TableName};
+use crate::record::rust_types::FieldShape;
+use crate::record::value::Value;
+
+/// A value for a field or an index of type `T`: a `T`, a reference to one, `&str` for text, and the bare value for an
+/// `Option`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is no value for a field of type `{T}`",
+    label = "not a `{T}`"
+)]
+pub trait ValueFor<T> {
+    /// The value in its readable form, as conditions hold it.
+    fn into_value(self) -> Value;
+}
+
+/// The type of the values of an index over a function. Any [`Value`] may be given, and is checked when it is used.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Untyped;
+
+/// A value that no field can hold, such as NaN, becomes one that the query refuses.
+fn readable<T: FieldShape + Serialize>(value: &T) -> Value {
+    let of = T::logical_type();
+    of.value_of(value).and_then(|value| of.readable(value)).unwrap_or(Value::List(vec![Value::F64(f64::NAN)]))
+}
+
+impl<T: FieldShape + Serialize> ValueFor<T> for T {
+    fn into_value(self) -> Value {
+        readable(&self)
+    }
+}
+
+impl<T: FieldShape + Serialize> ValueFor<T> for &T {
+    fn into_value(self) -> Value {
+        readable(self)
+    }
+}
+
+impl<T: FieldShape + Serialize> ValueFor<Option<T>> for T {
+    fn into_value(self) -> Value {
+        readable(&self)
+    }
+}
+
+impl<V: Into<Value>> ValueFor<Untyped> for V {
+    fn into_value(self) -> Value {
+        self.into()
+    }
+}
+
+macro_rules! impl_text {
+    ($($text:ty),+) => {$(
+        impl ValueFor<$text> for &str {
+            fn into_value(self) -> Value {
+                self.into()
+            }
+        }
+    )+};
+}
+
+impl_text!(String, Option<String>, Box<str>, Arc<str>, NodeName, TableName);
+
+/// The type of the values of an index over several fields.
+#[derive(Debug)]
+pub struct Compound<T>(std::marker::PhantomData<T>);
+
+/// The values of all fields, or of the first ones.
+macro_rules! impl_compound {
+    ([$($part:ident $given:ident $place:tt)*] $next:ident $next_given:ident $next_place:tt $($later:ident $later_given:ident $later_place:tt)*) => {
+        impl<$($part, $given: ValueFor<$part>,)* $next, $next_given: ValueFor<$next>, $($later),*>
+            ValueFor<Compound<($($part,)* $next, $($later,)*)>> for ($($given,)* $next_given,)
+        {
+            fn into_value(self) -> Value {
+                Value::List(vec![$(self.$place.into_value(),)* self.$next_place.into_value()])
+            }
+        }
+
+        impl_compound!([$($part $given $place)* $next $next_given $next_place] $($later $later_given $later_place)*);
+    };
+    ([$($all:tt)*]) => {};
+}
+
+impl_compound!([] A QA 0 B QB 1);
+impl_compound!([] A QA 0 B QB 1 C QC 2);
+impl_compound!([] A QA 0 B QB 1 C QC 2 D QD 3);

@@ -1,0 +1,7 @@
+//! Layouts: the logical types of a table's fields, and the paths, keys and records that they describe.
+
+mod indexes;
+pub(crate) mod keys;
+pub(crate) mod path;
+pub(crate) mod records;
+pub(crate) mod table_layout;

@@ -1,0 +1,115 @@
+//! Records of a layout: their JSON, their check, and their conversion from another layout.
+
+use serde::Serialize;
+use serde_json::Value as Json;
+
+use super::table_layout::Layout;
+use crate::error::RecordError;
+use crate::logical::convert::{convert, convert_fields};
+use crate::logical::json::{fields_to_json, parse_fields};
+use crate::logical::logical_type::{LogicalType, Named};
+use crate::logical::parts::{join, split, types};
+use crate::logical::serializer;
+use crate::record::json::kind_name;
+use crate::record::value::Value;
+use crate::record::value_codec::{self, Reader};
+
+impl Layout {
+    /// The record as a JSON object, its fields in order.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the bytes are no record of this layout.
+    pub fn to_json(&self, record: &[u8]) -> Result<Json, RecordError> {
+        fields_to_json(self.fields(), &self.values(record)?).map_err(RecordError::at_top)
+    }
+
+    /// The record written as a JSON object. Fields that are optional or have a default may be left out.
+    ///
+    /// # Errors
+    /// [`RecordError`] names the field that is missing, unknown or of another type, and says what was expected.
+    pub fn from_json(&self, json: &Json) -> Result<Vec<u8>, RecordError> {
+        let Json::Object(object) = json else {
+            return Err(RecordError::NotAnObject {
+                known: Named::names(self.fields()),
+                found: kind_name(json),
+            });
+        };
+        self.encode(&parse_fields(self.fields(), object).map_err(RecordError::at_top)?)
+    }
+
+    /// The stored values of a record's fields.
+    #[doc(hidden)]
+    pub fn values(&self, record: &[u8]) -> Result<Vec<Value>, RecordError> {
+        // Only the failure pays for the name of the field.
+        split(types(self.fields()), record)
+            .map_err(|error| self.shape(1).check(record).err().unwrap_or(error))
+    }
+
+    /// The record of these stored values.
+    #[doc(hidden)]
+    pub fn encode(&self, values: &[Value]) -> Result<Vec<u8>, RecordError> {
+        join(types(self.fields()), values).or_else(|_| self.shape(1).encode(values))
+    }
+
+    /// Checks that the bytes are a record whose values are all within their types, in its one encoding.
+    ///
+    /// # Errors
+    /// [`RecordError`] names the field at which they are not.
+    pub fn check(&self, record: &[u8]) -> Result<(), RecordError> {
+        let mut reader = Reader::new(record);
+        for field in self.fields() {
+            field.of.check(&mut reader).map_err(|error| error.within(&field.name))?;
+        }
+        reader.finish()
+    }
+
+    /// As [`check`](Self::check), for bytes that a Rust type of this encoding has written.
+    #[doc(hidden)]
+    pub fn check_limits(&self, record: &[u8]) -> Result<(), RecordError> {
+        if self.has_limits { self.check(record) } else { Ok(()) }
+    }
+
+    /// A record of the layout `from` as one of this layout. Fields that `from` lacks keep what they have in
+    /// `replaced`, the record of this layout that is being overwritten, or else get their defaults.
+    #[doc(hidden)]
+    pub fn convert(
+        &self,
+        record: &[u8],
+        from: &Self,
+        replaced: Option<&[u8]>,
+    ) -> Result<Vec<u8>, RecordError> {
+        let replaced = replaced.map(|replaced| self.values(replaced)).transpose()?;
+        let values = convert_fields(&from.values(record)?, from.fields(), self.fields(), replaced.as_deref());
+        self.encode(&values.map_err(RecordError::at_top)?)
+    }
+}
+
+impl LogicalType {
+    /// The stored form of a Rust value, converted by value.
+    ///
+    /// # Errors
+    /// [`RecordError`] if this type cannot hold it.
+    pub fn value_of<T: Serialize + ?Sized>(&self, value: &T) -> Result<Value, RecordError> {
+        let mut bytes = Vec::new();
+        serializer::write(value, self, &mut bytes)?;
+        let value = value_codec::decode(&mut Reader::of_unordered_maps(&bytes), &self.stored())?;
+        convert(&value, self, self, None)
+    }
+
+    /// The encoding of a stored value.
+    ///
+    /// # Errors
+    /// [`RecordError`] if it is of another type.
+    pub fn encode(&self, value: Value) -> Result<Vec<u8>, RecordError> {
+        join([self], &[value])
+    }
+
+    /// The stored value of an encoding.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the bytes are no value of this type.
+    pub fn decode(&self, bytes: &[u8]) -> Result<Value, RecordError> {
+        let value = split([self], bytes)?.pop().unwrap_or(Value::Null);
+        convert(&value, self, self, None)
+    }
+}

@@ -1,0 +1,284 @@
+//! The layout of a table's records.
+
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+use serde::de::Error as _;
+use serde::ser::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value as Json;
+
+use crate::logical::logical_type::{LogicalType, Named, validate_names};
+use crate::record::field_type::FieldDef;
+use crate::record::shape::RecordShape;
+use crate::table::definition::TableDef;
+
+/// What the fields of a table mean: ranges, UUIDs, times, enums, nested structs, former names and defaults.
+///
+/// A [`RecordShape`] says how the fields are stored. The layout stands beside it in the schema, and gives each field
+/// its readable JSON form. A table that no program has declared has the [plain](Layout::of_shape) layout of its shape.
+///
+/// ```
+/// use serde::{Deserialize, Serialize};
+/// use tabularaft_schema::{Layout, Record};
+///
+/// #[derive(Record, Serialize, Deserialize)]
+/// #[record(table = "job", crate = "tabularaft_schema")]
+/// struct Job { #[key] id: u8, timeout: std::time::Duration }
+///
+/// let layout = Layout::of::<Job>();
+/// let record = layout.from_json(&serde_json::json!({"id": 1, "timeout": "250ms"}))?;
+/// assert_eq!(Job::decode(&record)?.timeout.as_millis(), 250);
+/// assert_eq!(layout.to_json(&record)?.to_string(), r#"{"id":1,"timeout":"0.25s"}"#);
+/// assert!(layout.from_json(&serde_json::json!({"id": 256, "timeout": "1s"})).is_err());
+/// # Ok::<(), tabularaft_schema::RecordError>(())
+/// ```
+#[derive(Clone, Debug)]
+pub struct Layout {
+    pub(crate) version: u32,
+    /// The lowest record version whose programs may use the table. It rises when the table is contracted or transformed.
+    pub(crate) oldest: u32,
+    /// The table that the record type names. Its migrations are registered under that name.
+    pub(crate) record: Option<String>,
+    /// The struct of the fields.
+    pub(crate) root: LogicalType,
+    /// False if it only stands for a shape: it is not stored then, and the first program gives it its ranges.
+    pub(crate) is_declared: bool,
+    /// A hash of the version and of the fields without their ranges.
+    encoding: u64,
+    /// A hash of everything.
+    pub(crate) stamp: u64,
+    /// Whether a Rust type of this encoding can have a value that the table cannot hold.
+    pub(crate) has_limits: bool,
+}
+
+// Persistent, as JSON: add fields, never change one.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Form {
+    version: u32,
+    oldest: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    record: Option<String>,
+    fields: Vec<Named>,
+}
+
+fn hash_of(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Layout {
+    /// The layout that says no more than the shape.
+    #[must_use]
+    pub fn of_shape(shape: &RecordShape) -> Self {
+        let plain = |field: &FieldDef| Named::new(field.name.as_str(), LogicalType::plain(&field.field_type));
+        Self::from_parts(shape.version, shape.version, None, shape.fields.iter().map(plain).collect(), false)
+    }
+
+    /// The layout of records with these fields.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(version: u32, fields: Vec<Named>) -> Self {
+        Self::from_parts(version, version, None, fields, true)
+    }
+
+    pub(crate) fn from_parts(
+        version: u32,
+        oldest: u32,
+        record: Option<String>,
+        fields: Vec<Named>,
+        is_declared: bool,
+    ) -> Self {
+        let encoding = hash_of((version, Named::widest(&fields)));
+        let stamp = hash_of((version, oldest, &record, &fields, is_declared));
+        let has_limits = fields.iter().any(|field| {
+            let stored = field.of.stored();
+            stored.has_floats() || field.of != LogicalType::plain(&stored)
+        });
+        let root = LogicalType::Struct(fields);
+        Self { version, oldest, record, root, is_declared, encoding, stamp, has_limits }
+    }
+
+    /// The record version of the newest program that has declared the table.
+    #[must_use]
+    pub const fn version(&self) -> u32 {
+        self.version
+    }
+
+    /// The lowest record version whose programs can use the table.
+    #[must_use]
+    pub const fn oldest_version(&self) -> u32 {
+        self.oldest
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fields(&self) -> &[Named] {
+        match &self.root {
+            LogicalType::Struct(fields) => fields,
+            _ => &[],
+        }
+    }
+
+    /// The field of this name or former name, with its place.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn field(&self, name: &str) -> Option<(usize, &Named)> {
+        let place = Named::position(self.fields(), name)?;
+        Some((place, self.fields().get(place)?))
+    }
+
+    /// Whether the record type that has declared the table names this table.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_of_record(&self, table: &str) -> bool {
+        self.record.as_deref() == Some(table)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_declared(&self) -> bool {
+        self.is_declared
+    }
+
+    /// Whether the records of both have the same version and the same bytes.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub const fn encodes_as(&self, other: &Self) -> bool {
+        self.encoding == other.encoding
+    }
+
+    /// Whether the shape alone can store the records. Only ranges, aliases and defaults are lost without the layout.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fits_its_shape(&self) -> bool {
+        self.fields().iter().all(|field| field.of.is_plain())
+    }
+
+    /// Whether it says nothing that the shape does not say.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_only(&self, shape: &RecordShape) -> bool {
+        (self.version, self.oldest) == (shape.version, shape.version)
+            && self.fields() == Self::of_shape(shape).fields()
+    }
+
+    /// How the fields are stored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shape(&self, version: u32) -> RecordShape {
+        RecordShape::new(version, self.fields().iter().map(|field| (field.name.as_str(), field.of.stored())))
+    }
+
+    /// The layout of another shape. A field that keeps its name and its stored type keeps its meaning.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reshaped(&self, shape: &RecordShape) -> Self {
+        let field = |field: &FieldDef| {
+            let known = self.fields().iter().find(|known| known.name == field.name);
+            let optional = known
+                .map(|known| Named { of: LogicalType::Optional(known.of.clone().into()), ..known.clone() });
+            let kept =
+                known.cloned().into_iter().chain(optional).find(|kept| kept.of.stored() == field.field_type);
+            kept.unwrap_or_else(|| Named::new(field.name.as_str(), LogicalType::plain(&field.field_type)))
+        };
+        let fields = shape.fields.iter().map(field).collect();
+        Self::from_parts(shape.version, shape.version, self.record.clone(), fields, self.is_declared)
+    }
+
+    /// The same with another type for one field.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_type(&self, name: &str, of: &LogicalType) -> Self {
+        let field = |field: &Named| match field.name == name && field.of != *of {
+            true => Named::new(name, of.clone()),
+            false => field.clone(),
+        };
+        Self::from_parts(
+            self.version,
+            self.oldest,
+            self.record.clone(),
+            self.fields().iter().map(field).collect(),
+            true,
+        )
+    }
+
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        for field in self.fields() {
+            let valid = field.of.validate(1);
+            valid.map_err(|why| format!("field `{}`: {why}", field.name))?;
+        }
+        validate_names(self.fields())?;
+        if !(1..=self.version).contains(&self.oldest) {
+            return Err("the record versions of the layout are not in order; they start at 1".to_owned());
+        }
+        check_defaults(&self.root)
+    }
+
+    /// A definition in JSON, with this layout as its property `layout` unless the shape says it all.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_definition(&self, def: &TableDef) -> Json {
+        let mut json = serde_json::json!(def);
+        if let Some(object) = json.as_object_mut().filter(|_| !self.is_only(&def.shape)) {
+            object.insert("layout".to_owned(), serde_json::json!(self));
+        }
+        json
+    }
+
+    /// Reads what [`with_definition`](Self::with_definition) writes.
+    ///
+    /// # Errors
+    /// It is no definition, or the layout does not fit it.
+    #[doc(hidden)]
+    pub fn read_definition(mut json: Json) -> serde_json::Result<(TableDef, Self)> {
+        let layout = json.as_object_mut().and_then(|object| object.shift_remove("layout"));
+        let def: TableDef = serde_json::from_value(json)?;
+        let layout = layout.map_or_else(|| Ok(Self::of_shape(&def.shape)), serde_json::from_value)?;
+        layout.check_table(&def).map_err(<serde_json::Error as serde::de::Error>::custom)?;
+        Ok((def, layout))
+    }
+}
+
+fn check_defaults(of: &LogicalType) -> Result<(), String> {
+    if let LogicalType::Struct(fields) = of {
+        for field in fields.iter().filter(|field| field.default.is_some()) {
+            field.initial().map_err(|error| format!("the default of {}", error.within(&field.name)))?;
+        }
+    }
+    of.children().into_iter().try_for_each(check_defaults)
+}
+
+impl PartialEq for Layout {
+    fn eq(&self, other: &Self) -> bool {
+        (self.version, self.oldest, &self.record, &self.root)
+            == (other.version, other.oldest, &other.record, &other.root)
+    }
+}
+
+impl Eq for Layout {}
+
+/// Binary formats hold the JSON as text, whose reader bounds the nesting.
+impl Serialize for Layout {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self { version, oldest, .. } = *self;
+        let form = Form { version, oldest, record: self.record.clone(), fields: self.fields().to_vec() };
+        match serializer.is_human_readable() {
+            true => form.serialize(serializer),
+            false => serializer.serialize_str(&serde_json::to_string(&form).map_err(S::Error::custom)?),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Layout {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let Form { version, oldest, record, fields } = match deserializer.is_human_readable() {
+            true => Form::deserialize(deserializer)?,
+            false => serde_json::from_str(&String::deserialize(deserializer)?).map_err(D::Error::custom)?,
+        };
+        let layout = Self::from_parts(version, oldest, record, fields, true);
+        layout.validate().map(|()| layout).map_err(D::Error::custom)
+    }
+}

@@ -1,0 +1,301 @@
+//! Reads a Rust value from the stored encoding of its logical type. A value that it cannot hold is an error.
+
+use std::marker::PhantomData;
+
+use chrono::{Datelike as _, Timelike as _};
+use serde::de::value::{SeqDeserializer, U32Deserializer, U64Deserializer};
+use serde::de::{self, DeserializeOwned, DeserializeSeed, Error as _, Visitor};
+use serde::{Deserializer as _, forward_to_deserialize_any};
+
+use super::logical_type::LogicalType;
+use super::scalars;
+use super::serializer_parts::Failed;
+use crate::error::RecordError;
+use crate::record::value::Value;
+use crate::record::value_codec::Reader;
+
+/// The record of these bytes. `of` is the struct of its fields.
+pub(crate) fn read_record<R: DeserializeOwned>(of: &LogicalType, bytes: &[u8]) -> Result<R, RecordError> {
+    let mut reader = Reader::new(bytes);
+    let record = read(PhantomData, of, &mut reader, true).map_err(|Failed(error)| error)?;
+    reader.finish().map(|()| record)
+}
+
+fn read<'de, S: DeserializeSeed<'de>>(
+    seed: S,
+    of: &LogicalType,
+    reader: &mut Reader<'de>,
+    is_bare: bool,
+) -> Result<S::Value, Failed> {
+    match of {
+        LogicalType::Json => seed
+            .deserialize(&mut serde_json::Deserializer::from_str(reader.string()?))
+            .map_err(Failed::custom),
+        _ => seed.deserialize(One { of, reader, is_bare }),
+    }
+}
+
+/// One value.
+struct One<'a, 'de> {
+    of: &'a LogicalType,
+    reader: &'a mut Reader<'de>,
+    /// No length stands before the fields: those of a record, or the none of a variant without data.
+    is_bare: bool,
+}
+
+impl<'de> One<'_, 'de> {
+    /// Visits the fields of a struct or the items of a tuple.
+    fn fields<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Failed> {
+        let Self { of, reader, is_bare } = self;
+        if is_bare {
+            return Items { of, reader, place: 0, count }.visit(visitor);
+        }
+        let mut inner = Reader::new(reader.bytes()?);
+        let value = Items { of, reader: &mut inner, place: 0, count }.visit(visitor)?;
+        Ok(inner.finish().map(|()| value)?)
+    }
+
+    /// Visits bytes one by one, and a time or a duration as the numbers that serde has for it.
+    fn numbers<V: Visitor<'de>>(self, count: Option<usize>, visitor: V) -> Result<V::Value, Failed> {
+        if !matches!(self.of, LogicalType::Bytes | LogicalType::ByteArray(_)) && !self.of.is_scalar() {
+            return self.deserialize_any(visitor);
+        }
+        let bytes = self.reader.bytes()?;
+        let wrong = || self.of.mistyped("other bytes");
+        let numbers = match (self.of, count) {
+            (LogicalType::Duration, _) => {
+                let duration = scalars::duration(bytes).ok_or_else(wrong)?;
+                let numbers = [duration.as_secs(), duration.subsec_nanos().into()];
+                return SeqDeserializer::new(numbers.into_iter()).deserialize_any(visitor);
+            }
+            (LogicalType::Bytes | LogicalType::ByteArray(_), _) => {
+                return SeqDeserializer::new(bytes.iter().copied()).deserialize_any(visitor);
+            }
+            (_, Some(2)) => scalars::time(bytes).map(|time| vec![time.timestamp(), time.nanosecond().into()]),
+            // The date, the time and the offset of a `time::OffsetDateTime`.
+            _ => scalars::time(bytes).map(|time| {
+                let rest =
+                    [time.ordinal(), time.hour(), time.minute(), time.second(), time.nanosecond(), 0, 0, 0];
+                std::iter::once(time.year().into()).chain(rest.map(i64::from)).collect()
+            }),
+        };
+        SeqDeserializer::new(numbers.ok_or_else(wrong)?.into_iter()).deserialize_any(visitor)
+    }
+}
+
+impl<'de> de::Deserializer<'de> for One<'_, 'de> {
+    type Error = Failed;
+
+    fn is_human_readable(&self) -> bool {
+        self.of.is_address()
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
+        let (of, wrong) = (self.of, || self.of.mistyped("other bytes"));
+        match of {
+            LogicalType::Bool => visitor.visit_bool(self.reader.bool()?),
+            LogicalType::Integer(integer) if integer.bits == 128 => {
+                let number = integer.number(&self.reader.bytes()?.into()).ok_or_else(wrong)?;
+                match integer.signed {
+                    true => visitor.visit_i128(number.signed().ok_or_else(wrong)?),
+                    false => visitor.visit_u128(number.unsigned().ok_or_else(wrong)?),
+                }
+            }
+            LogicalType::Integer(integer) if integer.signed => visitor.visit_i64(self.reader.i64()?),
+            LogicalType::Integer(_) => visitor.visit_u64(self.reader.u64()?),
+            LogicalType::F32 | LogicalType::F64 => {
+                let number = self.reader.f64()?;
+                of.checked(Value::F64(number))?;
+                visitor.visit_f64(number)
+            }
+            LogicalType::Bytes | LogicalType::ByteArray(_) | LogicalType::Uuid => {
+                visitor.visit_borrowed_bytes(self.reader.bytes()?)
+            }
+            _ if of.is_scalar() => {
+                visitor.visit_string(of.scalar_text(self.reader.bytes()?).ok_or_else(wrong)?)
+            }
+            LogicalType::Optional(inner) => match (self.reader.is_some()?, &**inner) {
+                (false, _) => visitor.visit_none(),
+                (true, LogicalType::Json) => {
+                    let mut json = serde_json::Deserializer::from_str(self.reader.string()?);
+                    visitor.visit_some(&mut json).map_err(Failed::custom)
+                }
+                (true, of) => visitor.visit_some(One { of, ..self }),
+            },
+            LogicalType::List(_) | LogicalType::Set(_) | LogicalType::Array(..) => {
+                let count = self.reader.items()? as usize;
+                Items { of, reader: self.reader, place: 0, count }.visit(visitor)
+            }
+            LogicalType::Map(..) => {
+                let count = self.reader.items()? as usize;
+                visitor.visit_map(Items { of, reader: self.reader, place: 0, count })
+            }
+            LogicalType::Tuple(items) => self.fields(items.len(), visitor),
+            LogicalType::Struct(fields) => self.fields(fields.len(), visitor),
+            LogicalType::Enum(_) => {
+                if !of.is_unit_enum() {
+                    // The length; the data of the variant ends with it.
+                    self.reader.items()?;
+                }
+                visitor.visit_enum(self)
+            }
+            _ => visitor.visit_borrowed_str(self.reader.string()?),
+        }
+    }
+
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
+        self.numbers(None, visitor)
+    }
+
+    fn deserialize_tuple<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Failed> {
+        self.numbers(Some(count), visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Failed> {
+        self.numbers(Some(fields.len()), visitor)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Failed> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
+        self.fields(0, de::IgnoredAny).and_then(|_| visitor.visit_unit())
+    }
+
+    fn deserialize_unit_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Failed> {
+        self.deserialize_unit(visitor)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        _: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Failed> {
+        match self.of {
+            LogicalType::Integer(_) => visitor
+                .visit_enum(U32Deserializer::new(self.reader.u64()?.try_into().map_err(Failed::custom)?)),
+            _ => self.deserialize_any(visitor),
+        }
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option tuple_struct map
+        identifier ignored_any
+    }
+}
+
+impl<'de> de::EnumAccess<'de> for One<'_, 'de> {
+    type Error = Failed;
+    type Variant = Self;
+
+    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Failed> {
+        let place = self.reader.u64()?;
+        let of = &self.of.variant_at(place)?.of;
+        let variant = seed.deserialize(U64Deserializer::<Failed>::new(place))?;
+        Ok((variant, One { of, reader: self.reader, is_bare: of.is_unit() }))
+    }
+}
+
+impl<'de> de::VariantAccess<'de> for One<'_, 'de> {
+    type Error = Failed;
+
+    fn unit_variant(self) -> Result<(), Failed> {
+        Ok(())
+    }
+
+    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, Failed> {
+        read(seed, self.of, self.reader, self.is_bare)
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Failed> {
+        self.deserialize_any(visitor)
+    }
+
+    fn struct_variant<V: Visitor<'de>>(
+        self,
+        _: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Failed> {
+        self.deserialize_any(visitor)
+    }
+}
+
+/// The items of a list, a tuple, a struct or a map.
+struct Items<'a, 'de> {
+    of: &'a LogicalType,
+    reader: &'a mut Reader<'de>,
+    place: usize,
+    count: usize,
+}
+
+impl<'de> Items<'_, 'de> {
+    fn visit<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Failed> {
+        let value = visitor.visit_seq(&mut self)?;
+        match self.place == self.count {
+            true => Ok(value),
+            false => Err(self.of.mistyped(format!("{} items", self.count)).into()),
+        }
+    }
+
+    /// The place of the next item, if there is one.
+    fn advance(&mut self) -> Option<usize> {
+        let place = Some(self.place).filter(|place| *place < self.count)?;
+        self.place += 1;
+        Some(place)
+    }
+}
+
+impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
+    type Error = Failed;
+
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Failed> {
+        let Some(place) = self.advance() else { return Ok(None) };
+        let (of, name) = match self.of {
+            LogicalType::Struct(fields) => fields.get(place).map(|field| (&field.of, &field.name)).unzip(),
+            LogicalType::Tuple(items) => (items.get(place), None),
+            other => (other.item(), None),
+        };
+        let within = |error: RecordError| match name {
+            Some(name) => error.within_name(name),
+            None => error.within_item(place),
+        };
+        of.map(|of| read(seed, of, self.reader, false).map_err(|error| error.map(within))).transpose()
+    }
+
+    fn size_hint(&self) -> Option<usize> {
+        Some(self.count - self.place)
+    }
+}
+
+impl<'de> de::MapAccess<'de> for Items<'_, 'de> {
+    type Error = Failed;
+
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Failed> {
+        let (Some(_), LogicalType::Map(key, _)) = (self.advance(), self.of) else { return Ok(None) };
+        if !key.is_stored_as_text() {
+            // The length of the entry.
+            self.reader.items()?;
+        }
+        read(seed, key, self.reader, false).map(Some)
+    }
+
+    fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Failed> {
+        let LogicalType::Map(_, item) = self.of else { return Err(self.of.mistyped("a map").into()) };
+        read(seed, item, self.reader, false)
+    }
+}

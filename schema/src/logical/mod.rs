@@ -1,0 +1,16 @@
+//! Logical types: what a value means, on top of the field type that stores it.
+//!
+//! All functions here take and return stored [`Value`](crate::record::value::Value)s. A nested struct is stored as
+//! bytes, and is taken apart only when something looks into it.
+
+pub(crate) mod convert;
+pub(crate) mod deserializer;
+pub(crate) mod integer;
+pub(crate) mod json;
+pub(crate) mod logical_type;
+pub(crate) mod merge;
+pub(crate) mod parts;
+pub(crate) mod scalars;
+pub(crate) mod serializer;
+pub(crate) mod serializer_parts;
+mod text;

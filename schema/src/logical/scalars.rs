@@ -1,0 +1,156 @@
+//! Times, durations, addresses and UUIDs: their stored bytes, which sort as the values do, and their text.
+//!
+//! Persistent: add, never change or reuse.
+
+use core::net::{IpAddr, SocketAddr, SocketAddrV6};
+use std::time::Duration;
+
+use chrono::{DateTime, SecondsFormat, Utc};
+
+use super::logical_type::LogicalType;
+
+/// The last second of the year 9999, and the first of the year 0: RFC 3339 has no others.
+const SECONDS_MAX: i64 = 253_402_300_799;
+const SECONDS_MIN: i64 = -62_167_219_200;
+const NANOS_PER_SECOND: u32 = 1_000_000_000;
+
+/// Seconds in eight bytes and nanoseconds in four, big-endian.
+pub(crate) fn duration_bytes(seconds: u64, nanos: u32) -> Vec<u8> {
+    [&seconds.to_be_bytes()[..], &nanos.to_be_bytes()].concat()
+}
+
+/// As a duration since 1970, with the sign bit of the seconds flipped.
+pub(crate) fn time_bytes(seconds: i64, nanos: u32) -> Vec<u8> {
+    duration_bytes((seconds ^ i64::MIN).cast_unsigned(), nanos)
+}
+
+pub(crate) fn duration(bytes: &[u8]) -> Option<Duration> {
+    let (seconds, nanos) = bytes.split_first_chunk()?;
+    let nanos = u32::from_be_bytes(nanos.try_into().ok()?);
+    (nanos < NANOS_PER_SECOND).then(|| Duration::new(u64::from_be_bytes(*seconds), nanos))
+}
+
+pub(crate) fn time(bytes: &[u8]) -> Option<DateTime<Utc>> {
+    let stored = duration(bytes)?;
+    let seconds = stored.as_secs().cast_signed() ^ i64::MIN;
+    DateTime::from_timestamp(seconds, stored.subsec_nanos())
+        .filter(|_| (SECONDS_MIN..=SECONDS_MAX).contains(&seconds))
+}
+
+/// The byte 4 or 6, and the octets.
+pub(crate) fn ip_bytes(ip: IpAddr) -> Vec<u8> {
+    match ip {
+        IpAddr::V4(ip) => [&[4][..], &ip.octets()].concat(),
+        IpAddr::V6(ip) => [&[6][..], &ip.octets()].concat(),
+    }
+}
+
+/// The address, the port, and the scope of an IPv6 address.
+pub(crate) fn socket_bytes(address: SocketAddr) -> Vec<u8> {
+    let mut bytes = ip_bytes(address.ip());
+    bytes.extend(address.port().to_be_bytes());
+    if let SocketAddr::V6(address) = address {
+        bytes.extend(address.scope_id().to_be_bytes());
+    }
+    bytes
+}
+
+/// The address at the start of the bytes, and what follows it.
+fn ip(bytes: &[u8]) -> Option<(IpAddr, &[u8])> {
+    match bytes.split_first()? {
+        (4, rest) => rest.split_first_chunk::<4>().map(|(octets, rest)| ((*octets).into(), rest)),
+        (6, rest) => rest.split_first_chunk::<16>().map(|(octets, rest)| ((*octets).into(), rest)),
+        _ => None,
+    }
+}
+
+fn socket(bytes: &[u8]) -> Option<SocketAddr> {
+    let (ip, rest) = ip(bytes)?;
+    let (port, scope) = rest.split_first_chunk()?;
+    let port = u16::from_be_bytes(*port);
+    match ip {
+        IpAddr::V4(_) => scope.is_empty().then(|| SocketAddr::new(ip, port)),
+        IpAddr::V6(ip) => {
+            Some(SocketAddrV6::new(ip, port, 0, u32::from_be_bytes(scope.try_into().ok()?)).into())
+        }
+    }
+}
+
+/// Seconds with up to nine decimals, or a whole number of another unit.
+fn parse_duration(text: &str) -> Option<Duration> {
+    let (number, unit) = text.split_at(text.find(|c: char| c.is_ascii_alphabetic())?);
+    if let (Some((seconds, fraction)), "s") = (number.split_once('.'), unit) {
+        let is_digits =
+            (1..=9).contains(&fraction.len()) && fraction.bytes().all(|byte| byte.is_ascii_digit());
+        let nanos = format!("{fraction:0<9}").parse().ok().filter(|_| is_digits)?;
+        return Some(Duration::new(seconds.parse().ok()?, nanos));
+    }
+    let number: u64 = number.parse().ok()?;
+    let seconds = |per_unit| number.checked_mul(per_unit).map(Duration::from_secs);
+    match unit {
+        "ns" => Some(Duration::from_nanos(number)),
+        "us" => Some(Duration::from_micros(number)),
+        "ms" => Some(Duration::from_millis(number)),
+        "s" => seconds(1),
+        "m" => seconds(60),
+        "h" => seconds(3_600),
+        "d" => seconds(86_400),
+        _ => None,
+    }
+}
+
+impl LogicalType {
+    /// Whether the values are stored as bytes of this module, and written as text.
+    pub(crate) const fn is_scalar(&self) -> bool {
+        matches!(self, Self::Uuid | Self::Timestamp | Self::SystemTime | Self::Duration) || self.is_address()
+    }
+
+    pub(crate) const fn is_address(&self) -> bool {
+        matches!(self, Self::Ip | Self::Ipv4 | Self::Ipv6 | Self::SocketAddr)
+    }
+
+    /// Whether the bytes are a value of this type.
+    pub(crate) fn holds_scalar(&self, bytes: &[u8]) -> bool {
+        match (self, ip(bytes)) {
+            (Self::Uuid, _) => bytes.len() == 16,
+            (Self::Timestamp, _) => time(bytes).is_some(),
+            (Self::SystemTime, _) => time(bytes).is_some_and(|time| time.timestamp() >= 0),
+            (Self::Duration, _) => duration(bytes).is_some(),
+            (Self::SocketAddr, _) => socket(bytes).is_some(),
+            (Self::Ip, Some((_, []))) => true,
+            (Self::Ipv4, Some((IpAddr::V4(_), []))) | (Self::Ipv6, Some((IpAddr::V6(_), []))) => true,
+            _ => false,
+        }
+    }
+
+    pub(crate) fn scalar_text(&self, bytes: &[u8]) -> Option<String> {
+        Some(match self {
+            Self::Uuid => uuid::Uuid::from_slice(bytes).ok()?.to_string(),
+            Self::Timestamp | Self::SystemTime => time(bytes)?.to_rfc3339_opts(SecondsFormat::AutoSi, true),
+            Self::Duration => {
+                let duration = duration(bytes)?;
+                let seconds = format!("{}.{:09}", duration.as_secs(), duration.subsec_nanos());
+                format!("{}s", seconds.trim_end_matches('0').trim_end_matches('.'))
+            }
+            Self::SocketAddr => socket(bytes)?.to_string(),
+            _ => ip(bytes)?.0.to_string(),
+        })
+    }
+
+    pub(crate) fn parse_scalar(&self, text: &str) -> Option<Vec<u8>> {
+        let bytes = match self {
+            Self::Uuid => uuid::Uuid::try_parse(text).ok()?.as_bytes().to_vec(),
+            Self::Timestamp | Self::SystemTime => {
+                let time = DateTime::parse_from_rfc3339(text).ok()?;
+                time_bytes(time.timestamp(), time.timestamp_subsec_nanos())
+            }
+            Self::Duration => {
+                let duration = parse_duration(text)?;
+                duration_bytes(duration.as_secs(), duration.subsec_nanos())
+            }
+            Self::SocketAddr => socket_bytes(text.parse().ok()?),
+            _ => ip_bytes(text.parse().ok()?),
+        };
+        self.holds_scalar(&bytes).then_some(bytes)
+    }
+}
