@@ -110,7 +110,7 @@ fn wrong_usage_is_named_with_how_it_is_written() {
             ("table set word --records-max -1", &["'-1' for '--records-max", "out of range"]),
             ("table set word --ttl 5", &["5m"]),
             ("table list --timeout -1", &["'-1' for '--timeout", "more than 0"]),
-            ("scan word --where rank>=2", &["compared with = alone", "--from"]),
+            ("scan word --where rank!2", &["is not FIELD=VALUE", ">="]),
             ("scan word --where rank", &["FIELD=VALUE"]),
             ("scan word --where any:tags=x", &["each:FIELD"]),
             ("table create t --kind set --copy ram --field a:u64 --key b", &["the key names the field `b`"]),

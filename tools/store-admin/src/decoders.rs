@@ -1,9 +1,9 @@
 //! Entry points for the fuzzer: what this command reads from files.
 
 use tabularaft::NodeConfig;
-use tabularaft::schema::{FieldType, RecordShape};
+use tabularaft::schema::{FieldType, Layout, RecordShape};
 
-use crate::files::ndjson::{Batches, RecordReader};
+use crate::files::records::{Batches, RecordReader};
 use crate::files::{node_file, text_dump};
 
 /// The settings file of `node run`.
@@ -14,7 +14,7 @@ pub fn node_file(text: &str) -> Result<NodeConfig, String> {
     node_file::parse(text)
 }
 
-/// Reads lines of records of a table with some fields, and returns how many there are.
+/// Reads a file of records, in any of its formats, for a table with some fields, and returns how many there are.
 ///
 /// # Errors
 /// Why a line is no record.
@@ -24,8 +24,8 @@ pub fn ndjson(bytes: &[u8]) -> Result<usize, String> {
         ("size", FieldType::optional(FieldType::I64)),
         ("tags", FieldType::list(FieldType::Bytes)),
     ];
-    let reader = RecordReader::of(RecordShape::new(1, fields), 4_096);
-    let mut batches = Batches::new(bytes, reader);
+    let reader = RecordReader::of(Layout::of_shape(&RecordShape::new(1, fields)).into(), 4_096);
+    let mut batches = Batches::open(bytes, None, reader).map_err(|error| error.to_string())?;
     let mut records = 0;
     while let Some(batch) = batches.next().map_err(|bad| bad.why)? {
         records += batch.records.len();

@@ -1,13 +1,14 @@
 //! What most commands need first: a connection to a node, and a table's definition.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::Value;
 use tabularaft::Secret;
 use tabularaft::admin::protocol::TableRef;
 use tabularaft::admin::{AdminClient, TableInfo};
-use tabularaft::schema::TableName;
+use tabularaft::schema::{Layout, TableName};
 
 use crate::args::GlobalArgs;
 use crate::failure::{Context, Failure, Outcome};
@@ -37,10 +38,11 @@ pub fn secret_in(file: Option<&Path>) -> Outcome<Option<Secret>> {
     text.map(|text| text.to_string_lossy().parse::<Secret>().context(SECRET_VARIABLE)).transpose()
 }
 
-/// A table of the connected node, with the definition that converts its records from and to JSON.
+/// A table of the connected node, with the layout that converts its records from and to JSON.
 pub(crate) struct OpenTable {
     pub(crate) client: AdminClient,
     pub(crate) info: TableInfo,
+    pub(crate) layout: Arc<Layout>,
     pub(crate) reference: TableRef,
 }
 
@@ -68,28 +70,39 @@ impl OpenTable {
             table.check_not_reserved().map_err(|error| Failure::of(&error))?;
         }
         let reference = TableRef { name: table.clone(), id: info.id };
-        Ok(Self { client, info, reference })
+        let layout = client.layout(&info).await?;
+        Ok(Self { client, info, layout, reference })
+    }
+
+    /// Fails if the table has changed its shape since it was opened. Records that were read before a successful check are
+    /// of the layout.
+    pub(crate) async fn check_shape(&self) -> Outcome {
+        Ok(self.client.layout(&self.info).await.map(drop)?)
     }
 
     /// The encoding of a key given on the command line.
     pub(crate) fn key(&self, text: &str) -> Outcome<Bytes> {
-        let key = self.info.def.parse_key(text).map_err(|error| Failure::of(&error))?;
+        let key = self.layout.parse_key(&self.info.def, text).map_err(|error| Failure::of(&error))?;
         Ok(Bytes::from(key.into_bytes()))
     }
 
     /// The common prefix of the encodings of all keys that begin with `text`.
     pub(crate) fn key_prefix(&self, text: &str) -> Outcome<Bytes> {
-        let prefix = self.info.def.key_prefix(text).map_err(|error| Failure::of(&error))?;
+        let prefix = self.layout.key_prefix(&self.info.def, text).map_err(|error| Failure::of(&error))?;
         Ok(Bytes::from(prefix.into_bytes()))
-    }
-
-    /// A record as one line of JSON, without the line break.
-    pub(crate) fn line(&self, record: &[u8]) -> Outcome<String> {
-        Ok(self.json(record)?.to_string())
     }
 
     /// A record as a JSON object.
     pub(crate) fn json(&self, record: &[u8]) -> Outcome<Value> {
-        self.info.def.shape.to_json(record).context(format_args!("a record of table {}", self.reference.name))
+        self.layout.to_json(record).map_err(|error| self.unreadable(record, error))
+    }
+
+    /// The failure for a record that does not fit the layout.
+    pub(crate) fn unreadable(&self, record: &[u8], why: impl std::fmt::Display) -> Failure {
+        let def = &self.info.def;
+        let key =
+            def.key_of_record(record).ok().and_then(|key| self.layout.key_to_json(def, key.as_bytes()).ok());
+        let which = key.map_or_else(|| "a record".to_owned(), |key| format!("the record with key {key}"));
+        Failure::new(format_args!("{which} of table {}: {why}", def.name))
     }
 }

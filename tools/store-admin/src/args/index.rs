@@ -26,9 +26,9 @@ pub(crate) struct AddIndexArgs {
     pub(crate) table: TableName,
     /// Its name; that of the field if nothing else is said
     pub(crate) name: String,
-    /// Over the value of this field
-    #[arg(long, value_name = "FIELD", conflicts_with_all = ["each", "function"])]
-    pub(crate) on: Option<String>,
+    /// Over the value of this field or path, or over several, separated by commas
+    #[arg(long, value_name = "FIELD", value_delimiter = ',', conflicts_with_all = ["each", "function"])]
+    pub(crate) on: Vec<String>,
     /// Over the items of this list
     #[arg(long, value_name = "FIELD", conflicts_with = "function")]
     pub(crate) each: Option<String>,
@@ -42,13 +42,24 @@ pub(crate) struct AddIndexArgs {
 
 impl AddIndexArgs {
     pub(crate) fn definition(&self) -> IndexDef {
-        let on = match (&self.on, &self.each, &self.function) {
-            (Some(field), _, _) => IndexOn::Field(field.clone()),
+        let on = match (self.on.as_slice(), &self.each, &self.function) {
+            ([field], _, _) => IndexOn::Field(field.clone()),
+            ([_, ..], _, _) => IndexOn::Fields(self.on.clone()),
             (_, Some(field), _) => IndexOn::Each(field.clone()),
             (_, _, Some(function)) => IndexOn::Function(function.clone()),
             _ => IndexOn::Field(self.name.clone()),
         };
         IndexDef { unique: self.unique, ..IndexDef::new(self.name.clone(), on) }
+    }
+}
+
+/// An index on a name with a dot that is no field is one over a path.
+pub(crate) fn over_path(index: IndexDef, is_field: impl Fn(&str) -> bool) -> IndexDef {
+    match index.on {
+        IndexOn::Field(path) if path.contains('.') && !is_field(&path) => {
+            IndexDef { on: IndexOn::Fields(vec![path]), ..index }
+        }
+        _ => index,
     }
 }
 

@@ -30,17 +30,19 @@ pub(crate) use cluster::{JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
 pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
 pub use discovery::DiscoveryCommand;
-pub(crate) use index::{AddIndexArgs, IndexCommand};
+pub(crate) use index::{AddIndexArgs, IndexCommand, over_path};
 pub(crate) use listing::ListingArgs;
 pub(crate) use locks::{BreakArgs, LocksCommand};
 pub(crate) use migrate::MigrateArgs;
 pub(crate) use node::{NodeCommand, RunArgs};
-pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, LoadArgs, PutArgs, ScanArgs};
+pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, KeyRange, LoadArgs, PutArgs, ScanArgs, WhereArg};
 pub(crate) use recover::RecoverArgs;
 pub(crate) use secret::SecretCommand;
 pub(crate) use services::{CallArgs, ServicesCommand};
 pub(crate) use singletons::SingletonsCommand;
-pub(crate) use table::{CreateArgs, Definition, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs};
+pub(crate) use table::{
+    CreateArgs, Definition, DestroyArgs, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs,
+};
 pub(crate) use watch::WatchArgs;
 
 /// The operator's command of the Tabularaft table store.
@@ -126,13 +128,13 @@ pub(crate) enum Command {
     Put(PutArgs),
     /// Prints the record of a key, or a bag's records of it, one JSON object per line
     Get(GetArgs),
-    /// Deletes the records of a key
+    /// Deletes the records of a key, or of a range of keys
     Delete(DeleteArgs),
     /// Prints records in key order, one JSON object per line
     Scan(ScanArgs),
-    /// Writes the records of a file with one JSON object per line, or all tables of a dump of all
+    /// Writes the records of a file (JSON lines, a JSON array or CSV), or all tables of a dump of all
     Load(LoadArgs),
-    /// Writes all records of a table, in key order, or all tables to a file, one JSON object per line
+    /// Writes all records of a table, in key order, or all tables to a file
     Dump(DumpArgs),
     /// Prints the changes of a table, or of the members, as they come: one JSON object per line, with the record
     /// before and after, and the log index
@@ -177,6 +179,14 @@ fn negatives_are_values(command: clap::Command) -> clap::Command {
         arg.allow_negative_numbers(takes_value)
     });
     command.mut_subcommands(negatives_are_values)
+}
+
+/// The flag of commands that ask on a terminal before they delete data.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct YesFlag {
+    /// Do not ask first; without a terminal nothing is asked anyway
+    #[arg(long)]
+    pub(crate) yes: bool,
 }
 
 #[cfg(test)]
@@ -228,6 +238,11 @@ mod tests {
         "put t {}",
         "get t k --read linearizable",
         "delete t k",
+        "delete t --from a --to b --yes",
+        "scan t --where a>=1 --where b.c!=x --count",
+        "scan t --fields a,b.c --format csv",
+        "table contract t --yes",
+        "index add t i --on a,b.c",
         "scan t --from a --to b --where x=1 --where y=a=b --limit 3 --reverse --json",
         "scan t --prefix p --read local",
         "scan t --where each:tags=x --where function:initial=m",
@@ -299,6 +314,11 @@ mod tests {
             "node run --name n1@h --listen 127.0.0.1:0 --diskless --on-local-data keep",
             "get t k --read stale",
             "scan t --where x",
+            "scan t --where x!1",
+            "scan t --where each:x>1",
+            "delete t",
+            "delete t k --prefix k",
+            "dump --all f --format csv",
             "scan t --prefix p --from a",
             "recover --data-dir d",
             "recover --keep n1@h",

@@ -1,5 +1,6 @@
 //! `put`, `get`, `delete`, `scan`, `load`, `dump`
 
+use std::cmp::Ordering;
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -8,9 +9,10 @@ use tabularaft::RestoreOptions;
 use tabularaft::admin::protocol::{FieldFilter, ReadMode};
 use tabularaft::schema::{IndexOn, TableName};
 
-use super::JsonFlag;
 use super::backup::{ExistingFlags, IntoArg, names};
 use super::values::number;
+use super::{JsonFlag, YesFlag};
+use crate::files::records::Format;
 
 #[derive(Debug, Args)]
 pub(crate) struct PutArgs {
@@ -35,12 +37,16 @@ pub(crate) struct GetArgs {
 pub(crate) struct DeleteArgs {
     pub(crate) table: TableName,
     /// The key, as for get
-    pub(crate) key: String,
+    #[arg(required_unless_present = "KeyRange", conflicts_with = "KeyRange")]
+    pub(crate) key: Option<String>,
+    #[command(flatten)]
+    pub(crate) range: KeyRange,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct ScanArgs {
-    pub(crate) table: TableName,
+pub(crate) struct KeyRange {
     /// First key, included
     #[arg(long, value_name = "KEY")]
     pub(crate) from: Option<String>,
@@ -50,10 +56,27 @@ pub(crate) struct ScanArgs {
     /// Only keys that start so
     #[arg(long, conflicts_with_all = ["from", "to"])]
     pub(crate) prefix: Option<String>,
-    /// Only records with this value in this field; each:FIELD=ITEM: with this item in this list; function:NAME=VALUE:
-    /// for which a function that the node's program registered for indexes gives this value. Several must all hold
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ScanArgs {
+    pub(crate) table: TableName,
+    #[command(flatten)]
+    pub(crate) range: KeyRange,
+    /// Only records with this value in this field, or at a path such as author.city; also with !=, <, <=, > or >=.
+    /// each:FIELD=ITEM: with this item in this list; function:NAME=VALUE: for which a function that the node's program
+    /// registered for indexes gives this value. Several must all hold
     #[arg(long = "where", value_name = "FIELD=VALUE")]
     pub(crate) filters: Vec<WhereArg>,
+    /// Print only these fields or paths, separated by commas
+    #[arg(long, value_name = "FIELD", value_delimiter = ',')]
+    pub(crate) fields: Vec<String>,
+    /// Print the number of the records instead
+    #[arg(long, conflicts_with_all = ["fields", "explain", "format"])]
+    pub(crate) count: bool,
+    /// How the records are printed [default: ndjson]
+    #[arg(long, value_enum, conflicts_with_all = ["json", "explain"])]
+    pub(crate) format: Option<Format>,
     /// At most this many records
     #[arg(long, value_name = "N", value_parser = number::<u64>)]
     pub(crate) limit: Option<u64>,
@@ -75,8 +98,11 @@ pub(crate) struct LoadArgs {
     #[arg(required_unless_present = "all")]
     pub(crate) table: Option<TableName>,
     /// The file, or - for stdin
-    #[arg(value_name = "FILE.ndjson", required_unless_present = "all")]
+    #[arg(value_name = "FILE", required_unless_present = "all")]
     pub(crate) file: Option<PathBuf>,
+    /// The format of the file [default: what its first line shows]
+    #[arg(long, value_enum, conflicts_with = "all")]
+    pub(crate) format: Option<Format>,
     /// Load what `dump --all` wrote, or - for stdin: every table with its definition, all of them at once when all
     /// are complete, or none. Needs room for a backup in the temporary directory
     #[arg(long, value_name = "FILE.ndjson", conflicts_with = "table")]
@@ -118,6 +144,9 @@ pub(crate) struct DumpArgs {
     /// The file, or - for stdout
     #[arg(default_value = "-")]
     pub(crate) file: PathBuf,
+    /// The format of the file [default: csv if its name ends in .csv, or else ndjson]
+    #[arg(long, value_enum, conflicts_with = "all")]
+    pub(crate) format: Option<Format>,
     /// Write all tables, with their definitions, as they are at one log index, to this file or to stdout; needs room for
     /// a backup in the temporary directory
     #[arg(long, value_name = "FILE.ndjson", num_args = 0..=1, default_missing_value = "-")]
@@ -156,23 +185,38 @@ impl From<ReadChoice> for ReadMode {
     }
 }
 
-/// `FIELD=VALUE`; the value may contain further equals signs.
+/// A field, a comparison and a value; the value may contain further signs.
 #[derive(Clone, Debug)]
-pub(crate) struct WhereArg(pub(crate) FieldFilter);
+pub(crate) enum WhereArg {
+    Equal(FieldFilter),
+    /// The field's value must have one of these orderings relative to the given one.
+    Compared {
+        field: String,
+        orderings: &'static [Ordering],
+        value: String,
+    },
+}
+
+/// Longer signs come before those with which they begin.
+const COMPARISONS: [(&str, &[Ordering]); 5] = [
+    ("!=", &[Ordering::Less, Ordering::Greater]),
+    ("<=", &[Ordering::Less, Ordering::Equal]),
+    (">=", &[Ordering::Greater, Ordering::Equal]),
+    ("<", &[Ordering::Less]),
+    (">", &[Ordering::Greater]),
+];
 
 impl FromStr for WhereArg {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (what, value) = text.split_once('=').unwrap_or((text, ""));
-        if what.contains(['<', '>', '!']) {
-            return Err(
-                "records are compared with = alone; --from, --to and --prefix choose a range of keys".into(),
-            );
-        }
-        if !text.contains('=') || what.is_empty() {
-            return Err(format!("{text:?} is not FIELD=VALUE"));
-        }
+        let malformed = || {
+            format!(
+                "{text:?} is not FIELD=VALUE, or the same with !=, <, <=, > or >= in quotes for the shell"
+            )
+        };
+        let (what, rest) =
+            text.split_at(text.find(['=', '!', '<', '>']).filter(|at| *at > 0).ok_or_else(malformed)?);
         if what.contains(char::is_whitespace) {
             return Err("write FIELD=VALUE without blanks before and behind the =".into());
         }
@@ -182,6 +226,16 @@ impl FromStr for WhereArg {
             Some(("function", function)) => IndexOn::Function(function.into()),
             Some(_) => return Err(format!("{what} is neither FIELD nor each:FIELD nor function:NAME")),
         };
-        Ok(Self(FieldFilter { on, equals: value.into() }))
+        if let Some(value) = rest.strip_prefix('=') {
+            return Ok(Self::Equal(FieldFilter { on, equals: value.into() }));
+        }
+        let comparison =
+            COMPARISONS.iter().find_map(|(sign, orderings)| Some((*orderings, rest.strip_prefix(sign)?)));
+        match (on, comparison.ok_or_else(malformed)?) {
+            (IndexOn::Field(field), (orderings, value)) => {
+                Ok(Self::Compared { field, orderings, value: value.into() })
+            }
+            _ => Err(format!("{what} is compared with = alone")),
+        }
     }
 }

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
-use tabularaft::schema::{CopyMode, FieldType, TableKind, TableName, TableOption};
+use tabularaft::schema::__private::LogicalType;
+use tabularaft::schema::{CopyMode, TableKind, TableName, TableOption};
 
-use super::JsonFlag;
 use super::index::IndexArg;
 use super::values::number;
+use super::{JsonFlag, YesFlag};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TableCommand {
@@ -26,15 +27,24 @@ pub(crate) enum TableCommand {
     /// Creates a table; creating an identical one again is no error
     Create(CreateArgs),
     /// Deletes a table and all its copies
-    Drop { table: TableName },
+    Drop(DestroyArgs),
     /// Deletes all records of a table
-    Clear { table: TableName },
+    Clear(DestroyArgs),
     /// Gives a table another name
     Rename { table: TableName, to: TableName },
     /// Changes options of a table while it is in use
     Set(SetArgs),
     /// Gives the records of a table another shape; records are read so at once, and rewritten in the background
     Transform(TransformArgs),
+    /// Removes the fields and indexes that only former record versions have; their programs can no longer use the table
+    Contract(DestroyArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DestroyArgs {
+    pub(crate) table: TableName,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
 }
 
 #[derive(Debug, Args)]
@@ -48,6 +58,8 @@ pub(crate) struct TransformArgs {
     /// Wait until all records are rewritten
     #[arg(long)]
     pub(crate) now: bool,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
 }
 
 /// Dropped fields, and new ones that may be empty, need nothing else; all others take a migration in the nodes' programs.
@@ -174,14 +186,14 @@ pub(crate) struct Definition {
     /// How nodes hold it: ram, disc or disc-only
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: CopyMode,
-    /// A field, once for each, in order; TYPE is string, u64, i64, f64, bool, bytes, TYPE?, list<TYPE> or
-    /// map<TYPE>
+    /// A field, once for each, in order; TYPE is string, u64, i64, f64, bool, bytes, TYPE?, list<TYPE>,
+    /// map<TYPE>, or another type of docs/reference/records.md, such as u8, uuid, timestamp or enum<a,b>
     #[arg(long = "field", value_name = "NAME:TYPE", required = true)]
     pub(crate) fields: Vec<FieldArg>,
     /// A field of the key, once for each, in order
     #[arg(long = "key", value_name = "NAME", required = true)]
     pub(crate) key: Vec<String>,
-    /// A field with a secondary index, or each:NAME for one over the items of a list; once for each
+    /// A field or path with a secondary index, or each:NAME for one over the items of a list; once for each
     #[arg(long = "index", value_name = "NAME")]
     pub(crate) indexes: Vec<IndexArg>,
     /// As --index, and no two records may have the same value
@@ -199,7 +211,7 @@ pub(crate) struct Definition {
 #[derive(Clone, Debug)]
 pub(crate) struct FieldArg {
     pub(crate) name: String,
-    pub(crate) field_type: FieldType,
+    pub(crate) field_type: LogicalType,
 }
 
 impl FromStr for FieldArg {

@@ -1,6 +1,7 @@
 //! `dump`
 
 use std::path::Path;
+use std::sync::Arc;
 
 use tabularaft::BackupOptions;
 use tabularaft::Progress;
@@ -8,11 +9,12 @@ use tabularaft::schema::TableName;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::scan::{for_each_page, whole_table};
+use super::scan::{Pages, whole_table};
 use super::with_bar;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::output_file::OutputFile;
+use crate::files::records::{Format, RecordWriter};
 use crate::files::text_dump;
 use crate::output::{self, Bar};
 use crate::session::{OpenTable, connect};
@@ -58,20 +60,25 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
 
 /// Writes all records in key order, so that dumps of equal copies are equal byte by byte.
 async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome {
-    let mut target = OutputFile::open(&args.file, args.overwrite)?;
+    let file = OutputFile::open(&args.file, args.overwrite)?;
     let table = OpenTable::open(global, name).await?;
+    let format = args.format.unwrap_or_else(|| Format::for_file(&args.file));
+    let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[]).map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
-    let dumped = for_each_page(&table, whole_table(&table, args.read.mode.into()), u64::MAX, |records| {
-        for record in records {
-            let line = table.line(record)?;
-            target.write_line(&line)?;
-            amount.records += 1;
-            amount.bytes += line.len() as u64 + 1;
+    let mut pages = Pages::new(&table, whole_table(&table, args.read.mode.into()));
+    let dumped: Outcome = async {
+        while let Some(records) = pages.next(u64::MAX).await? {
+            for record in &records {
+                let text = target.text(record).map_err(|error| table.unreadable(record, error))?;
+                amount.records += 1;
+                amount.bytes += text.len() as u64 + 1;
+                target.push(text)?;
+            }
+            bar.show(amount);
         }
-        bar.show(amount);
         Ok(())
-    })
+    }
     .await;
     bar.finish();
     dumped?;

@@ -12,7 +12,7 @@ use tabularaft::schema::{TableDef, TableKind};
 use tokio::task::JoinSet;
 
 use crate::failure::Failure;
-use crate::files::ndjson::Batch;
+use crate::files::records::Batch;
 use crate::output;
 use crate::session::OpenTable;
 
@@ -60,23 +60,26 @@ impl Sent {
     }
 
     /// Why the load has ended early, and which lines are in the table.
-    pub(super) fn failure(&self, file: &Path) -> Option<Failure> {
+    pub(super) fn failure(&self, file: &Path, unit: &str) -> Option<Failure> {
         let (first, error) = self.failed.values().next()?;
         let at = match first.lines.as_slice() {
-            [line] => format!("line {line}"),
-            _ => lines([(first.first_line, first.last_line)]),
+            [line] => format!("{unit} {line}"),
+            _ => lines(unit, [(first.first_line, first.last_line)]),
         };
         let written = match self.written {
-            0 => "no line was written".to_owned(),
+            0 => format!("no {unit} was written"),
             records => {
-                let ranges = lines(self.lines.iter().map(|(first, last)| (*first, *last)));
+                let ranges = lines(unit, self.lines.iter().map(|(first, last)| (*first, *last)));
                 format!("written: {} of {ranges}", output::records(records))
             }
         };
         let unknown = self.failed.values().filter(|(_, error)| error.kind == AdminErrorKind::Unknown);
         let unknown: Vec<_> = unknown.map(|(batch, _)| (batch.first_line, batch.last_line)).collect();
-        let perhaps =
-            if unknown.is_empty() { String::new() } else { format!("; perhaps written: {}", lines(unknown)) };
+        let perhaps = if unknown.is_empty() {
+            String::new()
+        } else {
+            format!("; perhaps written: {}", lines(unit, unknown))
+        };
         Some(Failure::new(format_args!("{} {at}: {error}; {written}{perhaps}", file.display())))
     }
 
@@ -93,7 +96,7 @@ impl Sent {
 }
 
 /// Ascending ranges of lines as text, with neighbours joined.
-fn lines(ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
+fn lines(unit: &str, ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
     let mut joined: Vec<(u64, u64)> = Vec::new();
     for (first, last) in ranges {
         match joined.last_mut() {
@@ -102,14 +105,14 @@ fn lines(ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
         }
     }
     let ranges: Vec<String> = joined.iter().map(|(first, last)| format!("{first} to {last}")).collect();
-    format!("lines {}", ranges.join(", "))
+    format!("{unit}s {}", ranges.join(", "))
 }
 
 /// A batch with its outcome.
 type Arrived = (Batch, Result<(), AdminError>);
 
 async fn write(table: Arc<OpenTable>, batch: Batch) -> Arrived {
-    let written = table.client.put_many(&table.reference, batch.records.clone()).await.map(drop);
+    let written = table.client.put_records(&table.info, batch.records.clone()).await.map(drop);
     (batch, written)
 }
 

@@ -1,6 +1,6 @@
 //! `index add|drop|list`
 
-use crate::args::{AddIndexArgs, GlobalArgs, IndexCommand};
+use crate::args::{AddIndexArgs, GlobalArgs, IndexCommand, over_path};
 use crate::failure::Outcome;
 use crate::output;
 use crate::session::connect;
@@ -27,10 +27,9 @@ pub(super) async fn run(global: &GlobalArgs, command: IndexCommand) -> Outcome {
 
 async fn add(global: &GlobalArgs, args: &AddIndexArgs) -> Outcome {
     let client = connect(global).await?;
+    let shape = client.table(&args.table).await?.def.shape;
+    let index = over_path(args.definition(), |name| shape.field(name).is_some());
     let title = format!("index {} by {}", args.table, args.name);
-    with_bar(&title, global, async |progress| {
-        client.add_index(&args.table, args.definition(), progress).await
-    })
-    .await?;
+    with_bar(&title, global, async |progress| client.add_index(&args.table, index, progress).await).await?;
     output::print(&format!("added index {} to {}\n", args.name, args.table))
 }

@@ -5,15 +5,14 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use tabularaft::Progress;
-use tabularaft::admin::TableInfo;
-use tabularaft::schema::TableName;
+use tabularaft::schema::{TableDef, TableName};
 use tokio::sync::mpsc;
 
 use super::in_flight::{InFlight, KeyedBatch, Sent, keys};
 use super::restore;
 use crate::args::{GlobalArgs, LoadArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::ndjson::{BadLine, Batches, RecordReader};
+use crate::files::records::{BadLine, Batches, Format, RecordReader};
 use crate::files::text_dump;
 use crate::output::{self, Bar};
 use crate::session::OpenTable;
@@ -21,7 +20,7 @@ use crate::session::OpenTable;
 pub(super) async fn run(global: &GlobalArgs, args: &LoadArgs) -> Outcome {
     match (&args.all, &args.table, &args.file) {
         (Some(file), ..) => all(global, file, args).await,
-        (None, Some(table), Some(file)) => one(global, table, file).await,
+        (None, Some(table), Some(file)) => one(global, table, file, args.format).await,
         _ => Err(Failure::usage("neither a table with its file nor --all is named")),
     }
 }
@@ -41,18 +40,32 @@ async fn all(global: &GlobalArgs, file: &Path, args: &LoadArgs) -> Outcome {
 }
 
 /// Writes the records of a file in batches.
-pub(super) async fn one(global: &GlobalArgs, name: &TableName, file: &Path) -> Outcome {
+pub(super) async fn one(
+    global: &GlobalArgs,
+    name: &TableName,
+    file: &Path,
+    format: Option<Format>,
+) -> Outcome {
     let input = Input::open(file)?;
     let table = OpenTable::open_to_write(global, name).await?;
     let mut bar = Bar::new(&format!("load {name}"), global.progress);
-    let loaded = load(table, file, input, &mut bar).await;
+    let loaded = load(table, file, input, format, &mut bar).await;
     bar.finish();
     output::print(&format!("wrote {} to {name}\n", output::records(loaded?)))
 }
 
-async fn load(table: OpenTable, file: &Path, input: Input, bar: &mut Bar) -> Outcome<u64> {
+async fn load(
+    table: OpenTable,
+    file: &Path,
+    input: Input,
+    format: Option<Format>,
+    bar: &mut Bar,
+) -> Outcome<u64> {
     let bytes_total = input.bytes.unwrap_or(0);
-    let mut batches = parse(input, &table.info);
+    let batches = Batches::open(input.lines, format, RecordReader::new(&table))
+        .context(format_args!("cannot read {}", file.display()))?;
+    let unit = batches.unit;
+    let mut batches = parse(batches, table.info.def.clone());
     let mut in_flight = InFlight::new(table);
     let mut bad = None;
     while let Some(batch) = batches.recv().await {
@@ -67,18 +80,17 @@ async fn load(table: OpenTable, file: &Path, input: Input, bar: &mut Bar) -> Out
         }
     }
     let sent = in_flight.end().await;
-    match (sent.failure(file), bad) {
+    match (sent.failure(file, unit), bad) {
         (Some(failure), _) => Err(failure),
-        (None, Some(bad)) => Err(bad_line(file, &bad, sent.written)),
+        (None, Some(bad)) => Err(bad_line(file, unit, &bad, sent.written)),
         (None, None) => Ok(sent.written),
     }
 }
 
 /// Reads the input on a thread of its own, which is ahead of the network by some batches. The program does not
 /// wait for the thread when it ends: standard input may never end.
-fn parse(input: Input, table: &TableInfo) -> mpsc::Receiver<Result<KeyedBatch, BadLine>> {
+fn parse(mut lines: Batches<'static>, def: TableDef) -> mpsc::Receiver<Result<KeyedBatch, BadLine>> {
     let (parsed, batches) = mpsc::channel(PARSED_MAX);
-    let (def, mut lines) = (table.def.clone(), Batches::new(input.lines, RecordReader::new(table)));
     std::thread::spawn(move || {
         while let Some(batch) = lines.next().transpose() {
             let is_bad = batch.is_err();
@@ -91,17 +103,17 @@ fn parse(input: Input, table: &TableInfo) -> mpsc::Receiver<Result<KeyedBatch, B
     batches
 }
 
-fn bad_line(file: &Path, bad: &BadLine, written: u64) -> Failure {
+fn bad_line(file: &Path, unit: &str, bad: &BadLine, written: u64) -> Failure {
     let BadLine { first_line, line, why } = bad;
     let nothing = match first_line == line {
         true => "it was not written".into(),
-        false => format!("nothing of lines {first_line} to {line} was written"),
+        false => format!("nothing of {unit}s {first_line} to {line} was written"),
     };
     let before = match written {
         0 => String::new(),
-        _ => format!(", {} of the lines before were", output::records(written)),
+        _ => format!(", {} of the {unit}s before were", output::records(written)),
     };
-    Failure::new(format_args!("{} line {line}: {why}; {nothing}{before}", file.display()))
+    Failure::new(format_args!("{} {unit} {line}: {why}; {nothing}{before}", file.display()))
 }
 
 struct Input {
@@ -132,14 +144,16 @@ mod tests {
     #[test]
     fn a_bad_line_says_what_was_written_and_what_not() {
         let bad = BadLine { first_line: 1001, line: 1003, why: "field `size` is missing".into() };
-        let Failure::Said(message) = bad_line(Path::new("t.ndjson"), &bad, 1000) else { panic!("said") };
+        let Failure::Said(message) = bad_line(Path::new("t.ndjson"), "line", &bad, 1000) else {
+            panic!("said")
+        };
         assert_eq!(
             message,
             "t.ndjson line 1003: field `size` is missing; nothing of lines 1001 to 1003 was written, \
              1,000 records of the lines before were"
         );
         let bad = BadLine { first_line: 1, line: 1, why: "not JSON".into() };
-        let Failure::Said(message) = bad_line(Path::new("-"), &bad, 0) else { panic!("said") };
+        let Failure::Said(message) = bad_line(Path::new("-"), "line", &bad, 0) else { panic!("said") };
         assert_eq!(message, "- line 1: not JSON; it was not written");
     }
 }

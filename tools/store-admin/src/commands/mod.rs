@@ -14,6 +14,7 @@ pub(crate) mod node;
 mod node_run;
 mod records;
 mod recover;
+mod reshape;
 mod restore;
 mod scan;
 mod secret;

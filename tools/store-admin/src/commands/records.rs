@@ -2,21 +2,23 @@
 
 use bytes::Bytes;
 use serde_json::Value;
-use tabularaft::text_file;
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::{Progress, text_file};
+
+use super::scan::{Pages, of_range};
 
 use crate::args::{DeleteArgs, GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::ndjson::{RecordReader, line_bytes_max};
-use crate::output;
+use crate::files::records::RecordReader;
+use crate::output::{self, Bar};
 use crate::session::OpenTable;
 
 /// Writes one record.
 pub(super) async fn put(global: &GlobalArgs, args: &PutArgs) -> Outcome {
     let table = OpenTable::open_to_write(global, &args.table).await?;
     let text = if args.record == "-" { read_stdin(&table)? } else { args.record.clone() };
-    let record =
-        RecordReader::new(&table.info).record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
-    table.client.put_many(&table.reference, vec![Bytes::from(record)]).await?;
+    let record = RecordReader::new(&table).record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
+    table.client.put_records(&table.info, vec![Bytes::from(record)]).await?;
     output::print("written\n")
 }
 
@@ -29,7 +31,7 @@ fn not_written(args: &PutArgs, why: &str) -> Failure {
 }
 
 fn read_stdin(table: &OpenTable) -> Outcome<String> {
-    let bytes_max = line_bytes_max(table.info.record_bytes_max);
+    let bytes_max = RecordReader::new(table).text_bytes_max();
     text_file::read(std::io::stdin(), bytes_max).context("cannot read the record from stdin")
 }
 
@@ -37,6 +39,7 @@ fn read_stdin(table: &OpenTable) -> Outcome<String> {
 pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
     let table = OpenTable::open(global, &args.table).await?;
     let records = table.client.get(&table.reference, table.key(&args.key)?, args.read.mode.into()).await?;
+    table.check_shape().await?;
     let records: Vec<Value> = records.iter().map(|record| table.json(record)).collect::<Outcome<_>>()?;
     if records.is_empty() {
         let key = if args.key.is_empty() { "\"\"" } else { &args.key };
@@ -52,9 +55,41 @@ pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
 /// Deletes the records under a key. It is no failure if there are none.
 pub(super) async fn delete(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
     let table = OpenTable::open_to_write(global, &args.table).await?;
-    let written = table.client.delete(&table.reference, table.key(&args.key)?).await?;
+    let Some(key) = &args.key else { return delete_range(global, &table, args).await };
+    let written = table.client.delete(&table.reference, table.key(key)?).await?;
     match written.records {
-        0 => output::print(&format!("there was no record with key {}\n", args.key)),
+        0 => output::print(&format!("there was no record with key {key}\n")),
         records => output::print(&format!("deleted {}\n", output::records(records))),
     }
+}
+
+/// Deletes one page at a time, so other writes continue between the pages.
+async fn delete_range(global: &GlobalArgs, table: &OpenTable, args: &DeleteArgs) -> Outcome {
+    let mut pages = Pages::new(table, of_range(table, &args.range, ReadMode::Linearizable)?);
+    output::confirm(
+        args.confirmed,
+        &format!("Delete all records of table {} in this range of keys?", args.table),
+    )?;
+    let (mut bar, mut done) =
+        (Bar::new(&format!("delete from {}", args.table), global.progress), Progress::default());
+    let ended: Outcome = async {
+        while let Some(records) = pages.next(u64::MAX).await? {
+            let key = |record: &Bytes| {
+                table.info.def.key_of_record(record).map(|key| Bytes::from(key.into_bytes()))
+            };
+            let mut keys = records.iter().map(key).collect::<Result<Vec<_>, _>>().map_err(Failure::new)?;
+            keys.dedup();
+            if !keys.is_empty() {
+                done.records += table.client.delete_many(&table.reference, keys).await?;
+            }
+            bar.show(done);
+        }
+        Ok(())
+    }
+    .await;
+    bar.finish();
+    let deleted = output::records(done.records);
+    ended
+        .map_err(|failure| Failure::new(format_args!("{}; deleted before: {deleted}", failure.message())))?;
+    output::print(&format!("deleted {deleted}\n"))
 }

@@ -1,34 +1,103 @@
-//! `scan`, and the reading of pages that `dump` uses too.
+//! `scan`, and the reading of pages that `dump` and `delete` use too.
 
-use std::io::{self, BufWriter, Write};
+use std::cmp::Ordering;
+use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft::admin::ScanPlan;
-use tabularaft::admin::protocol::{PAGE_RECORDS_MAX, ReadMode, ScanRequest};
+use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest};
+use tabularaft::schema::__private::FieldPath;
+use tabularaft::schema::{Layout, RecordError, Value};
 
-use crate::args::{GlobalArgs, ScanArgs};
-use crate::failure::{Failure, Outcome};
+use crate::args::{GlobalArgs, KeyRange, ScanArgs, WhereArg};
+use crate::failure::{Context, Outcome};
+use crate::files::output_file::OutputFile;
+use crate::files::records::{Format, RecordWriter};
 use crate::output;
 use crate::session::OpenTable;
 
 /// Prints records in key order.
 pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
     let table = OpenTable::open(global, &args.table).await?;
-    let request = request(&table, args)?;
-    if args.explain {
-        let plan = table.client.explain(&request).await?;
-        return if args.output.json { output::print_json(&plan) } else { output::print(&explained(&plan)) };
-    }
-    let mut lines = Lines::new(io::stdout().lock(), args.output.json);
-    let limit = args.limit.unwrap_or(u64::MAX);
-    for_each_page(&table, request, limit, |records| {
-        for record in records {
-            lines.push(&table.line(record)?)?;
+    let named = format!("table {}", args.table);
+    let mut request =
+        ScanRequest { reverse: args.reverse, ..of_range(&table, &args.range, args.read.mode.into())? };
+    let mut comparisons = Vec::new();
+    for filter in &args.filters {
+        match filter {
+            WhereArg::Equal(filter) => request.filters.push(filter.clone()),
+            WhereArg::Compared { field, orderings, value } => {
+                comparisons.push(Comparison::new(&table.layout, field, orderings, value).context(&named)?);
+            }
         }
-        Ok(())
-    })
-    .await?;
-    lines.finish()
+    }
+    if args.explain {
+        return output::show(args.output.json, &table.client.explain(&request).await?, explained);
+    }
+    let format = args.format.unwrap_or(if args.output.json { Format::Json } else { Format::Ndjson });
+    let stdout = OutputFile::open(Path::new("-"), false)?;
+    let mut writer =
+        RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields).context(&named)?;
+    let (mut pages, limit, mut found) = (Pages::new(&table, request), args.limit.unwrap_or(u64::MAX), 0);
+    while found < limit
+        && let Some(records) =
+            pages.next(if comparisons.is_empty() { limit - found } else { u64::MAX }).await?
+    {
+        for record in &records {
+            let unreadable = |error| table.unreadable(record, error);
+            if found < limit && passes(&table.layout, record, &comparisons).map_err(unreadable)? {
+                found += 1;
+                if !args.count {
+                    writer.push(writer.text(record).map_err(unreadable)?)?;
+                }
+            }
+        }
+    }
+    if args.count { output::print(&format!("{found}\n")) } else { writer.finish() }
+}
+
+/// A condition that is checked here, on the records that the node sends.
+struct Comparison {
+    path: FieldPath,
+    orderings: &'static [Ordering],
+    value: Value,
+}
+
+impl Comparison {
+    fn new(layout: &Layout, field: &str, orderings: &'static [Ordering], text: &str) -> Result<Self, String> {
+        let path = layout.path(field)?;
+        let value = path.of().parse_text(text).map_err(|error| error.within(field).to_string())?;
+        let comparison = Self { path, orderings, value };
+        if !comparison.is_inequality() && !comparison.path.of().has_order() {
+            return Err(format!(
+                "field `{field}` is of type {}, which has no order: compare it with = or !=",
+                comparison.path.of()
+            ));
+        }
+        Ok(comparison)
+    }
+
+    fn is_inequality(&self) -> bool {
+        self.orderings == [Ordering::Less, Ordering::Greater]
+    }
+
+    /// A missing value is unequal to all others, but neither less nor greater.
+    fn holds(&self, found: &Value) -> bool {
+        self.orderings.contains(&found.cmp(&self.value)) && (self.is_inequality() || !found.is_null())
+    }
+}
+
+fn passes(layout: &Layout, record: &[u8], comparisons: &[Comparison]) -> Result<bool, RecordError> {
+    let values = if comparisons.is_empty() { Vec::new() } else { layout.values(record)? };
+    for comparison in comparisons {
+        if !comparison.holds(
+            &*comparison.path.value(values.get(comparison.path.first_field()).unwrap_or(&Value::Null))?,
+        ) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn explained(plan: &ScanPlan) -> String {
@@ -41,14 +110,13 @@ fn explained(plan: &ScanPlan) -> String {
     format!("{way}, {}{more} to look at\n", output::records(plan.records))
 }
 
-fn request(table: &OpenTable, args: &ScanArgs) -> Outcome<ScanRequest> {
+/// A scan of a range of keys.
+pub(super) fn of_range(table: &OpenTable, range: &KeyRange, read: ReadMode) -> Outcome<ScanRequest> {
     Ok(ScanRequest {
-        from: args.from.as_deref().map(|key| table.key(key)).transpose()?,
-        to: args.to.as_deref().map(|key| table.key(key)).transpose()?,
-        prefix: args.prefix.as_deref().map(|prefix| table.key_prefix(prefix)).transpose()?,
-        filters: args.filters.iter().map(|condition| condition.0.clone()).collect(),
-        reverse: args.reverse,
-        ..whole_table(table, args.read.mode.into())
+        from: range.from.as_deref().map(|key| table.key(key)).transpose()?,
+        to: range.to.as_deref().map(|key| table.key(key)).transpose()?,
+        prefix: range.prefix.as_deref().map(|prefix| table.key_prefix(prefix)).transpose()?,
+        ..whole_table(table, read)
     })
 }
 
@@ -67,85 +135,28 @@ pub(super) fn whole_table(table: &OpenTable, read: ReadMode) -> ScanRequest {
     }
 }
 
-/// Reads page after page until `limit` records or the end.
-pub(super) async fn for_each_page(
-    table: &OpenTable,
-    mut request: ScanRequest,
-    limit: u64,
-    mut use_page: impl FnMut(&[Bytes]) -> Outcome,
-) -> Outcome {
-    let mut left = limit;
-    let mut after = None;
-    while left > 0 {
-        request.limit = u32::try_from(left).unwrap_or(u32::MAX).min(PAGE_RECORDS_MAX);
-        let page = table.client.scan(&request, after).await?;
-        use_page(&page.records)?;
-        left = left.saturating_sub(page.records.len() as u64);
-        after = page.next;
-        if after.is_none() {
-            break;
-        }
-    }
-    Ok(())
+/// The pages of a scan.
+pub(super) struct Pages<'t> {
+    table: &'t OpenTable,
+    request: ScanRequest,
+    after: Option<Cursor>,
+    has_ended: bool,
 }
 
-/// Writes records to stdout: one per line, or as the elements of one JSON array.
-struct Lines<W: Write> {
-    out: BufWriter<W>,
-    as_array: bool,
-    empty: bool,
-}
-
-impl<W: Write> Lines<W> {
-    fn new(out: W, as_array: bool) -> Self {
-        Self { out: BufWriter::new(out), as_array, empty: true }
+impl<'t> Pages<'t> {
+    pub(super) fn new(table: &'t OpenTable, request: ScanRequest) -> Self {
+        Self { table, request, after: None, has_ended: false }
     }
 
-    fn push(&mut self, line: &str) -> Outcome {
-        let before = match (self.as_array, self.empty) {
-            (false, _) => "",
-            (true, true) => "[\n",
-            (true, false) => ",\n",
-        };
-        let after = if self.as_array { "" } else { "\n" };
-        self.empty = false;
-        write!(self.out, "{before}{line}{after}").map_err(|error| Failure::on_stdout(&error))
-    }
-
-    fn finish(mut self) -> Outcome {
-        let end = match (self.as_array, self.empty) {
-            (false, _) => "",
-            (true, true) => "[]\n",
-            (true, false) => "\n]\n",
-        };
-        self.out
-            .write_all(end.as_bytes())
-            .and_then(|()| self.out.flush())
-            .map_err(|error| Failure::on_stdout(&error))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn written(as_array: bool, records: &[&str]) -> String {
-        let mut out = Vec::new();
-        let mut lines = Lines::new(&mut out, as_array);
-        for record in records {
-            lines.push(record).unwrap();
+    /// At most `limit` further records; nothing at the end.
+    pub(super) async fn next(&mut self, limit: u64) -> Outcome<Option<Vec<Bytes>>> {
+        if self.has_ended {
+            return Ok(None);
         }
-        lines.finish().unwrap();
-        String::from_utf8(out).unwrap()
-    }
-
-    #[test]
-    fn records_are_lines_or_one_json_array() {
-        assert_eq!(written(false, &[]), "");
-        assert_eq!(written(false, &["1", "2"]), "1\n2\n");
-        for records in [&[][..], &["1"], &["1", "2"]] {
-            let array: Vec<u64> = serde_json::from_str(&written(true, records)).unwrap();
-            assert_eq!(array.len(), records.len());
-        }
+        self.request.limit = u32::try_from(limit).unwrap_or(u32::MAX).min(PAGE_RECORDS_MAX);
+        let page = self.table.client.scan(&self.request, self.after.take()).await?;
+        self.table.check_shape().await?;
+        (self.has_ended, self.after) = (page.next.is_none(), page.next);
+        Ok(Some(page.records))
     }
 }

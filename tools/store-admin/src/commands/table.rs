@@ -1,19 +1,20 @@
-//! `table list|info|create|drop|clear|rename|set|transform`
+//! `table list|info|create|drop|clear|rename|set|transform|contract`
 
 use std::path::Path;
 
 use tabularaft::admin::TableInfo;
-use tabularaft::schema::{FieldDef, RecordShape, TableDef, TableOptions, read_json};
+use tabularaft::schema::__private::Named;
+use tabularaft::schema::{Layout, TableDef, TableName, TableOptions, read_json};
 
 use crate::args::{
-    CreateArgs, Definition, FieldArg, GlobalArgs, OrNone, SetArgs, TableCommand, TransformArgs,
+    CreateArgs, Definition, DestroyArgs, GlobalArgs, OrNone, SetArgs, TableCommand, over_path,
 };
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
 use crate::output;
 use crate::session::connect;
 
-use super::with_bar;
+use super::{reshape, with_bar};
 
 pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
     match command {
@@ -21,26 +22,20 @@ pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
             let tables = connect(global).await?.tables().await?;
             if flag.json { output::print_json(&tables) } else { output::print(&output::list_text(&tables)) }
         }
-        TableCommand::Info { table, definition: true, .. } => {
-            output::print_json(&connect(global).await?.table(&table).await?.def)
-        }
-        TableCommand::Info { table, output: flag, .. } => {
-            let client = connect(global).await?;
-            let (info, former) = (client.table(&table).await?, client.former_shapes(&table).await?);
-            let document = output::TableDocument { info: &info, former: &former };
-            if flag.json {
-                output::print_json(&document)
-            } else {
-                output::print(&output::info_text(&document))
-            }
+        TableCommand::Info { table, definition, output: flag } => {
+            info(global, &table, definition, flag.json).await
         }
         TableCommand::Create(args) => create(global, args).await,
-        TableCommand::Drop { table } => {
-            connect(global).await?.drop_table(&table).await?;
+        TableCommand::Drop(DestroyArgs { table, confirmed }) => {
+            let client = connect(global).await?;
+            output::confirm(confirmed, &format!("Drop table {table} with all its records, on every node?"))?;
+            client.drop_table(&table).await?;
             output::print(&format!("dropped {table}\n"))
         }
-        TableCommand::Clear { table } => {
-            let written = connect(global).await?.clear_table(&table).await?;
+        TableCommand::Clear(DestroyArgs { table, confirmed }) => {
+            let client = connect(global).await?;
+            output::confirm(confirmed, &format!("Delete all records of table {table}?"))?;
+            let written = client.clear_table(&table).await?;
             output::print(&format!("deleted {} of {table}\n", output::records(written.records)))
         }
         TableCommand::Rename { table, to } => {
@@ -48,8 +43,25 @@ pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
             output::print(&format!("{table} is now {to}\n"))
         }
         TableCommand::Set(args) => set(global, &args).await,
-        TableCommand::Transform(args) => transform(global, &args).await,
+        TableCommand::Transform(args) => reshape::transform(global, &args).await,
+        TableCommand::Contract(args) => reshape::contract(global, &args).await,
     }
+}
+
+async fn info(global: &GlobalArgs, table: &TableName, definition_alone: bool, json: bool) -> Outcome {
+    let client = connect(global).await?;
+    let info = client.table(table).await?;
+    let layout = client.layout(&info).await?;
+    if definition_alone {
+        return output::print_json(&layout.with_definition(&info.def));
+    }
+    let former = client.former_shapes(table).await?;
+    let members = client.record_versions(table).await?.into_iter();
+    let record_versions = members
+        .map(|member| output::VersionsInUse { versions: member.versions(), node: member.node })
+        .collect();
+    let document = output::TableDocument { info: &info, former: &former, layout: &layout, record_versions };
+    output::show(json, &document, output::info_text)
 }
 
 async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
@@ -86,71 +98,47 @@ fn check_ttl(table: &TableInfo, ttl_ms: u64) -> Outcome {
     )))
 }
 
-async fn transform(global: &GlobalArgs, args: &TransformArgs) -> Outcome {
-    let client = connect(global).await?;
-    let present = client.table(&args.table).await?.def.shape;
-    let shape = shape(args, present)?;
-    let (title, version) = (format!("transform {}", args.table), shape.version);
-    with_bar(&title, global, async |progress| {
-        client.transform_table(&args.table, shape, args.now, progress).await
-    })
-    .await?;
-    let rewritten = if args.now { "all of them rewritten" } else { "being rewritten in the background" };
-    output::print(&format!("the records of {} have record version {version}, {rewritten}\n", args.table))
-}
-
-fn shape(args: &TransformArgs, present: RecordShape) -> Outcome<RecordShape> {
-    let version = args.record_version.unwrap_or(present.version.saturating_add(1));
-    let named = |fields: &[FieldArg]| -> Vec<FieldDef> {
-        fields.iter().map(|field| FieldDef::new(field.name.as_str(), field.field_type.clone())).collect()
-    };
-    if !args.shape.fields.is_empty() {
-        return Ok(RecordShape { version, fields: named(&args.shape.fields) });
-    }
-    if let Some(missing) = args.shape.drop.iter().find(|name| present.field(name).is_none()) {
-        return Err(Failure::new(format!("table {} has no field {missing} to drop", args.table)));
-    }
-    let stays = present.fields.into_iter().filter(|field| !args.shape.drop.contains(&field.name));
-    Ok(RecordShape { version, fields: stays.chain(named(&args.shape.add)).collect() })
-}
-
 async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
-    let def = match (args.from_json, args.definition) {
+    let (def, layout) = match (args.from_json, args.definition) {
         (Some(file), _) => definition_in(&file)?,
         (None, Some(args)) => definition(args)?,
         (None, None) => return Err(Failure::usage("neither a table nor --from-json is named")),
     };
     let name = def.name.clone();
-    let (id, new) = connect(global).await?.create_table(def).await?;
+    let (id, new) = connect(global).await?.create_table_with(def, layout).await?;
     match new {
         true => output::print(&format!("created {name} with id {}\n", id.0)),
         false => output::print(&format!("{name} is there already with the same definition\n")),
     }
 }
 
-fn definition_in(file: &Path) -> Outcome<TableDef> {
+fn definition_in(file: &Path) -> Outcome<(TableDef, Layout)> {
     let json = read_json(text_file::read(file)?.as_bytes());
-    json.and_then(serde_json::from_value)
+    json.and_then(Layout::read_definition)
         .context(format_args!("{} is no definition as `table info --definition` prints", file.display()))
 }
 
 /// Contradictions in the definition are found here, before anything is sent.
-fn definition(args: Definition) -> Outcome<TableDef> {
+fn definition(args: Definition) -> Outcome<(TableDef, Layout)> {
     let mut builder =
         TableDef::builder(args.table.as_str()).map_err(Failure::usage)?.kind(args.kind).copy(args.copy);
-    for field in args.fields {
-        builder = builder.field(field.name, field.field_type);
+    let fields: Vec<Named> =
+        args.fields.into_iter().map(|field| Named::new(field.name, field.field_type)).collect();
+    for field in &fields {
+        builder = builder.field(field.name.as_str(), field.of.stored());
     }
     for field in args.key {
         builder = builder.key(field);
     }
-    for index in args.indexes {
-        builder = builder.add_index(index.0);
-    }
-    for index in args.unique_indexes {
-        builder = builder.add_index(index.0.unique());
+    let unique = args.unique_indexes.into_iter().map(|index| index.0.unique());
+    for index in args.indexes.into_iter().map(|index| index.0).chain(unique) {
+        let index = over_path(index, |name| fields.iter().any(|field| field.name == name));
+        builder = builder.add_index(index);
     }
     let options =
         TableOptions { owned: args.owned, local_content: args.local_content, ..TableOptions::default() };
-    builder.options(options).build().map_err(Failure::usage)
+    let def = builder.options(options).build().map_err(Failure::usage)?;
+    let layout = Layout::new(def.shape.version, fields);
+    layout.check_table(&def).map_err(Failure::usage)?;
+    Ok((def, layout))
 }

@@ -2,7 +2,7 @@
 //! a complete one, and an existing file is replaced only on request.
 
 use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
@@ -51,6 +51,14 @@ impl OutputFile {
         let file = tempfile::Builder::new().suffix(".part").tempfile_in(dir);
         let out = BufWriter::new(file.map_err(|error| cause(&error)).context(cannot_write(path))?);
         Ok(Self::File { out, path: path.into(), overwrite })
+    }
+
+    pub(crate) fn is_terminal(&self) -> bool {
+        match self {
+            Self::Stdout(out) => out.get_ref().is_terminal(),
+            Self::InPlace(out, _) => out.get_ref().is_terminal(),
+            Self::File { .. } => false,
+        }
     }
 
     pub(crate) fn write_line(&mut self, line: &str) -> Outcome {

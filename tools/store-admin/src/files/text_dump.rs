@@ -9,6 +9,8 @@
 //! {"end":{"records":…}}          last, so that a file that was cut short is seen; the number is for people
 //! ```
 //!
+//! Format 2 differs in the property `layout` of a definition. A dump has it only if a table needs that property.
+//!
 //! Persistent: add, never change or reuse.
 
 use std::collections::BTreeMap;
@@ -20,20 +22,21 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tabularaft::schema::{TableDef, TableId, TableName, read_json};
+use tabularaft::schema::{Layout, TableId, TableName, read_json};
 use tabularaft::{BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWriter, LogIndex};
 use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::ndjson::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
+use crate::files::lines::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
 
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
+const FORMAT_WITHOUT_LAYOUTS: u32 = 1;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Line {
     Dump(Head),
-    Table(TableDef),
+    Table(Value),
     Record(TableName, Value),
     End(End),
 }
@@ -64,15 +67,17 @@ pub(crate) fn place_for_backup() -> Outcome<(TempDir, PathBuf)> {
 pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Outcome {
     let mut emit = |next: &Line| line(&serde_json::to_string(next).map_err(Failure::new)?);
     let mut reader = BackupReader::open(backup).map_err(|error| Failure::of(&error))?;
-    emit(&Line::Dump(Head::of(reader.header())))?;
-    for table in reader.tables() {
-        emit(&Line::Table(TableDef::clone(&table.def)))?;
+    let tables = || reader.tables().iter().zip(reader.layouts());
+    let has_layouts = tables().any(|(table, layout)| !layout.is_only(&table.def.shape));
+    emit(&Line::Dump(Head::of(reader.header(), if has_layouts { FORMAT } else { FORMAT_WITHOUT_LAYOUTS })))?;
+    for (table, layout) in tables() {
+        emit(&Line::Table(layout.with_definition(&table.def)))?;
     }
     let mut records = 0;
-    for entry in &mut reader {
+    while let Some(entry) = reader.next() {
         let entry = entry.map_err(|error| Failure::of(&error))?;
         let name = &entry.def.name;
-        let record = entry.to_json().context(format_args!("a record of table {name}"))?;
+        let record = reader.to_json(&entry).context(format_args!("a record of table {name}"))?;
         emit(&Line::Record(name.clone(), record))?;
         records += 1;
     }
@@ -98,6 +103,7 @@ struct Making<W> {
     out: Option<W>,
     head: Option<Head>,
     tables: Vec<BackupTable>,
+    layouts: Vec<Arc<Layout>>,
     positions: BTreeMap<TableName, usize>,
     writer: Option<BackupWriter<W>>,
     /// The table whose records are being read.
@@ -110,6 +116,7 @@ impl<W: Write> Making<W> {
             out: Some(out),
             head: None,
             tables: Vec::new(),
+            layouts: Vec::new(),
             positions: BTreeMap::new(),
             writer: None,
             at: 0,
@@ -138,7 +145,9 @@ impl<W: Write> Making<W> {
         Err("the file ends here, without its last line: it was cut short".into())
     }
 
-    fn table(&mut self, def: TableDef) -> Result<(), String> {
+    fn table(&mut self, definition: Value) -> Result<(), String> {
+        let (def, layout) = Layout::read_definition(definition)
+            .map_err(|error| format!("no line that `dump --all` writes: {error}"))?;
         if self.writer.is_some() {
             return Err(format!("the definition of {} comes behind the first record", def.name));
         }
@@ -147,6 +156,7 @@ impl<W: Write> Making<W> {
         }
         let has_records = !def.options.local_content;
         self.tables.push(BackupTable { id: TableId(0), def: Arc::new(def), has_records });
+        self.layouts.push(Arc::new(layout));
         Ok(())
     }
 
@@ -159,10 +169,13 @@ impl<W: Write> Making<W> {
             ));
         }
         self.at = place;
-        let table = self.tables.get(place).filter(|table| table.has_records);
-        let table = table
+        let has_records = self.tables.get(place).is_some_and(|table| table.has_records);
+        let layout = self
+            .layouts
+            .get(place)
+            .filter(|_| has_records)
             .ok_or_else(|| format!("table {name} has local content: its records are each node's own"))?;
-        let record = table.def.shape.from_json(record).map_err(|error| format!("table {name}: {error}"))?;
+        let record = layout.from_json(record).map_err(|error| format!("table {name}: {error}"))?;
         let record = BackupRecord { version: 0, owner: None, record };
         self.writer()?.push(place, &record).map_err(said)
     }
@@ -170,7 +183,13 @@ impl<W: Write> Making<W> {
     /// The backup, which is started by the first record or the end line.
     fn writer(&mut self) -> Result<&mut BackupWriter<W>, String> {
         if let (Some(out), Some(head)) = (self.out.take(), &self.head) {
-            let writer = BackupWriter::new("the backup", out, &head.header(), self.tables.clone());
+            let writer = BackupWriter::with_layouts(
+                "the backup",
+                out,
+                &head.header(),
+                self.tables.clone(),
+                &self.layouts,
+            );
             self.writer = Some(writer.map_err(said)?);
         }
         self.writer.as_mut().ok_or_else(|| "the backup was not begun".into())
@@ -193,9 +212,9 @@ fn said(error: impl Display) -> String {
 }
 
 impl Head {
-    fn of(header: &BackupHeader) -> Self {
+    fn of(header: &BackupHeader, format: u32) -> Self {
         Self {
-            format: FORMAT,
+            format,
             cluster: header.cluster_name.clone(),
             node: header.node.clone(),
             log_index: header.log_index.0,

@@ -7,6 +7,7 @@ mod escape;
 mod lossy;
 mod members;
 mod progress;
+mod question;
 mod size;
 mod status;
 mod tables;
@@ -27,11 +28,12 @@ pub(crate) use escape::escaped;
 pub(crate) use lossy::LossyLines;
 pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
+pub(crate) use question::{confirm, warn};
 pub use size::duration;
 pub(crate) use size::{bytes, count, records, tables};
 pub use status::{reason_not_ready, word};
 pub(crate) use status::{status_json, status_text};
-pub(crate) use tables::{TableDocument, index_text, info_text, list_text};
+pub(crate) use tables::{TableDocument, VersionsInUse, index_text, info_text, list_text};
 pub(crate) use verdict::verdict_text;
 
 /// Prints lines to stdout, with control characters escaped.

@@ -1,8 +1,9 @@
 //! `table list` and `table info` as text.
 
 use serde::Serialize;
+use tabularaft::NodeName;
 use tabularaft::admin::{CopyStatus, IndexSummary, TableInfo, TableSummary};
-use tabularaft::schema::RecordShape;
+use tabularaft::schema::{Layout, RecordShape};
 
 use super::status::{list, word};
 use super::{Columns, bytes, count};
@@ -30,6 +31,15 @@ pub(crate) struct TableDocument<'a> {
     pub(crate) info: &'a TableInfo,
     /// The shapes of former record versions that records may still have.
     pub(crate) former: &'a [RecordShape],
+    pub(crate) layout: &'a Layout,
+    pub(crate) record_versions: Vec<VersionsInUse>,
+}
+
+/// The record versions with which the program of a running member uses the table; `None` if it does not say.
+#[derive(Serialize)]
+pub(crate) struct VersionsInUse {
+    pub(crate) node: NodeName,
+    pub(crate) versions: Option<Vec<u32>>,
 }
 
 /// Definition, fields and copies.
@@ -39,18 +49,43 @@ pub(crate) fn info_text(document: &TableDocument<'_>) -> String {
     let mut head = Columns::new(["table", def.name.as_str()]);
     head.row(["kind".into(), def.kind.to_string()]);
     head.row(["copy".into(), def.copy.to_string()]);
-    head.row(["record version".into(), versions(def.shape.version, document.former)]);
+    head.row(["record version".into(), versions(document)]);
+    if let Some(in_use) = versions_in_use(&document.record_versions) {
+        head.row(["in use".into(), in_use]);
+    }
     head.row(["record limit".into(), bytes(info.record_bytes_max.into())]);
     head.row(["options".into(), options(info)]);
-    format!("{}\n{}\n{}", head.text(), fields(info).text(), copies(&info.copies).text())
+    format!("{}\n{}\n{}", head.text(), fields(info, document.layout).text(), copies(&info.copies).text())
 }
 
-fn versions(present: u32, former: &[RecordShape]) -> String {
-    if former.is_empty() {
-        return present.to_string();
+fn versions(document: &TableDocument<'_>) -> String {
+    let (newest, oldest) = (document.layout.version(), document.layout.oldest_version());
+    let mut text = newest.to_string();
+    if oldest < newest {
+        text += &format!("; programs from version {oldest} on can use it until `table contract`");
     }
-    let former: Vec<String> = former.iter().map(|shape| shape.version.to_string()).collect();
-    format!("{present}; records of version {} are being rewritten", former.join(", "))
+    let former: Vec<String> = document.former.iter().map(|shape| shape.version.to_string()).collect();
+    match former.is_empty() {
+        true => text,
+        false if newest == document.info.def.shape.version => {
+            format!("{text}; records of version {} are being rewritten", former.join(", "))
+        }
+        false => format!("{text}; records are being rewritten"),
+    }
+}
+
+fn versions_in_use(members: &[VersionsInUse]) -> Option<String> {
+    let of_member = |member: &VersionsInUse| match member.versions.as_deref() {
+        None => Some(format!("unknown on {}", member.node)),
+        Some([]) => None,
+        Some(versions) => {
+            let versions: Vec<String> = versions.iter().map(u32::to_string).collect();
+            Some(format!("version {} on {}", versions.join(" and "), member.node))
+        }
+    };
+    let is_known =
+        |member: &VersionsInUse| member.versions.as_ref().is_some_and(|versions| !versions.is_empty());
+    members.iter().any(is_known).then(|| members.iter().filter_map(of_member).collect::<Vec<_>>().join(", "))
 }
 
 /// One line per index.
@@ -91,14 +126,14 @@ fn options(info: &TableInfo) -> String {
     if set.is_empty() { "none".into() } else { set.join(", ") }
 }
 
-fn fields(info: &TableInfo) -> Columns {
+fn fields(info: &TableInfo, layout: &Layout) -> Columns {
     let mut columns = Columns::new(["FIELD", "TYPE", "KEY", "INDEX"]);
-    for field in &info.def.shape.fields {
+    for field in layout.fields() {
         let key = info.def.key.iter().position(|name| *name == field.name);
         let index = info.def.indexes.iter().find(|index| index.on.field() == Some(field.name.as_str()));
         columns.row([
             field.name.clone(),
-            field.field_type.to_string(),
+            field.of.to_string(),
             key.map_or_else(String::new, |place| (place + 1).to_string()),
             index.map_or("", |index| if index.unique { "unique" } else { "yes" }).into(),
         ]);

@@ -9,7 +9,7 @@ use tabularaft::schema::NodeName;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::commands::scan::{for_each_page, whole_table};
+use crate::commands::scan::{Pages, whole_table};
 use crate::failure::{Context, Failure, Outcome};
 use crate::output::{count, duration};
 use crate::session::OpenTable;
@@ -84,12 +84,10 @@ async fn look_for(nodes: &Nodes, steps: &mut Steps, written: &Written) -> Outcom
             from: Some(table.key(&FIRST.to_string())?),
             ..whole_table(&table, ReadMode::Linearizable)
         };
-        let mut found = 0;
-        for_each_page(&table, request, u64::MAX, |records| {
+        let (mut pages, mut found) = (Pages::new(&table, request), 0);
+        while let Some(records) = pages.next(u64::MAX).await? {
             found += records.len() as u64;
-            Ok(())
-        })
-        .await?;
+        }
         let name = nodes.name(place)?;
         if !written.may_be(found) {
             let wanted = written.acknowledged;

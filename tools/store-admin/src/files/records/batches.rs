@@ -1,81 +1,21 @@
-//! Records as lines of JSON, read in batches. In a batch all records match the table, or the first bad line is
-//! reported.
+//! The records of a file, read in batches. In a batch all records match the table, or the first bad one is reported.
+//! In a JSON array the items take the place of the lines.
 
-use std::io::{BufRead, Read};
+use std::io::{self, BufRead};
 
 use bytes::Bytes;
-use tabularaft::admin::TableInfo;
-use tabularaft::schema::{RecordShape, read_json};
+
+use super::csv_reader::CsvRows;
+use super::format::{Format, Head};
+use super::json_array::ArrayItems;
+use super::source::{RecordReader, Source};
+use crate::files::lines::Lines;
 
 /// A batch is complete with this many records …
 const BATCH_RECORDS: usize = 1_000;
 
 /// … or when its encoded records reach this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
-
-/// JSON is longer than the encoded record: escapes take six times the bytes, and field names are added.
-const LINE_BYTES_PER_RECORD_BYTE: u64 = 8;
-
-/// Bytes that a line may have beyond that.
-const LINE_BYTES_FIXED: u64 = 1 << 16;
-
-/// No record of any table is larger, since no request is.
-pub(crate) const RECORD_BYTES_MAX: u32 = 18 * 1024 * 1024;
-
-/// Encodes records from JSON text.
-pub(crate) struct RecordReader {
-    shape: RecordShape,
-    record_bytes_max: u32,
-}
-
-impl RecordReader {
-    /// For the records of this table.
-    pub(crate) fn new(table: &TableInfo) -> Self {
-        Self::of(table.def.shape.clone(), table.record_bytes_max)
-    }
-
-    /// For records of this shape and size.
-    pub(crate) fn of(shape: RecordShape, record_bytes_max: u32) -> Self {
-        Self { shape, record_bytes_max }
-    }
-
-    /// The encoded record of a JSON object, or why it does not match the table.
-    pub(crate) fn record(&self, json: &[u8]) -> Result<Vec<u8>, String> {
-        let json = read_json(json).map_err(|error| self.no_json(&error))?;
-        let record = self.shape.from_json(&json).map_err(|error| error.to_string())?;
-        if record.len() as u64 > u64::from(self.record_bytes_max) {
-            return Err(format!(
-                "the record has {} bytes, the limit is {}",
-                record.len(),
-                self.record_bytes_max
-            ));
-        }
-        Ok(record)
-    }
-
-    fn no_json(&self, error: &serde_json::Error) -> String {
-        let why = without_line(error);
-        match error.is_data() {
-            true => why,
-            false => {
-                format!(
-                    "not JSON: {why}; a record is one object in one line, with the fields {}",
-                    self.shape.field_names()
-                )
-            }
-        }
-    }
-}
-
-/// The line of a JSON text is always 1 here; the caller knows the line of the file.
-pub(crate) fn without_line(error: &serde_json::Error) -> String {
-    let text = error.to_string();
-    let place = format!(" at line {} column {}", error.line(), error.column());
-    match text.strip_suffix(&place) {
-        Some(what) => format!("{what} at column {}", error.column()),
-        None => text,
-    }
-}
 
 /// Records that are written in one request. Lines are counted from 1.
 #[derive(Debug, Default)]
@@ -109,106 +49,63 @@ pub(crate) struct BadLine {
     pub(crate) why: String,
 }
 
-/// Reads batches from lines.
-pub(crate) struct Batches<R> {
-    lines: Lines<R>,
+/// Reads batches from a file.
+pub(crate) struct Batches<'i> {
+    source: Box<dyn Source + 'i>,
     reader: RecordReader,
+    /// What the places in the file are called.
+    pub(crate) unit: &'static str,
 }
 
-impl<R: BufRead> Batches<R> {
-    /// Of the lines of `input`.
-    pub(crate) fn new(input: R, reader: RecordReader) -> Self {
-        Self { lines: Lines::new(input, line_bytes_max(reader.record_bytes_max)), reader }
+impl<'i> Batches<'i> {
+    /// Reads the start of `input`, which shows the format if none is given.
+    pub(crate) fn open(
+        mut input: impl BufRead + Send + 'i,
+        format: Option<Format>,
+        reader: RecordReader,
+    ) -> io::Result<Self> {
+        let head = Head::read(&mut input)?;
+        let format = format.unwrap_or_else(|| head.format(&reader.layout));
+        let bytes_max = reader.text_bytes_max();
+        let (source, unit): (Box<dyn Source>, _) = match format {
+            Format::Ndjson => (Box::new(Lines::new(head.before(input), bytes_max)), "line"),
+            Format::Json => (Box::new(ArrayItems::new(head.before(input), bytes_max)), "item"),
+            Format::Csv => (Box::new(CsvRows::new(head.separator()?, head.before(input), bytes_max)), "line"),
+        };
+        Ok(Self { source, reader, unit })
     }
 
     /// The next batch, or nothing at the end. Empty lines are skipped.
     pub(crate) fn next(&mut self) -> Result<Option<Batch>, BadLine> {
-        let first_line = self.lines.line + 1;
+        let first_line = self.source.number() + 1;
         let mut batch = Batch { first_line, ..Batch::default() };
         let mut bytes = 0;
         while batch.records.len() < BATCH_RECORDS && bytes < BATCH_BYTES {
-            let record =
-                self.next_record().map_err(|why| BadLine { first_line, line: self.lines.line, why })?;
+            let record = self.source.next(&self.reader);
+            let record = record.map_err(|why| BadLine { first_line, line: self.source.number(), why })?;
             let Some(record) = record else { break };
             bytes += record.len();
             batch.records.push(Bytes::from(record));
-            batch.lines.push(self.lines.line);
+            batch.lines.push(self.source.number());
         }
-        (batch.last_line, batch.input_bytes) = (self.lines.line, self.lines.input_bytes);
+        (batch.last_line, batch.input_bytes) = (self.source.number(), self.source.input_bytes());
         Ok((!batch.records.is_empty()).then_some(batch))
-    }
-
-    fn next_record(&mut self) -> Result<Option<Vec<u8>>, String> {
-        match self.lines.next()? {
-            Some(line) => self.reader.record(line).map(Some),
-            None => Ok(None),
-        }
-    }
-}
-
-/// The longest line that a record of this many bytes needs.
-pub(crate) fn line_bytes_max(record_bytes_max: u32) -> u64 {
-    u64::from(record_bytes_max.min(RECORD_BYTES_MAX)) * LINE_BYTES_PER_RECORD_BYTE + LINE_BYTES_FIXED
-}
-
-/// Lines of bounded length, counted from 1. Empty ones are skipped.
-pub(crate) struct Lines<R> {
-    input: R,
-    bytes_max: u64,
-    /// The number of the line that was read last.
-    pub(crate) line: u64,
-    /// Bytes read so far.
-    pub(crate) input_bytes: u64,
-    buffer: Vec<u8>,
-}
-
-impl<R: BufRead> Lines<R> {
-    pub(crate) fn new(input: R, bytes_max: u64) -> Self {
-        Self { input, bytes_max, line: 0, input_bytes: 0, buffer: Vec::new() }
-    }
-
-    /// The next line that is not empty, without white space around it; nothing at the end.
-    pub(crate) fn next(&mut self) -> Result<Option<&[u8]>, String> {
-        while self.read_line()? {
-            let is_empty = matches!(self.buffer.trim_ascii(), b"" | b"\xef\xbb\xbf");
-            if !is_empty {
-                return Ok(Some(self.buffer.trim_ascii()));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Reads a line into the buffer; false at the end. A line without an end does not exhaust memory.
-    fn read_line(&mut self) -> Result<bool, String> {
-        let limit = self.bytes_max;
-        self.buffer.clear();
-        self.line += 1;
-        let read = Read::by_ref(&mut self.input).take(limit + 1).read_until(b'\n', &mut self.buffer);
-        let read = read.map_err(|error| format!("cannot be read: {error}"))? as u64;
-        self.input_bytes += read;
-        if read == 0 {
-            self.line -= 1;
-        }
-        if read > limit {
-            return Err(format!("the line is longer than {limit} bytes, which no record needs"));
-        }
-        Ok(read > 0)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use tabularaft::schema::FieldType;
+    use tabularaft::schema::{FieldType, Layout, RecordShape};
 
     use super::*;
 
     fn reader() -> RecordReader {
         let shape = RecordShape::new(1, [("name", FieldType::String), ("size", FieldType::U64)]);
-        RecordReader { shape, record_bytes_max: 100 }
+        RecordReader::of(Layout::of_shape(&shape).into(), 100)
     }
 
-    fn batches(input: &str) -> Batches<&[u8]> {
-        Batches::new(input.as_bytes(), reader())
+    fn batches(input: &str) -> Batches<'_> {
+        Batches::open(input.as_bytes(), Some(Format::Ndjson), reader()).unwrap()
     }
 
     fn line(size: u64) -> String {
@@ -232,7 +129,7 @@ mod tests {
         reader.record_bytes_max = u32::MAX;
         let big = format!("{{\"name\":\"{}\",\"size\":1}}\n", "x".repeat(600_000));
         let input = big.repeat(3);
-        let mut batches = Batches::new(input.as_bytes(), reader);
+        let mut batches = Batches::open(input.as_bytes(), Some(Format::Ndjson), reader).unwrap();
         assert_eq!(batches.next().unwrap().unwrap().records.len(), 2);
         assert_eq!(batches.next().unwrap().unwrap().records.len(), 1);
     }
@@ -281,7 +178,8 @@ mod tests {
         let marked = [b"\xff\xfe", utf16.as_slice()].concat();
         let latin = b"{\"name\":\"\xe9\",\"size\":1}\n".to_vec();
         for (bad, why) in [(utf16, "UTF-16"), (marked, "UTF-16"), (latin, "not in UTF-8")] {
-            let refused = Batches::new(bad.as_slice(), reader()).next().unwrap_err();
+            let refused =
+                Batches::open(bad.as_slice(), Some(Format::Ndjson), reader()).unwrap().next().unwrap_err();
             assert!(refused.line == 1 && refused.why.contains(why), "{refused:?}");
         }
     }
@@ -296,7 +194,7 @@ mod tests {
     #[test]
     fn a_line_without_an_end_does_not_fill_the_memory() {
         let endless = std::io::BufReader::new(std::io::repeat(b'x'));
-        let refused = Batches::new(endless, reader()).next().unwrap_err();
+        let refused = Batches::open(endless, Some(Format::Ndjson), reader()).unwrap().next().unwrap_err();
         assert!(refused.why.contains("longer than"), "{}", refused.why);
     }
 

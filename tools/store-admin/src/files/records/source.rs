@@ -1,0 +1,93 @@
+//! Where the records of a load come from, and the encoding of each.
+
+use std::io::BufRead;
+use std::sync::Arc;
+
+use tabularaft::schema::{Layout, read_json};
+
+use crate::files::lines::{Lines, line_bytes_max, without_line};
+use crate::session::OpenTable;
+
+/// The records of a file in one format.
+pub(super) trait Source: Send {
+    /// The next encoded record; nothing at the end.
+    fn next(&mut self, reader: &RecordReader) -> Result<Option<Vec<u8>>, String>;
+
+    /// The number of the line or item that was read last, counted from 1.
+    fn number(&self) -> u64;
+
+    /// Bytes read so far.
+    fn input_bytes(&self) -> u64;
+}
+
+impl<R: BufRead + Send> Source for Lines<R> {
+    fn next(&mut self, reader: &RecordReader) -> Result<Option<Vec<u8>>, String> {
+        Self::next(self)?.map(|line| reader.record(line)).transpose()
+    }
+
+    fn number(&self) -> u64 {
+        self.line
+    }
+
+    fn input_bytes(&self) -> u64 {
+        self.input_bytes
+    }
+}
+
+/// Encodes records from JSON text.
+pub(crate) struct RecordReader {
+    pub(super) layout: Arc<Layout>,
+    pub(super) record_bytes_max: u32,
+}
+
+impl RecordReader {
+    /// For the records of this table.
+    pub(crate) fn new(table: &OpenTable) -> Self {
+        Self::of(Arc::clone(&table.layout), table.info.record_bytes_max)
+    }
+
+    /// For records of this layout and size.
+    pub(crate) fn of(layout: Arc<Layout>, record_bytes_max: u32) -> Self {
+        Self { layout, record_bytes_max }
+    }
+
+    /// The longest text that a record needs.
+    pub(crate) fn text_bytes_max(&self) -> u64 {
+        line_bytes_max(self.record_bytes_max)
+    }
+
+    /// The encoded record of a JSON object, or why it does not match the table.
+    pub(crate) fn record(&self, json: &[u8]) -> Result<Vec<u8>, String> {
+        let json = read_json(json).map_err(|error| self.no_json(&error))?;
+        self.of_json(&json)
+    }
+
+    pub(super) fn of_json(&self, json: &serde_json::Value) -> Result<Vec<u8>, String> {
+        let record = self.layout.from_json(json).map_err(|error| error.to_string())?;
+        if record.len() as u64 > u64::from(self.record_bytes_max) {
+            return Err(format!(
+                "the record has {} bytes, the limit is {}",
+                record.len(),
+                self.record_bytes_max
+            ));
+        }
+        Ok(record)
+    }
+
+    pub(super) fn field_names(&self) -> String {
+        self.layout.shape(1).field_names().to_string()
+    }
+
+    fn no_json(&self, error: &serde_json::Error) -> String {
+        let why = without_line(error);
+        match error.is_data() {
+            true => why,
+            false => {
+                format!(
+                    "not JSON: {why}; a record is one object in one line, with the fields {}",
+                    self.field_names()
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Records as lines of text, in each format.
+
+use std::sync::Arc;
+
+use serde_json::Map;
+use tabularaft::schema::__private::FieldPath;
+use tabularaft::schema::{Layout, RecordError, Value};
+
+use super::csv_cells::{TEXT_MARK, marked, row, to_cell};
+use super::format::{BYTE_ORDER_MARK, Format};
+use crate::failure::Outcome;
+use crate::files::output_file::OutputFile;
+use crate::output::escaped;
+
+pub(crate) struct RecordWriter {
+    out: OutputFile,
+    format: Format,
+    layout: Arc<Layout>,
+    columns: Vec<FieldPath>,
+    /// The last item of a JSON array, which gets a comma if another one follows.
+    held: Option<String>,
+    has_begun: bool,
+}
+
+impl RecordWriter {
+    /// Writes the fields at these paths, or all fields if none is named.
+    pub(crate) fn new(
+        out: OutputFile,
+        format: Format,
+        layout: Arc<Layout>,
+        paths: &[String],
+    ) -> Result<Self, String> {
+        let all: Vec<String> = layout.fields().iter().map(|field| field.name.clone()).collect();
+        let paths = if paths.is_empty() { &all } else { paths };
+        let columns = paths.iter().map(|path| layout.path(path)).collect::<Result<_, _>>()?;
+        Ok(Self { out, format, layout, columns, held: None, has_begun: false })
+    }
+
+    /// The text of a record, for [`push`](Self::push).
+    pub(crate) fn text(&self, record: &[u8]) -> Result<String, RecordError> {
+        let values = self.layout.values(record)?;
+        let (mut cells, mut object) = (Vec::new(), Map::new());
+        for column in &self.columns {
+            let written =
+                column.value(values.get(column.first_field()).unwrap_or(&Value::Null)).and_then(|value| {
+                    match self.format {
+                        Format::Csv => to_cell(column.of(), &value).map(|cell| cells.push(cell)),
+                        _ => column
+                            .of()
+                            .to_json(&value)
+                            .map(|json| drop(object.insert(column.name().to_owned(), json))),
+                    }
+                });
+            written.map_err(|error| error.within(column.name()))?;
+        }
+        if self.format != Format::Csv {
+            return Ok(serde_json::Value::Object(object).to_string());
+        }
+        // A blank row would be skipped by a load, so one of its texts gets a mark.
+        let is_text =
+            |column: &FieldPath| values.get(column.first_field()).is_some_and(|value| !value.is_null());
+        if cells.iter().all(String::is_empty)
+            && let Some(cell) = self.columns.iter().position(is_text).and_then(|at| cells.get_mut(at))
+        {
+            cell.insert(0, TEXT_MARK);
+        }
+        Ok(row(&cells))
+    }
+
+    pub(crate) fn push(&mut self, text: String) -> Outcome {
+        self.begin()?;
+        match self.format {
+            Format::Ndjson => self.out.write_line(&text),
+            Format::Csv => self.write_row(&text),
+            Format::Json => match self.held.replace(text) {
+                Some(before) => self.out.write_line(&format!("{before},")),
+                None => self.out.write_line("["),
+            },
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> Outcome {
+        self.begin()?;
+        if self.format == Format::Json {
+            self.out.write_line(&self.held.map_or_else(|| "[]".to_owned(), |last| format!("{last}\n]")))?;
+        }
+        self.out.finish()
+    }
+
+    /// Writes the first row of CSV. Spreadsheets need the byte-order mark to read a file as UTF-8.
+    fn begin(&mut self) -> Outcome {
+        if std::mem::replace(&mut self.has_begun, true) || self.format != Format::Csv {
+            return Ok(());
+        }
+        let mark = if matches!(self.out, OutputFile::File { .. }) { BYTE_ORDER_MARK } else { "" };
+        let names: Vec<String> = self.columns.iter().map(|column| marked(column.name())).collect();
+        self.write_row(&format!("{mark}{}", row(&names)))
+    }
+
+    fn write_row(&mut self, row: &str) -> Outcome {
+        self.out.write_line(&if self.out.is_terminal() { escaped(row) } else { format!("{row}\r") })
+    }
+}

@@ -1,0 +1,31 @@
+//! The question before a command deletes data.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use super::escape::escaped;
+use crate::args::YesFlag;
+use crate::failure::{Context, Failure, Outcome};
+
+/// Asks if a person is at the terminal. A command whose input or output is redirected belongs to a script, and continues.
+pub(crate) fn confirm(confirmed: YesFlag, question: &str) -> Outcome {
+    if confirmed.yes
+        || !(io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal())
+    {
+        return Ok(());
+    }
+    let mut answer = String::new();
+    let asked = write!(io::stderr(), "{} [y/N] ", escaped(question));
+    asked
+        .and_then(|()| io::stdin().read_line(&mut answer))
+        .context("cannot ask on the terminal; give --yes")?;
+    match answer.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(Failure::new("not confirmed; nothing was changed")),
+    }
+}
+
+/// Prints a warning to stderr.
+pub(crate) fn warn(text: &str) {
+    // Without stderr there is nobody to warn.
+    let _ = writeln!(io::stderr(), "warning: {}", escaped(text));
+}
