@@ -3,6 +3,7 @@
 // pages' links to files.
 
 //! [tables.md]: crate::guide::tables
+//! [changing-records.md]: crate::guide::changing_records
 //! [reading-and-writing.md]: crate::guide::reading_and_writing
 //! [indexes-and-queries.md]: crate::guide::indexes_and_queries
 //! [transactions.md]: crate::guide::transactions
@@ -24,6 +25,9 @@
 
 #[doc = include_str!("../guide/tables.md")]
 pub mod tables {}
+
+#[doc = include_str!("../guide/changing-records.md")]
+pub mod changing_records {}
 
 #[doc = include_str!("../guide/reading-and-writing.md")]
 pub mod reading_and_writing {}
