@@ -36,7 +36,11 @@ impl Reconcile for Migrations {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let view = replica.store.view();
-        let transformed = view.schema().tables().filter(|table| !table.former.is_empty());
+        // The leader does not see the local content of other nodes, so such a table keeps its former shapes.
+        let transformed = view
+            .schema()
+            .tables()
+            .filter(|table| !table.former.is_empty() && !table.def.options.local_content);
         let ids: Vec<TableId> = transformed.map(|table| table.id).collect();
         drop(view);
         let next = if ids.is_empty() { Next::OnChange } else { Next::Soon };

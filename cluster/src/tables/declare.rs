@@ -12,6 +12,7 @@ use crate::indexes;
 use crate::node::shared::NodeShared;
 use crate::replica::Replica;
 use crate::replica::reconcile::{Next, Reconcile};
+use crate::runtime;
 use crate::text::joined;
 use crate::write::{Op, Rejection, Request};
 
@@ -110,6 +111,21 @@ pub(crate) async fn ensure(node: &Arc<NodeShared>, wanted: &Wanted) -> Result<()
         (Ok(Missing::Nothing), _) | (Ok(Missing::Ranges), None) => {}
         // This node may be behind, so the leader has the last word.
         (_, Some(own)) => {
+            // The leader's program may lack a migration, and would expand the table in its place.
+            if own.layout.version() > 1 {
+                let replica = node.replica().ok_or(WriteError::Stopped)?;
+                replica
+                    .read_index()
+                    .ok_or(WriteError::NoLeader)?
+                    .wait(runtime::after(node.config.write_timeout()))
+                    .await
+                    .map_err(|_| WriteError::NoLeader)?;
+                if let Err(why) = wanted.missing(&*view()?)
+                    && wanted.awaits_migration(&*view()?)
+                {
+                    return Err(refused(why).into());
+                }
+            }
             node.write_op(Op::Declare { def: Box::new(def.clone()), layout: Arc::clone(&own.layout) })
                 .await?;
         }

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::__private::LayoutChange;
-use tabularaft_schema::{Layout, Record, RecordShape, SchemaChange, SchemaError, TableName};
+use tabularaft_schema::{FieldType, Layout, Record, RecordShape, SchemaChange, SchemaError, TableName};
 use tabularaft_store::Effect;
 use tabularaft_store::feature_level::LAYOUTS;
 
@@ -155,6 +155,16 @@ pub(crate) async fn transform(
     reshape(node, table, Effect::Layout(change), on_progress).await
 }
 
+/// Whether each field keeps its type or becomes optional. Release 0.1.0 converts no other change without a migration.
+fn keeps_types(present: &RecordShape, next: &RecordShape) -> bool {
+    present.fields.iter().all(|old| {
+        let mut same = next.fields.iter().filter(|new| new.name == old.name);
+        same.all(|new| {
+            new.field_type == old.field_type || new.field_type == FieldType::optional(old.field_type.clone())
+        })
+    })
+}
+
 /// Tries the change on every record of this node's copy, and asks the leader for it.
 pub(super) async fn reshape(
     node: &Arc<NodeShared>,
@@ -171,6 +181,12 @@ pub(super) async fn reshape(
         Err(error) => return Err(refused(error).into()),
     };
     next.upgrade.check().map_err(refused)?;
+    let present = view.schema().table(table.as_str()).filter(|_| next.upgrade.is_automatic());
+    if present.is_some_and(|present| !keeps_types(&present.def.shape, &next.def.shape)) {
+        view.system()
+            .require_level(LAYOUTS, "this change of a field's type without a migration")
+            .map_err(refused)?;
+    }
     let (checked, held) =
         (view.last_version(), view.table_named(table).filter(|copy| copy.is_ready()).cloned());
     let held = held.ok_or_else(|| {
@@ -208,7 +224,7 @@ pub(crate) async fn transformed(
         let view = replica.store.view();
         let found =
             view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-        if found.former.is_empty() {
+        if found.former.is_empty() || found.def.options.local_content {
             return Ok(());
         }
         if let (Some(copy), Some(done)) = (view.table(found.id), replica.rewriting.done(found.id)) {

@@ -277,8 +277,10 @@ fn of_function(
         return Err(IndexError::OtherRecords { table, index, why });
     }
     let conversion = own.map(|own| (Arc::clone(layout), Arc::clone(own)));
-    let may_refuse =
-        function.value_type().has_floats() || types.as_ref().is_some_and(|types| !types.is_verified);
+    // A record that the function's type cannot hold would have no entry.
+    let may_refuse = conversion.is_some()
+        || function.value_type().has_floats()
+        || types.as_ref().is_some_and(|types| !types.is_verified);
     let value = types.map_or_else(|| LogicalType::plain(&function.value_type()), |types| types.value);
     Ok((Source::Function { function, conversion, may_refuse }, vec![value]))
 }

@@ -2,7 +2,7 @@
 //!
 //! Converting to the same type checks a value and gives it its one encoding.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::logical_type::{LogicalType, Named};
 use crate::error::RecordError;
@@ -58,9 +58,13 @@ pub(crate) fn convert(
             to.with_entries(from.entries_in(value)?.into_iter().map(entry).collect::<Result<_, _>>()?)
         }
         (from, _, _) => match (from.item(), to.item(), value) {
-            (Some(theirs), Some(ours), Value::List(items)) => {
-                to.with_items(convert_items(items, theirs, ours, replaced)?)
-            }
+            (Some(theirs), Some(ours), Value::List(items)) => to.with_items(convert_items(
+                items,
+                theirs,
+                ours,
+                replaced,
+                !matches!(to, LogicalType::Set(_)),
+            )?),
             _ => to.checked(value.clone()),
         },
     }
@@ -95,13 +99,14 @@ fn convert_tuple(value: &Value, from: &LogicalType, to: &LogicalType, replaced: 
     to.with_fields(&items.collect::<Result<Vec<_>, _>>()?)
 }
 
-/// Items have no identity. One that the writer has left unchanged replaces itself, wherever it has moved. The others
-/// replace the remaining ones in order, if there are as many; otherwise they are new.
+/// Items have no identity. One that the writer has left unchanged replaces itself, wherever it has moved. Another one
+/// replaces the item that was at its position, unless that has moved; otherwise it is new.
 fn convert_items(
     items: &[Value],
     from: &LogicalType,
     to: &LogicalType,
     replaced: Option<&Value>,
+    has_positions: bool,
 ) -> Result<Vec<Value>, RecordError> {
     let before = match replaced {
         Some(Value::List(before)) if !to.children().is_empty() => before.as_slice(),
@@ -116,11 +121,9 @@ fn convert_items(
         false => as_read.get_mut(&Some(item.clone()))?.pop_front(),
     };
     let unchanged: Vec<Option<usize>> = items.iter().map(&mut same).collect();
-    let mut others: Vec<usize> = as_read.into_values().flatten().collect();
-    others.sort_unstable();
-    let mut others = others.into_iter().filter(|_| items.len() == before.len());
+    let others: BTreeSet<usize> = as_read.into_values().flatten().filter(|_| has_positions).collect();
     let item = |(place, (item, unchanged)): (usize, (&Value, Option<usize>))| {
-        let replaced = unchanged.or_else(|| others.next()).and_then(|at| before.get(at));
+        let replaced = unchanged.or_else(|| others.get(&place).copied()).and_then(|at| before.get(at));
         convert(item, from, to, replaced).map_err(|error| error.within_item(place))
     };
     items.iter().zip(unchanged).enumerate().map(item).collect()

@@ -90,6 +90,16 @@ impl Named {
         by_name.or_else(|| others.iter().enumerate().find(|(_, other)| is_renamed(other)))
     }
 
+    /// The same fields without the ranges of those that a shape alone can store.
+    pub(crate) fn without_ranges(all: &[Self]) -> Vec<Self> {
+        all.iter()
+            .map(|field| Self {
+                of: if field.of.is_plain() { field.of.widest() } else { field.of.clone() },
+                ..field.clone()
+            })
+            .collect()
+    }
+
     pub(crate) fn has_alias(&self, name: &str) -> bool {
         self.aliases.iter().any(|alias| alias == name)
     }

@@ -126,11 +126,8 @@ impl LogicalType {
 /// within the new ranges is found by trying every record.
 pub(crate) fn check_conversion(from: &[Named], to: &[Named]) -> Result<(), String> {
     let narrower = Merge::Newer.fields(from, to, "");
-    let without_ranges = |all: &[Named]| -> Vec<Named> {
-        all.iter().map(|field| Named { of: field.of.widest(), ..field.clone() }).collect()
-    };
     match narrower {
         Ok(_) => Ok(()),
-        Err(why) => Merge::First.fields(&without_ranges(from), to, "").map(drop).map_err(|_| why),
+        Err(why) => Merge::First.fields(&Named::without_ranges(from), to, "").map(drop).map_err(|_| why),
     }
 }

@@ -139,23 +139,67 @@ async fn below_the_feature_level_a_change_is_refused_with_the_command_that_raise
     says(node.create_table::<Second>().await.unwrap_err(), &["cluster upgrade"]);
     says(node.create_table::<Old>().await.unwrap_err(), &["cluster upgrade"]);
     node.transform::<Second>().await.unwrap();
+
+    record!(Listed(table = "listed") { #[key] id: u8, items: Vec<u64> });
+    record!(Optional(table = "listed", version = 2) { #[key] id: u8, items: Vec<Option<u64>> });
+    node.create_table::<Listed>().await.unwrap();
+    says(node.transform::<Optional>().await.unwrap_err(), &["cluster upgrade"]);
 }
 
 #[tokio::test]
+async fn an_item_of_a_list_keeps_its_unknown_fields_and_no_other_item_gets_them() {
+    let node = node().await;
+    node.create_table::<Old>().await.unwrap();
+    node.create_table::<New>().await.unwrap();
+    let (olds, news) = (node.table::<Old>().unwrap(), node.table::<New>().unwrap());
+    for (cities, zips) in
+        [(&["b", "c"][..], &[Some(2), None][..]), (&["x", "b", "c"], &[Some(1), Some(2), None])]
+    {
+        let homes = [("a", 1), ("b", 2)].map(|(city, zip)| Home { zip: Some(zip), city: city.into() }).into();
+        news.insert(&New { homes, ..new(1) }).await.unwrap();
+        olds.insert(&Old {
+            homes: cities.iter().map(|city| OldHome { city: (*city).into() }).collect(),
+            ..old(1)
+        })
+        .await
+        .unwrap();
+        assert_eq!(news.get(1).unwrap().unwrap().homes.iter().map(|home| home.zip).collect::<Vec<_>>(), zips);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_with_a_migration_does_not_expand_the_table_under_a_leader_without_it() {
+    record!(Metres(table = "beam") { #[key] id: u64, size: u64 });
+    record!(Millimetres(table = "beam", version = 2) { #[key] id: u64, size: u64 });
+    tabularaft::schema::register_migration!("beam", 1 => 2, Ok);
+    let dir = tempfile::tempdir().unwrap();
+    let leader =
+        tabularaft_tests::process::NodeProcess::start("n0@localhost", dir.path(), "127.0.0.1:0", &[]);
+    let node = builder().join(&leader.address).start().await.unwrap();
+    node.create_table::<Metres>().await.unwrap();
+    says(node.create_table::<Millimetres>().await.unwrap_err(), &["`Node::transform`"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn bags_and_local_content_are_expanded_too() {
     record!(Tag(table = "tag", kind = "bag") { #[key] of: u64, text: String });
     record!(NewTag(table = "tag", kind = "bag", version = 2) { #[key] of: u64, weight: Option<u8>, text: String });
     record!(Note(table = "note", local_content) { #[key] of: u64, text: String });
     record!(NewNote(table = "note", local_content, version = 2) { #[key] of: u64, weight: Option<u8>, text: String });
-    let node = node().await;
+    let cluster = TestCluster::start(2).await;
+    let leader = cluster.wait_leader().await;
+    let node = cluster[1 - leader].node();
     node.create_table::<Tag>().await.unwrap();
     node.create_table::<Note>().await.unwrap();
     let (tags, notes) = (node.table::<Tag>().unwrap(), node.table::<Note>().unwrap());
     let (tag, note) = (Tag { of: 1, text: "a".into() }, Note { of: 1, text: "a".into() });
     tags.insert(&tag).await.unwrap();
     notes.insert(&note).await.unwrap();
-    node.create_table::<NewTag>().await.unwrap();
     node.create_table::<NewNote>().await.unwrap();
+    node.create_table::<NewTag>().await.unwrap();
+    // The leader has passed over all tables by now, and has no local records of its own.
+    node.transformed(tags.name()).await.unwrap();
+    node.transformed(notes.name()).await.unwrap();
 
     tags.insert(&tag).await.unwrap();
     assert_eq!(

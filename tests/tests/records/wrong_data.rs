@@ -31,6 +31,7 @@ async fn a_change_of_a_field_is_by_value_and_within_its_range_at_every_feature_l
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_of_the_first_level_gets_its_ranges_at_the_upgrade_and_an_error_names_table_key_and_field() {
+    record!(Meter(table = "meter") { #[key] id: u64, count: u32, port: u16, ids: Vec<u64> });
     let mut cluster = tabularaft_tests::TestCluster::builder(0).idle();
     cluster.add("n1@localhost");
     cluster.start_with(0, |builder| builder.understands_first_level_only()).await.unwrap();
@@ -48,6 +49,17 @@ async fn a_table_of_the_first_level_gets_its_ranges_at_the_upgrade_and_an_error_
         admin.line("table info meter").contains("u16")
     });
     says(admin.refused(&["put", "meter", &put(78)]), &["port", "65535"]);
+
+    // The record that is out of range does not stop an expansion, and can be repaired.
+    record!(Grown(table = "meter", version = 2) { #[key] id: u64, note: Option<u8>, port: u16 });
+    cluster.create::<Grown>().await;
+    let (node, repaired) = (cluster[0].node(), Grown { id: 77, note: None, port: 7 });
+    tokio::time::timeout(tabularaft_tests::PATIENCE, node.transformed(&"meter".parse().unwrap()))
+        .await
+        .unwrap()
+        .unwrap();
+    says(node.table::<Grown>().unwrap().get(77).unwrap_err(), &["77", "port"]);
+    node.table().unwrap().insert(&repaired).await.unwrap();
 }
 
 #[tokio::test]

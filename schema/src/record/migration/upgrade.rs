@@ -7,6 +7,7 @@ use super::registered::{Migration, MigrationStep};
 use crate::catalog::table::Table;
 use crate::error::{MigrationError, RecordError};
 use crate::layout::table_layout::Layout;
+use crate::logical::logical_type::Named;
 use crate::logical::merge::check_conversion;
 use crate::name::TableName;
 
@@ -173,7 +174,15 @@ fn way(table: &TableName, from: &Stage, later: &[Arc<Layout>]) -> Result<Vec<Ste
     let missing =
         |why| MigrationError::Missing { table: table.clone(), from: from.version, to: next.version(), why };
     convertible.map_err(missing)?;
-    let first = Step { from: from.clone(), to: Stage::of(next), migration: None };
+    // An expansion looks at no record. A value that was stored before the table knew its range is kept as it is.
+    let is_expansion =
+        keeps_meaning && from.layout.as_ref().is_some_and(|from| !from.is_declared() || next.serves(from));
+    let to = if is_expansion {
+        Arc::new(Layout::new(next.version(), Named::without_ranges(next.fields())))
+    } else {
+        Arc::clone(next)
+    };
+    let first = Step { from: from.clone(), to: Stage::of(&to), migration: None };
     Ok(std::iter::once(first).chain(way(table, &Stage::of(next), rest)?).collect())
 }
 
