@@ -202,7 +202,7 @@ fn json_is_read_exactly_or_refused() {
             "cannot hold 9007199254740993 exactly",
         ),
         (r#"{"text":"n","rank":1,"tags":[],"part":18446744073709551617}"#, "18446744073709551617"),
-        ("[1", "not JSON"),
+        ("{\"text\":", "not JSON"),
         ("", "not JSON"),
     ] {
         node.fails(&["put", "word", record], REFUSED, &[said, "nothing was written"]);

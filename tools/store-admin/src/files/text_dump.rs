@@ -284,7 +284,7 @@ mod tests {
     #[test]
     fn a_line_that_does_not_fit_is_named_with_its_reason() {
         for (from, to, line, reason) in [
-            (r#""format":1"#, r#""format":2"#, 1, "format 2"),
+            (r#""format":1"#, r#""format":3"#, 1, "format 3"),
             (r#"{"dump""#, r#"{"pump""#, 1, "pump"),
             (r#""type":"string""#, r#""type":"text""#, 2, "text"),
             (r#"{"text":"a"}"#, r#"{"text":1}"#, 5, "table word"),
