@@ -202,7 +202,7 @@ async fn a_query_that_makes_no_sense_is_refused_with_the_reason() {
         ReadError::Query(why) => why,
         other => other.to_string(),
     };
-    assert!(refused(field("shoe").eq(1)).contains("no field `shoe`; fields are room, number, age"));
+    assert!(refused(field("shoe").eq(1)).contains("no field `shoe`; the fields are room, number, age"));
     assert_eq!(
         refused(field("age").eq("x")),
         "table set: `age` is of type u64? and cannot be compared with string"
