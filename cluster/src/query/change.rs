@@ -14,7 +14,7 @@ use crate::node::handle::Node;
 use crate::progress::Progress;
 use crate::table::{BulkError, decode};
 use crate::transaction::{TransactionError, TransactionOptions, Tx, TxError, TxTable};
-use crate::write::Rejection;
+use crate::write::not_applicable;
 
 /// The most records of one step. A step that is too large for a transaction, or loses to other writers, is halved.
 const STEP_RECORDS: usize = 256;
@@ -73,9 +73,7 @@ impl<R: Record> Query<'_, R> {
             let mut record = decode(table.copy(), &stored)?;
             change(&mut record);
             if record.key().as_bytes() != &key[..] {
-                let (table, why) =
-                    (table.copy().def().name.to_string(), "an update must not change the key".to_owned());
-                return Err(Rejection::NotApplicable { table, why }.into());
+                return Err(not_applicable(table.copy().def(), "an update must not change the key").into());
             }
             table.replace_stored(&stored, &record)
         }))
@@ -113,8 +111,7 @@ impl<R: Record> Query<'_, R> {
         let newest = || self.table.newest_copy().map_err(TxError::from);
         let mut copy = newest()?;
         // The storage keys of a bag change while its records are rewritten.
-        if copy.def().kind == TableKind::Bag && copy.upgrade().is_some() && !copy.def().options.local_content
-        {
+        if copy.def().kind == TableKind::Bag && copy.upgrade().is_some() {
             let name = copy.def().name.clone();
             drop(copy);
             if let Err(TableError::Write(error)) = node.transformed(&name).await {

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use serde::Serialize;
 use tabularaft_schema::__private::{Declaration, FieldChange, LogicalType, Named};
-use tabularaft_schema::{FieldUpdate, Layout, Record, RecordError, TableDef, Value};
+use tabularaft_schema::{FieldUpdate, Layout, Record, RecordError, Value};
 
 use crate::tables::functions::Function;
-use crate::write::{Combine, Delta, Rejection, Update};
+use crate::write::{Combine, Delta, Rejection, Update, not_applicable};
 
 /// Who knows whether the record type can hold the outcome of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,8 +100,4 @@ pub(crate) fn call<R: Record, A: Serialize, V>(
         Ok(argument) => Ok(Update::Call { function, argument: argument.into() }),
         Err(error) => Err(Rejection::Function { function, why: error.to_string() }),
     }
-}
-
-pub(super) fn not_applicable(def: &TableDef, why: String) -> Rejection {
-    Rejection::NotApplicable { table: def.name.to_string(), why }
 }

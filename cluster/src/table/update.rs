@@ -9,13 +9,13 @@ use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
 
 use super::Table;
-use super::changes::{Checker, append, call, checker, combine, not_applicable, typed};
+use super::changes::{Checker, append, call, checker, combine, typed};
 use super::write::{Sum, bytes, parts, sum, write_error};
 use crate::error::WriteError;
 use crate::node::handle::Node;
 use crate::tables::functions::Function;
 use crate::transaction::{TransactionError, TransactionOptions, TxError};
-use crate::write::{Combine, Delta, Guard, Op, Rejection, Request, Update};
+use crate::write::{Combine, Delta, Guard, Op, Rejection, Request, Update, not_applicable};
 
 impl<R: Record> Table<R> {
     /// Lowers a numeric field to `number` unless it is lower, at the leader. Otherwise as [`Table::add`].

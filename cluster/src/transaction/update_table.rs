@@ -9,7 +9,7 @@ use super::error::TxError;
 use super::write_table::TxTable;
 use crate::table::changes::{Checker, append, call, checker, combine, typed};
 use crate::tables::functions::Function;
-use crate::write::{Combine, Delta, Op, Rejection, Update};
+use crate::write::{Combine, Delta, Op, Update, not_applicable};
 
 impl<R: Record> TxTable<'_, R> {
     /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. Nothing is read for it, unless the
@@ -150,11 +150,9 @@ impl<R: Record> TxTable<'_, R> {
         let before = self.stored_bytes(key)?.map(Bytes::from);
         let (after, result) = change.apply_as(def, layout, Layout::of::<R>(), before.as_ref())?;
         if let Some(value) = after {
-            let refused = |why: String| Rejection::NotApplicable { table: def.name.to_string(), why };
-            if layout.decode::<R>(def, &value).map_err(|error| refused(error.to_string()))?.key().as_bytes()
-                != &key[..]
-            {
-                return Err(refused("the change makes a record with another key".to_owned()).into());
+            let changed = layout.decode::<R>(def, &value).map_err(|error| not_applicable(def, error))?;
+            if changed.key().as_bytes() != &key[..] {
+                return Err(not_applicable(def, "the change makes a record with another key").into());
             }
             self.push(Op::Put { table: self.id(), key: key.clone(), value })?;
         }

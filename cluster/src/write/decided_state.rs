@@ -20,15 +20,17 @@ impl DecidedState<'_> {
         if let Some(pending) = self.overlay.get(copy.id(), key) {
             return Ok(pending.row.as_ref().map(|row| row.version));
         }
-        copy.get_with(key, |row| row.version()).map_err(|error| not_applicable(copy, error))
+        copy.get_with(key, |row| row.version()).map_err(|error| not_applicable(copy.def(), error))
     }
 
     pub(super) fn row(&self, copy: &TableView, key: &Bytes) -> Result<Option<PendingRow>, Rejection> {
         if let Some(pending) = self.overlay.get(copy.id(), key) {
             return Ok(pending.row.clone());
         }
-        let Some(row) = copy.get(key).map_err(|error| not_applicable(copy, error))? else { return Ok(None) };
-        let record = copy.record_of(row.as_row_ref()).map_err(|error| not_applicable(copy, error))?;
+        let Some(row) = copy.get(key).map_err(|error| not_applicable(copy.def(), error))? else {
+            return Ok(None);
+        };
+        let record = copy.record_of(row.as_row_ref()).map_err(|error| not_applicable(copy.def(), error))?;
         Ok(Some(PendingRow { version: row.version(), value: Bytes::copy_from_slice(&record) }))
     }
 
@@ -36,7 +38,7 @@ impl DecidedState<'_> {
     pub(super) fn record(&self, (table, key): &RecordKey) -> Result<Option<Bytes>, Rejection> {
         let copy = self.view.table(*table).ok_or(Rejection::NoSuchTable(table.0))?;
         if copy.def().kind == TableKind::Bag {
-            return Err(not_applicable(copy, "the records of a bag cannot be read for update"));
+            return Err(not_applicable(copy.def(), "the records of a bag cannot be read for update"));
         }
         Ok(self.row(copy, key)?.map(|row| row.value))
     }

@@ -60,15 +60,14 @@ pub(super) fn check(
         Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {
             copy if copy.is_empty() => Ok(()),
-            copy => Err(not_applicable(copy, "it was to be empty, and records have been written to it")),
+            copy => {
+                Err(not_applicable(copy.def(), "it was to be empty, and records have been written to it"))
+            }
         },
         Guard::Content { table, key, record } => {
             let copy = pending.table(*table)?;
             let found = pending.row(copy, key)?;
-            // The transaction has decoded the content by the shape of its own view.
-            let is_reshaped =
-                copy.layout().is_declared() && pending.written_version(*table) != copy.def().shape.version;
-            if !is_reshaped && found.as_ref().map(|row| &row.value) == record.as_ref() {
+            if !is_reshaped(pending, copy) && found.as_ref().map(|row| &row.value) == record.as_ref() {
                 return Ok(());
             }
             Err(conflict(pending, copy, Some(key), true, found.map_or(0, |row| row.version)))
@@ -109,4 +108,9 @@ fn storage_key_at(copy: &TableView, space: &Space, entry: Bytes) -> Bytes {
     let value_bytes =
         value_type.and_then(|value_type| value_type.split_key(&entry)).map(|(value, _)| value.len());
     entry.slice(value_bytes.unwrap_or(0)..)
+}
+
+/// Whether the table has another shape than the one by which the transaction has decoded its records.
+fn is_reshaped(pending: &PendingEffects, copy: &TableView) -> bool {
+    copy.layout().is_declared() && pending.written_version(copy.id()) != copy.def().shape.version
 }

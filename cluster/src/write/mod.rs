@@ -46,6 +46,7 @@ pub(crate) use lock_service::LockAnswer;
 pub(crate) use lock_table::{LockId, RecordKey};
 pub(crate) use pending_effects::Rules;
 pub(crate) use proposer::{Proposer, ProposerParts, Submitted};
+pub(crate) use rejection::not_applicable;
 pub use rejection::{DuplicateValue, Rejection, TableLimit};
 pub(crate) use request::{Committed, Op, Request, Rewritten, conditional_deletions};
 pub(crate) use sequencer::{Sequencer, Work};

@@ -164,8 +164,8 @@ fn update(
         after if after == before => {}
         Some(record) => {
             let made = copy.def().key_of_record(&record);
-            if made.map_err(|error| not_applicable(copy, error))?.as_bytes() != &key[..] {
-                return Err(not_applicable(copy, "the change makes a record with another key"));
+            if made.map_err(|error| not_applicable(copy.def(), error))?.as_bytes() != &key[..] {
+                return Err(not_applicable(copy.def(), "the change makes a record with another key"));
             }
             check_size(pending, copy, key, &record)?;
             pending.put(copy, key.clone(), record)?;

@@ -81,7 +81,7 @@ impl<'a> PendingEffects<'a> {
         }
         if copy.def().options.local_content != self.rules.is_local {
             let why = "a request writes to replicated tables or to tables with local content, not to both";
-            return Err(not_applicable(copy, why));
+            return Err(not_applicable(copy.def(), why));
         }
         Ok(copy)
     }
@@ -274,7 +274,7 @@ impl<'a> PendingEffects<'a> {
         if copy.upgrade().is_none() || self.is_changed_since_view(copy.id(), key) {
             return Ok(self.row(copy, key)?.map(|row| row.value.len()));
         }
-        let row = copy.get(key).map_err(|error| not_applicable(copy, error))?;
+        let row = copy.get(key).map_err(|error| not_applicable(copy.def(), error))?;
         Ok(row.map(|row| row.value().len()))
     }
 }
@@ -285,7 +285,7 @@ fn stored_under<'a>(
     key: &'a Bytes,
 ) -> impl Iterator<Item = Result<(Bytes, u64), Rejection>> {
     copy.prefix(key).map(move |found| {
-        let stored = found.map_err(|error| not_applicable(copy, error))?;
+        let stored = found.map_err(|error| not_applicable(copy.def(), error))?;
         Ok((Bytes::copy_from_slice(stored.key()), stored.version()))
     })
 }

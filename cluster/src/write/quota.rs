@@ -72,7 +72,7 @@ pub(super) fn check_writable(copy: &TableView) -> Result<(), Rejection> {
 /// fields pay for it.
 pub(super) fn check_values(copy: &TableView, record: &[u8]) -> Result<(), Rejection> {
     let shape = &copy.def().shape;
-    let refused = |error: RecordError| not_applicable(copy, error);
+    let refused = |error: RecordError| not_applicable(copy.def(), error);
     if let Err(error) = copy.layout().check_limits(record) {
         // A backup may have records from before the ranges of their table were known.
         match copy.def().name.starts_with(RESTORING_PREFIX) {
@@ -93,7 +93,7 @@ pub(super) fn check_needs_no_space(view: &View, effects: &[Effect]) -> Result<()
     let mut tables = written.filter_map(|effect| view.table(effect.table()?));
     match tables.find(|copy| copy.mode().is_on_disk() && !copy.def().is_system()) {
         Some(copy) => Err(not_applicable(
-            copy,
+            copy.def(),
             "the volumes of the voters are nearly full, so it takes only deletions; make space, or delete \
              records and run `store-admin node compact`",
         )),

@@ -60,7 +60,7 @@ pub(super) fn in_present_shape(
         let key = key.filter(|_| copy.def().kind != TableKind::Bag);
         let replaced = key.map(|key| pending.row(copy, key)).transpose()?.flatten();
         let converted = copy.layout().convert(record, layout, replaced.as_ref().map(|row| &row.value[..]));
-        return converted.map(Bytes::from).map_err(|error| not_applicable(copy, error));
+        return converted.map(Bytes::from).map_err(|error| not_applicable(copy.def(), error));
     }
     match (former_version(pending, copy)?, copy.upgrade()) {
         (None, _) => Ok(record.clone()),
@@ -168,12 +168,12 @@ fn bag_record(
     }
     let Some(upgrade) = copy.upgrade() else { return Ok(None) };
     for stored in copy.prefix(key) {
-        let stored = stored.map_err(|error| not_applicable(copy, error))?;
+        let stored = stored.map_err(|error| not_applicable(copy.def(), error))?;
         if stored.record_version() == copy.def().shape.version {
             continue;
         }
         let form = upgrade.record(stored.record_version(), stored.value());
-        if form.map_err(|error| not_applicable(copy, error))? == record[..] {
+        if form.map_err(|error| not_applicable(copy.def(), error))? == record[..] {
             let storage_key = Bytes::copy_from_slice(stored.key());
             return Ok(pending.version(copy, &storage_key)?.map(|version| (storage_key, version)));
         }
@@ -197,7 +197,7 @@ pub(super) fn rewrite(
         if pending.is_changed_since_view(table, &record.key) {
             continue;
         }
-        let row = copy.get(&record.key).map_err(|error| not_applicable(copy, error))?;
+        let row = copy.get(&record.key).map_err(|error| not_applicable(copy.def(), error))?;
         let is_it = |row: &Row| row.version() == record.version && row.record_version() != record_version;
         let Some(row) = row.filter(is_it) else { continue };
         let is_there = record.to != record.key && pending.version(copy, &record.to)?.is_some();

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
+use tabularaft_schema::TableDef;
 use tabularaft_store::TableView;
 
 /// Why a request did not and will not happen. Wire format: add, never change or reuse a variant.
@@ -262,8 +263,8 @@ pub(super) fn name(copy: &TableView) -> String {
     copy.def().name.to_string()
 }
 
-pub(super) fn not_applicable(copy: &TableView, why: impl ToString) -> Rejection {
-    Rejection::NotApplicable { table: name(copy), why: why.to_string() }
+pub(crate) fn not_applicable(def: &TableDef, why: impl ToString) -> Rejection {
+    Rejection::NotApplicable { table: def.name.to_string(), why: why.to_string() }
 }
 
 /// What a table may hold only so much of. Wire format: add, never change or reuse a variant.

@@ -20,7 +20,7 @@ pub(super) fn decide(pending: &mut PendingEffects, op: &SystemOp) -> Result<bool
     match op {
         SystemOp::Put { table: name, value } => {
             let copy = existing(pending, name)?;
-            let key = copy.def().key_of_record(value).map_err(|error| not_applicable(copy, error))?;
+            let key = copy.def().key_of_record(value).map_err(|error| not_applicable(copy.def(), error))?;
             if name == ServiceRecord::TABLE {
                 free_name(pending, copy, &decode(copy, value)?)?;
             }
@@ -78,7 +78,7 @@ fn free_name(pending: &mut PendingEffects, copy: &TableView, new: &ServiceRecord
         // A record that is not applied yet has just been written, so its owner runs.
         let applied = copy
             .get(&key)
-            .map_err(|error| not_applicable(copy, error))?
+            .map_err(|error| not_applicable(copy.def(), error))?
             .filter(|row| row.version() == version);
         let has_ended = applied
             .and_then(|row| row.owner())
@@ -139,7 +139,7 @@ fn put<R: Record>(pending: &mut PendingEffects, record: &R) -> Result<(), Reject
 }
 
 fn decode<R: Record>(copy: &TableView, value: &[u8]) -> Result<R, Rejection> {
-    R::decode(value).map_err(|error| not_applicable(copy, error))
+    R::decode(value).map_err(|error| not_applicable(copy.def(), error))
 }
 
 /// Services and locks depend on each node having their tables as they were created.

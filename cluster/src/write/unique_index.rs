@@ -120,7 +120,7 @@ pub(crate) fn refuse_duplicates(
 fn require_complete(copy: &TableView, index: &IndexView) -> Result<(), Rejection> {
     match index.state() {
         IndexState::Ready => Ok(()),
-        IndexState::Unavailable { why } => Err(not_applicable(copy, why)),
+        IndexState::Unavailable { why } => Err(not_applicable(copy.def(), why)),
         _ => Err(Rejection::IndexBuilding { table: name(copy), index: index.def().name.clone() }),
     }
 }

@@ -6,7 +6,7 @@ use tabularaft_schema::__private::{LogicalType, Named};
 use tabularaft_schema::{Layout, RecordError, TableDef, TableKind, Value};
 use tabularaft_store::OpResult;
 
-use super::rejection::Rejection;
+use super::rejection::{Rejection, not_applicable};
 use super::size::abridged;
 use crate::tables::functions;
 
@@ -75,10 +75,10 @@ impl Update {
         layout: &Layout,
         before: Option<&Bytes>,
     ) -> Result<Changed, Rejection> {
-        let not_applicable = |why: String| Rejection::NotApplicable { table: def.name.to_string(), why };
+        let refused = |why: String| not_applicable(def, why);
         if def.kind == TableKind::Bag {
             let why = "the records of a bag cannot be changed in place; use a set or an ordered set";
-            return Err(not_applicable(why.to_owned()));
+            return Err(not_applicable(def, why));
         }
         let start = |otherwise: &Option<Bytes>| {
             let none = || Rejection::NoSuchRecord { table: def.name.to_string() };
@@ -86,10 +86,10 @@ impl Update {
         };
         match self {
             Update::Combine { field, how, number, otherwise } => {
-                combined(def, layout, &start(otherwise)?, *field, *how, *number).map_err(not_applicable)
+                combined(def, layout, &start(otherwise)?, *field, *how, *number).map_err(refused)
             }
             Update::Append { field, item, otherwise } => {
-                appended(def, layout, &start(otherwise)?, *field, item).map_err(not_applicable)
+                appended(def, layout, &start(otherwise)?, *field, item).map_err(refused)
             }
             Update::Call { function, argument } => call(def, layout, before, function, argument),
         }
@@ -104,10 +104,7 @@ impl Update {
         program: &Layout,
         before: Option<&Bytes>,
     ) -> Result<Changed, Rejection> {
-        let refused = |error: RecordError| Rejection::NotApplicable {
-            table: def.name.to_string(),
-            why: error.to_string(),
-        };
+        let refused = |error: RecordError| not_applicable(def, error);
         let read = before.map(|record| program.convert(record, table, None).map(Bytes::from)).transpose();
         let (after, result) = self.apply(def, program, read.map_err(refused)?.as_ref())?;
         let after = after.map(|record| table.convert(&record, program, before.map(|record| &record[..])));
