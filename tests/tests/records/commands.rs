@@ -54,6 +54,9 @@ async fn a_spreadsheet_is_loaded_searched_deleted_from_and_dumped() {
     says(admin.refused(&["scan", "visit", "--fields", "form"]), &["`form`", "from"]);
 
     let all = admin.line("scan visit");
+    let unasked = admin.run(&["dump", "visit", &file("lines.csv")]);
+    says(String::from_utf8_lossy(&unasked.stderr), &["--format csv"]);
+    assert_eq!(fs::read_to_string(file("lines.csv")).unwrap(), all);
     for (name, format) in [("out.csv", "csv"), ("out.json", "json")] {
         admin.done(&["dump", "visit", &file(name), "--format", format]);
         assert_eq!(

@@ -144,7 +144,7 @@ pub(crate) struct DumpArgs {
     /// The file, or - for stdout
     #[arg(default_value = "-")]
     pub(crate) file: PathBuf,
-    /// The format of the file [default: csv if its name ends in .csv, or else ndjson]
+    /// The format of the file [default: ndjson]
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
     /// Write all tables, with their definitions, as they are at one log index, to this file or to stdout; needs room for

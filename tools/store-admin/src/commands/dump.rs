@@ -62,7 +62,11 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
 async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome {
     let file = OutputFile::open(&args.file, args.overwrite)?;
     let table = OpenTable::open(global, name).await?;
-    let format = args.format.unwrap_or_else(|| Format::for_file(&args.file));
+    // Scripts rely on JSON lines in a file of any name.
+    let format = args.format.unwrap_or(Format::Ndjson);
+    if args.format.is_none() && args.file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv")) {
+        output::warn("the file gets one JSON object per line; give --format csv for CSV");
+    }
     let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[]).map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };

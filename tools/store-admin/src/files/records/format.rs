@@ -1,7 +1,6 @@
 //! The formats of files of records, and how the start of a file shows its format.
 
 use std::io::{self, BufRead, Cursor, Read as _};
-use std::path::Path;
 
 use clap::ValueEnum;
 use tabularaft::schema::Layout;
@@ -22,14 +21,6 @@ pub(crate) enum Format {
     Json,
     /// A row with the names of the fields, then a row for each record
     Csv,
-}
-
-impl Format {
-    /// The format in which a file of this name is written.
-    pub(crate) fn for_file(path: &Path) -> Self {
-        let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
-        if is_csv { Self::Csv } else { Self::Ndjson }
-    }
 }
 
 /// The start of a file, to the end of its first line that is not blank.
