@@ -263,3 +263,17 @@ fn keys_may_be_given_as_literals() {
     let owned = (1, -2, "x".to_owned(), None);
     assert_eq!(key_of::<Everything>((1, -2, "x", None)), key_of::<Everything>(&owned));
 }
+
+/// Release 0.1.0 has an implementation for each of these. The generic ones must cover them with no further bound.
+#[test]
+fn the_collections_of_the_first_release_keep_their_field_types() {
+    use std::collections::{BTreeMap, HashMap};
+
+    use tabularaft_schema::{FieldShape, FieldType};
+
+    fn maps<T: FieldShape, S>() -> [FieldType; 2] {
+        [BTreeMap::<String, T>::field_type(), HashMap::<String, T, S>::field_type()]
+    }
+    assert_eq!(maps::<u64, ()>(), [FieldType::map(FieldType::U64), FieldType::map(FieldType::U64)]);
+    assert_eq!(Vec::<u8>::field_type(), FieldType::Bytes);
+}

@@ -160,6 +160,9 @@ impl Crates {
             );
             if member.json.pointer("/inner/use/is_glob") == Some(&Value::Bool(true)) {
                 self.gather(item, path, public);
+            } else if item.kind() == "use" {
+                // A derive macro of another crate has the name of its trait, and must not take that one's place.
+                public.entry(own).or_insert(item);
             } else if public.insert(own.clone(), item).is_none() {
                 self.gather(item, &own, public);
             }
