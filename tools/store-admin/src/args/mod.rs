@@ -129,6 +129,8 @@ pub(crate) enum Command {
     /// Prints the record of a key, or a bag's records of it, one JSON object per line
     Get(GetArgs),
     /// Deletes the records of a key, or of a range of keys
+    #[command(override_usage = "store-admin delete [OPTIONS] <TABLE> <KEY>\n       \
+        store-admin delete [OPTIONS] <TABLE> <--from <KEY>|--to <KEY>|--prefix <PREFIX>>")]
     Delete(DeleteArgs),
     /// Prints records in key order, one JSON object per line
     Scan(ScanArgs),
