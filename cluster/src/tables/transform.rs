@@ -59,8 +59,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Rejection::Migration`] names the record that cannot be migrated, [`Rejection::Schema`] the field that
-    /// needs a migration, [`Rejection::Duplicates`] the keys whose records would get the same value of a unique
+    /// [`Migration`](crate::Rejection::Migration) names the record that cannot be migrated, [`Schema`](crate::Rejection::Schema) the field that
+    /// needs a migration, [`Duplicates`](crate::Rejection::Duplicates) the keys whose records would get the same value of a unique
     /// index; the table is unchanged then. Also if this node holds no loaded copy of the table.
     ///
     /// # Cancel safety
