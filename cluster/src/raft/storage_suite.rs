@@ -23,7 +23,9 @@ struct OnDisc;
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnDisc {
     async fn build(&self) -> Result<(tempfile::TempDir, LogStore, StateMachine), StorageError> {
         let dir = tempfile::tempdir().unwrap();
-        let (log, _) = RaftLog::open(&dir.path().join("log"), LogOptions::default()).unwrap();
+        // A segment is allocated whole, and the suite writes a few entries.
+        let options = LogOptions { segment_bytes: 64 * 1024, ..LogOptions::default() };
+        let (log, _) = RaftLog::open(&dir.path().join("log"), options).unwrap();
         let store =
             Store::open(StoreOptions::new(NodeName::new("n@h").unwrap()).with_dir(dir.path())).unwrap();
         Ok((dir, LogStore::new(log.clone()), StateMachine::new(store, log, watch::channel(0).0)))
@@ -36,12 +38,12 @@ type OurSuite = Suite<TypeConfig, LogStore, StateMachine, OnDisc, tempfile::Temp
 macro_rules! failures {
     ($($name:ident)*) => {{
         let mut failures: Vec<String> = Vec::new();
-        $(
+        $({
             let (_dir, log, machine) = OnDisc.build().await.unwrap();
             if let Err(error) = OurSuite::$name(log, machine).await {
                 failures.push(format!("{}: {error}", stringify!($name)));
             }
-        )*
+        })*
         failures
     }};
 }
