@@ -4,7 +4,6 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Record, TableName};
 use tabularaft_store::{TableView, View};
 
@@ -126,7 +125,7 @@ impl<R: Record> Table<R> {
     pub(super) fn known_copy<'v>(&self, view: &'v View) -> Option<&'v Arc<TableView>> {
         let copy = view.table(self.known.id_in(view)?)?;
         // Under one id only the layout can change.
-        matches!(self.own.fit(copy.layout()), Ok(Fit::Exact | Fit::Converted)).then_some(copy)
+        self.own.can_use(copy.layout()).then_some(copy)
     }
 
     /// The table in this view. The handle follows its table when that is renamed. Once the table is dropped, or the node

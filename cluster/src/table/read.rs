@@ -163,8 +163,8 @@ impl<R: Record> Table<R> {
         read: impl FnOnce(&TableView) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
         let replica = self.node.replica_guard();
-        let view = replica.as_ref().ok_or(ReadError::Stopped)?.store.read();
-        read(self.copy_in(&view)?)
+        let Some(replica) = replica.as_ref() else { return Err(ReadError::Stopped) };
+        read(self.copy_in(&replica.store.read())?)
     }
 
     /// The newest state of the copy, to be kept as long as needed.

@@ -36,7 +36,8 @@ pub trait KeyFor<K: ?Sized> {
 
     /// The encoded key.
     fn to_key(&self) -> Key {
-        let mut key = Vec::new();
+        // Most keys fit, so a read allocates once.
+        let mut key = Vec::with_capacity(32);
         self.append_key(&mut key);
         Key::from_bytes(key)
     }

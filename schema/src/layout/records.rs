@@ -6,6 +6,7 @@ use serde_json::Value as Json;
 use super::table_layout::Layout;
 use crate::error::RecordError;
 use crate::logical::convert::{convert, convert_fields};
+use crate::logical::integer::Integer;
 use crate::logical::json::{fields_to_json, parse_fields};
 use crate::logical::logical_type::{LogicalType, Named};
 use crate::logical::parts::{join, split, types};
@@ -66,7 +67,18 @@ impl Layout {
     /// As [`check`](Self::check), for bytes that a Rust type of this encoding has written.
     #[doc(hidden)]
     pub fn check_limits(&self, record: &[u8]) -> Result<(), RecordError> {
-        if self.has_limits { self.check(record) } else { Ok(()) }
+        let mut reader = Reader::new(record);
+        let mut limited = self.fields().iter().take(self.limited_fields);
+        let is_within = limited.all(|field| match field.of {
+            LogicalType::String => reader.bytes().is_ok(),
+            // Zigzag encoding maps the numbers of a signed type onto those of the unsigned type of its width.
+            LogicalType::Integer(Integer { bits: bits @ ..=64, nonzero: false, .. }) => {
+                reader.u64().is_ok_and(|number| number <= u64::MAX >> (64 - bits))
+            }
+            _ => field.of.check(&mut reader).is_ok(),
+        });
+        // The whole check names the field and the value.
+        if is_within { Ok(()) } else { self.check(record) }
     }
 
     /// A record of the layout `from` as one of this layout. Fields that `from` lacks keep what they have in

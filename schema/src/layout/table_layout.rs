@@ -47,8 +47,9 @@ pub struct Layout {
     encoding: u64,
     /// A hash of everything.
     pub(crate) stamp: u64,
-    /// Whether a Rust type of this encoding can have a value that the table cannot hold.
-    pub(crate) has_limits: bool,
+    /// The number of fields up to the last one in which a Rust type of this encoding can have a value that the table
+    /// cannot hold.
+    pub(crate) limited_fields: usize,
 }
 
 // Persistent, as JSON: add fields, never change one.
@@ -92,12 +93,12 @@ impl Layout {
     ) -> Self {
         let encoding = hash_of((version, Named::widest(&fields)));
         let stamp = hash_of((version, oldest, &record, &fields, is_declared));
-        let has_limits = fields.iter().any(|field| {
+        let last_limited = fields.iter().rposition(|field| {
             let stored = field.of.stored();
             stored.has_floats() || field.of != LogicalType::plain(&stored)
         });
-        let root = LogicalType::Struct(fields);
-        Self { version, oldest, record, root, is_declared, encoding, stamp, has_limits }
+        let (root, limited_fields) = (LogicalType::Struct(fields), last_limited.map_or(0, |last| last + 1));
+        Self { version, oldest, record, root, is_declared, encoding, stamp, limited_fields }
     }
 
     /// The record version of the newest program that has declared the table.

@@ -149,6 +149,18 @@ impl Declaration {
         Ok(fit)
     }
 
+    /// Whether this type can read and write the table as it is.
+    #[inline]
+    #[must_use]
+    pub fn can_use(&self, table: &Layout) -> bool {
+        table.encodes_as(&self.layout) || self.converts(table)
+    }
+
+    #[cold]
+    fn converts(&self, table: &Layout) -> bool {
+        self.fit(table) == Ok(Fit::Converted)
+    }
+
     /// A record of a table in the encoding of this type.
     ///
     /// # Errors
@@ -192,11 +204,15 @@ impl Layout {
     #[doc(hidden)]
     #[inline]
     pub fn decode<R: Record>(&self, def: &TableDef, record: &[u8]) -> Result<R, RecordError> {
-        let declaration = R::declaration();
-        match self.encodes_as(&declaration.layout) {
+        match self.encodes_as(&R::declaration().layout) {
             true => R::decode(record),
-            false => R::decode(&declaration.converted::<R>(def, self, record)?),
+            false => self.decode_converted(def, record),
         }
+    }
+
+    #[cold]
+    fn decode_converted<R: Record>(&self, def: &TableDef, record: &[u8]) -> Result<R, RecordError> {
+        R::decode(&R::declaration().converted::<R>(def, self, record)?)
     }
 
     /// As [`Declaration::fit`], for the table with this layout.
