@@ -84,8 +84,8 @@ mod write;
 pub use tabularaft_discovery::text_file;
 pub use tabularaft_schema as schema;
 pub use tabularaft_schema::{
-    Boot, CopyMode, CopyModes, FieldShape, Layout, Module, NodeId, NodeName, Record, TableDef, TableKind,
-    TableName, register_module,
+    Boot, CopyMode, CopyModes, FieldShape, Layout, Module, NodeId, NodeName, Operand, Record, Subject,
+    TableDef, TableKind, TableName, register_module,
 };
 #[doc(hidden)]
 pub use tabularaft_store as store;

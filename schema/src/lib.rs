@@ -60,7 +60,7 @@ pub use name::{NodeName, TableName};
 pub use record::field_type::{FieldDef, FieldType};
 pub use record::json_text::read_json;
 pub use record::migration::{Migration, Upgrade};
-pub use record::rust_types::FieldShape;
+pub use record::rust_types::{FieldShape, MapKey};
 pub use record::shape::RecordShape;
 pub use record::typed::Record;
 pub use record::value::Value;
@@ -100,5 +100,6 @@ pub mod __private {
         ListOfKeys, declare, default_of, each_index, fields_index, finish, function_index, index,
         indexed_path, named, null_if_read, table,
     };
+    pub use crate::record::stored::{Stored, StoredKey};
     pub use {inventory, serde, serde_json};
 }

@@ -264,7 +264,6 @@ fn keys_may_be_given_as_literals() {
     assert_eq!(key_of::<Everything>((1, -2, "x", None)), key_of::<Everything>(&owned));
 }
 
-/// Release 0.1.0 has an implementation for each of these. The generic ones must cover them with no further bound.
 #[test]
 fn the_collections_of_the_first_release_keep_their_field_types() {
     use std::collections::{BTreeMap, HashMap};
@@ -276,4 +275,45 @@ fn the_collections_of_the_first_release_keep_their_field_types() {
     }
     assert_eq!(maps::<u64, ()>(), [FieldType::map(FieldType::U64), FieldType::map(FieldType::U64)]);
     assert_eq!(Vec::<u8>::field_type(), FieldType::Bytes);
+}
+
+#[derive(FieldShape, Serialize, Deserialize, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[record(crate = "tabularaft_schema")]
+struct Level(u8);
+
+#[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+#[record(table = "small", crate = "tabularaft_schema")]
+struct Small {
+    #[key]
+    id: u8,
+    #[key]
+    level: Level,
+    #[index]
+    retries: Option<u8>,
+    #[index(each)]
+    flags: std::collections::BTreeSet<u8>,
+    by_number: BTreeMap<u8, u8>,
+    by_level: BTreeMap<Level, Vec<(u8, u8)>>,
+    by_name: std::collections::HashMap<String, u8>,
+}
+
+#[test]
+fn a_byte_may_stand_wherever_another_integer_may() {
+    let small = Small {
+        id: 200,
+        level: Level(3),
+        retries: Some(255),
+        flags: [1, 200].into(),
+        by_number: [(129, 130)].into(),
+        by_level: [(Level(1), vec![(2, 131)])].into(),
+        by_name: [("a".to_owned(), 132)].into(),
+    };
+    let bytes = small.encode().unwrap();
+    assert_eq!(Small::decode(&bytes).unwrap(), small);
+    assert_eq!(
+        Small::table_def().key_of_record(&bytes).unwrap().into_bytes(),
+        key_of::<Small>((200, Level(3)))
+    );
+    assert_eq!(small.key().into_bytes(), key_of::<Small>((&200, Level(3))));
+    assert_eq!(Small::fields().retries.ge(7).to_string(), "retries >= 7");
 }

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::__private::LogicalType;
-use tabularaft_schema::{FieldShape, FieldType, KeyField};
+use tabularaft_schema::{FieldShape, FieldType, KeyField, MapKey};
 use tabularaft_store::{LogIndex, Position, SystemState};
 
 /// The Raft group to whose log positions belong. There is one so far.
@@ -98,6 +98,8 @@ impl FieldShape for ClusterPosition {
         LogicalType::Position
     }
 }
+
+impl MapKey for ClusterPosition {}
 
 /// Tokens are ordered as their positions are.
 impl KeyField for ClusterPosition {

@@ -130,7 +130,7 @@ fn key(table: &Table, fields: &[Field]) -> TokenStream {
     let root = &table.crate_path;
     let append = keys(fields).map(|field| {
         let (ty, member) = (&field.ty, &field.member);
-        quote_spanned!(field.type_span()=> <#ty as #root::KeyField>::append_to_key(&self.#member, &mut key);)
+        quote_spanned!(field.type_span()=> <#ty as #root::__private::StoredKey>::append_stored(&self.#member, &mut key);)
     });
     quote! {
         let mut key = ::std::vec::Vec::new();
@@ -144,9 +144,9 @@ fn declaration(table: &Table, fields: &[Field], serde: &Serde) -> TokenStream {
     let named = fields.iter().map(|field| field.named(root, serde.default.as_ref()));
     let by_hand = fields.iter().map(|field| {
         let (ty, verified) = (&field.ty, field.verified(root));
-        let of_key = field
-            .is_key
-            .then(|| quote_spanned!(field.type_span()=> & <#ty as #root::KeyField>::KEY_VERIFIED));
+        let of_key = field.is_key.then(
+            || quote_spanned!(field.type_span()=> & <#ty as #root::__private::StoredKey>::KEY_VERIFIED),
+        );
         quote!(!(#verified #of_key))
     });
     let skips = fields.iter().any(|field| field.serde.skips_sometimes);

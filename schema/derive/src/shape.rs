@@ -33,7 +33,7 @@ pub(crate) fn field_shape(input: &DeriveInput) -> Result<TokenStream> {
     let Shape { of, fields, is_json } = &shape;
     let mut generics = input.generics.clone();
     for parameter in input.generics.type_params().map(|parameter| &parameter.ident).filter(|_| !is_json) {
-        let bounds = quote!(#root::FieldShape + #root::__private::serde::Serialize);
+        let bounds = quote!(#root::__private::Stored + #root::__private::serde::Serialize);
         generics.make_where_clause().predicates.push(parse_quote!(#parameter: #bounds));
     }
     let (ident, (parameters, arguments, bounds)) = (&input.ident, generics.split_for_impl());
@@ -58,6 +58,9 @@ pub(crate) fn field_shape(input: &DeriveInput) -> Result<TokenStream> {
                 #of
             }
         }
+
+        #[automatically_derived]
+        impl #parameters #root::MapKey for #ident #arguments #bounds {}
 
         #more
     })
@@ -140,7 +143,7 @@ fn more(input: &DeriveInput, serde: &Serde, fields: &[StoredField], root: &Path)
                 const KEY_VERIFIED: bool = #verified;
 
                 fn append_to_key(&self, key: &mut ::std::vec::Vec<u8>) {
-                    #root::KeyField::append_to_key(&#value, key);
+                    #root::__private::StoredKey::append_stored(&#value, key);
                 }
             }
         }
@@ -157,8 +160,12 @@ fn more(input: &DeriveInput, serde: &Serde, fields: &[StoredField], root: &Path)
             if is_newtype(&data.fields, serde) =>
         {
             // The lifetime makes the compiler check the bound where the type is used as a key, and not here.
-            let bounds = quote!(where for<'key> #ty: #root::KeyField);
-            key_field(bounds, quote!(<#ty as #root::KeyField>::KEY_VERIFIED), quote!(self.#member))
+            let bounds = quote!(where for<'key> #ty: #root::__private::StoredKey);
+            key_field(
+                bounds,
+                quote!(<#ty as #root::__private::StoredKey>::KEY_VERIFIED),
+                quote!(self.#member),
+            )
         }
         (Data::Struct(data), [_, ..]) if matches!(data.fields, Fields::Named(_)) && !serde.transparent => {
             let (members, values) = stored_field::handles(fields.iter(), root, &quote!(__R));

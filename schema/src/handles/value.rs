@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::name::{NodeName, TableName};
-use crate::record::rust_types::FieldShape;
+use crate::record::stored::Stored;
 use crate::record::value::Value;
 
 /// A value for a field or an index of type `T`: a `T`, a reference to one, `&str` for text, and the bare value for an
@@ -25,24 +25,24 @@ pub trait ValueFor<T> {
 pub struct Untyped;
 
 /// A value that no field can hold, such as NaN, becomes one that the query refuses.
-fn readable<T: FieldShape + Serialize>(value: &T) -> Value {
+fn readable<T: Stored + Serialize>(value: &T) -> Value {
     let of = T::logical_type();
     of.value_of(value).and_then(|value| of.readable(value)).unwrap_or(Value::List(vec![Value::F64(f64::NAN)]))
 }
 
-impl<T: FieldShape + Serialize> ValueFor<T> for T {
+impl<T: Stored + Serialize> ValueFor<T> for T {
     fn into_value(self) -> Value {
         readable(&self)
     }
 }
 
-impl<T: FieldShape + Serialize> ValueFor<T> for &T {
+impl<T: Stored + Serialize> ValueFor<T> for &T {
     fn into_value(self) -> Value {
         readable(self)
     }
 }
 
-impl<T: FieldShape + Serialize> ValueFor<Option<T>> for T {
+impl<T: Stored + Serialize> ValueFor<Option<T>> for T {
     fn into_value(self) -> Value {
         readable(&self)
     }

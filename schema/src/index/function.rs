@@ -2,11 +2,10 @@
 
 use crate::error::RecordError;
 use crate::index::values::IndexValues;
-use crate::key::field_types::KeyField;
 use crate::logical::logical_type::LogicalType;
 use crate::record::declaration::Declaration;
 use crate::record::field_type::FieldType;
-use crate::record::rust_types::FieldShape;
+use crate::record::stored::{Stored, StoredKey};
 use crate::record::typed::Record;
 
 /// A function for an index over [`IndexOn::Function`](crate::index::definition::IndexOn::Function); made by
@@ -31,7 +30,7 @@ pub struct FunctionTypes {
 
 /// The types of a function, for the macro.
 #[must_use]
-pub fn types<R: Record, I: IntoIterator<Item: KeyField>>() -> FunctionTypes {
+pub fn types<R: Record, I: IntoIterator<Item: StoredKey>>() -> FunctionTypes {
     FunctionTypes {
         record: R::declaration(),
         value: I::Item::logical_type(),
@@ -90,11 +89,11 @@ pub fn gather<R: Record, I>(
 ) -> Result<(), RecordError>
 where
     I: IntoIterator,
-    I::Item: KeyField,
+    I::Item: StoredKey,
 {
     let record = R::decode(record)?;
     for value in function(&record) {
-        values.push(|key| value.append_to_key(key));
+        values.push(|key| value.append_stored(key));
     }
     Ok(())
 }
@@ -103,7 +102,7 @@ where
 #[must_use]
 pub fn value_type<I: IntoIterator>() -> FieldType
 where
-    I::Item: FieldShape,
+    I::Item: Stored,
 {
     I::Item::field_type()
 }

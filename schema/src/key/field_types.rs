@@ -9,6 +9,7 @@ use crate::key::codec::{put_bool, put_bytes, put_f64, put_i64, put_null, put_som
 use crate::logical::scalars::{duration_bytes, ip_bytes, socket_bytes, time_bytes};
 use crate::name::{NodeName, TableName};
 use crate::record::rust_types::FieldShape;
+use crate::record::stored::StoredKey;
 
 /// A Rust type that may be part of a key, or be indexed: a [`FieldShape`] with a natural order.
 ///
@@ -48,6 +49,15 @@ pub trait KeyField: FieldShape {
     fn append_to_key(&self, key: &mut Vec<u8>);
 }
 
+#[diagnostic::do_not_recommend]
+impl<T: KeyField> StoredKey for T {
+    const KEY_VERIFIED: bool = T::KEY_VERIFIED;
+
+    fn append_stored(&self, key: &mut Vec<u8>) {
+        self.append_to_key(key);
+    }
+}
+
 macro_rules! impl_key_field {
     ($($(#[$feature:meta])? $rust:ty: |$value:ident, $key:ident| $append:expr;)+) => {$(
         $(#[$feature])?
@@ -68,7 +78,7 @@ macro_rules! impl_nonzero {
     };
 }
 
-impl_nonzero!(u8, u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize);
+impl_nonzero!(u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize);
 
 impl_key_field! {
     bool: |value, key| put_bool(key, *value);
@@ -88,7 +98,8 @@ impl_key_field! {
     TableName: |value, key| put_bytes(key, value.as_bytes());
     Vec<u8>: |value, key| put_bytes(key, value);
     bytes::Bytes: |value, key| put_bytes(key, value);
-    u8: |value, key| put_u64(key, u64::from(*value));
+    Option<u8>: |value, key| value.map(u16::from).append_to_key(key);
+    NonZero<u8>: |value, key| put_u64(key, u64::from(value.get()));
     i8: |value, key| put_i64(key, i64::from(*value));
     u128: |value, key| put_bytes(key, &value.to_be_bytes());
     i128: |value, key| put_bytes(key, &(value ^ i128::MIN).to_be_bytes());

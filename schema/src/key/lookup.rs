@@ -6,6 +6,7 @@ use crate::key::codec::put_bytes;
 use crate::key::encoded::Key;
 use crate::key::field_types::KeyField;
 use crate::name::{NodeName, TableName};
+use crate::record::stored::StoredKey as _;
 
 /// A value that identifies a record whose key is `K`.
 ///
@@ -54,6 +55,18 @@ impl<K: KeyField> KeyFor<K> for K {
 impl<K: KeyField> KeyFor<K> for &K {
     fn append_key(&self, key: &mut Vec<u8>) {
         self.append_to_key(key);
+    }
+}
+
+impl KeyFor<Self> for u8 {
+    fn append_key(&self, key: &mut Vec<u8>) {
+        self.append_stored(key);
+    }
+}
+
+impl KeyFor<u8> for &u8 {
+    fn append_key(&self, key: &mut Vec<u8>) {
+        self.append_stored(key);
     }
 }
 

@@ -11,6 +11,7 @@ use crate::index::definition::{IndexDef, IndexOn};
 use crate::key::field_types::KeyField;
 use crate::logical::logical_type::{LogicalType, Named};
 use crate::record::declaration::Declaration;
+use crate::record::stored::StoredKey;
 use crate::record::typed::Record;
 use crate::table::builder::TableDefBuilder;
 use crate::table::copy_mode::CopyMode;
@@ -24,7 +25,7 @@ pub fn table(name: &str, kind: TableKind, copy: CopyMode, version: u32) -> Table
 }
 
 /// Adds a secondary index over a field of a type that can be indexed.
-pub fn index<T: KeyField>(
+pub fn index<T: StoredKey>(
     builder: TableDefBuilder,
     name: &str,
     field: &str,
@@ -64,16 +65,17 @@ pub trait ListOfKeys {
 }
 
 macro_rules! impl_list {
-    ($($list:ty),+) => {$(
-        impl<T: KeyField> ListOfKeys for $list {
+    ($($list:ty: $item:ident),+) => {$(
+        impl<T: $item> ListOfKeys for $list {
             type Item = T;
         }
     )+};
 }
 
-impl_list!(Vec<T>, VecDeque<T>, BTreeSet<T>);
+// A list of `u8` is one value, and a set of them is not.
+impl_list!(Vec<T>: KeyField, VecDeque<T>: KeyField, BTreeSet<T>: StoredKey);
 
-impl<T: KeyField, S> ListOfKeys for HashSet<T, S> {
+impl<T: StoredKey, S> ListOfKeys for HashSet<T, S> {
     type Item = T;
 }
 
@@ -98,7 +100,7 @@ pub fn fields_index(
 
 /// The path of a field that can be indexed.
 #[must_use]
-pub fn indexed_path<R, T: KeyField>(field: Field<R, T>) -> String {
+pub fn indexed_path<R, T: StoredKey>(field: Field<R, T>) -> String {
     field.name()
 }
 

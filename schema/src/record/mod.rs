@@ -8,6 +8,7 @@ pub(crate) mod json_text;
 pub(crate) mod migration;
 pub(crate) mod rust_types;
 pub(crate) mod shape;
+pub(crate) mod stored;
 pub(crate) mod typed;
 pub(crate) mod value;
 pub(crate) mod value_codec;

@@ -10,12 +10,14 @@ use crate::logical::integer::Integer;
 use crate::logical::logical_type::LogicalType;
 use crate::name::{NodeName, TableName};
 use crate::record::field_type::FieldType;
+use crate::record::stored::Stored;
 
 /// A Rust type that may be a field of a record.
 ///
 /// The numbers, texts, collections, tuples, times and addresses of the standard library implement it, and so does
 /// `serde_json::Value`. The Cargo features `uuid`, `chrono`, `jiff` and `time` add the UUID and the timestamps of those
-/// crates. `docs/reference/records.md` lists all types with their JSON forms.
+/// crates. `docs/reference/records.md` lists all types with their JSON forms. A `u8` may be a field too, alone or inside
+/// any of these types, although it does not implement the trait.
 ///
 /// Derive it for the application's own structs, enums and newtypes. Any other type that serde can write is stored as
 /// JSON if its field has the attribute `#[record(serde)]`.
@@ -84,41 +86,82 @@ pub trait FieldShape {
     }
 }
 
-/// Implements the trait. After the type come its logical type, the types inside it, and the condition for `ORDERED`.
+#[diagnostic::do_not_recommend]
+impl<T: FieldShape> Stored for T {
+    const ORDERED: bool = T::ORDERED;
+    const VERIFIED: bool = T::VERIFIED;
+    const IS_TEXT: bool = T::IS_TEXT;
+
+    fn field_type() -> FieldType {
+        <T as FieldShape>::field_type()
+    }
+
+    fn logical_type() -> LogicalType {
+        <T as FieldShape>::logical_type()
+    }
+}
+
+/// A type other than `String` that may be the key of a map in a record.
+///
+/// All field types of this crate implement it, and so does `#[derive(FieldShape)]`. A type that implements [`FieldShape`]
+/// by hand needs the line `impl MapKey for ClientId {}` to be the key of a map.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` cannot be the key of a map in a record",
+    note = "write #[derive(FieldShape)] above the type, or `impl MapKey for {Self} {{}}` beside its FieldShape"
+)]
+pub trait MapKey: Stored {}
+
+/// Implements [`FieldShape`]. After the type come its logical type, the types inside it, and the condition for `ORDERED`.
 macro_rules! impl_shape {
-    ($($(#[$feature:meta])? [$($generic:tt)*] $rust:ty => $of:expr $(, of($($inner:ident)+))? $(, ordered($ordered:expr))? $(, text($text:expr))?;)+) => {$(
-        $(#[$feature])?
+    ([$($generic:tt)*] $rust:ty => $of:expr $(, of($($inner:ty),+))? $(, ordered($ordered:expr))? $(, text($text:expr))?) => {
         impl<$($generic)*> FieldShape for $rust {
-            const ORDERED: bool = true $($(&& $inner::ORDERED)+)? $(&& $ordered)?;
-            const VERIFIED: bool = true $($(&& $inner::VERIFIED)+)?;
+            const ORDERED: bool = true $($(&& <$inner as Stored>::ORDERED)+)? $(&& $ordered)?;
+            const VERIFIED: bool = true $($(&& <$inner as Stored>::VERIFIED)+)?;
             $(const IS_TEXT: bool = $text;)?
 
             fn field_type() -> FieldType {
-                Self::logical_type().stored()
+                <Self as FieldShape>::logical_type().stored()
             }
 
             fn logical_type() -> LogicalType {
                 $of
             }
         }
+    };
+}
+
+/// Implements [`FieldShape`] and [`MapKey`] for each type.
+macro_rules! impl_shapes {
+    ($($(#[$feature:meta])? [$($generic:tt)*] $rust:ty => $of:expr $(, $property:ident $arguments:tt)*;)+) => {$(
+        $(#[$feature])?
+        impl_shape!([$($generic)*] $rust => $of $(, $property $arguments)*);
+
+        $(#[$feature])?
+        impl<$($generic)*> MapKey for $rust {}
     )+};
 }
 
 macro_rules! impl_integers {
-    ($($rust:ty),+) => {impl_shape! {$(
+    ($($rust:ty),+) => {impl_shapes! {$(
         [] $rust => LogicalType::Integer(Integer { signed: <$rust>::MIN != 0, bits: <$rust>::BITS, nonzero: false });
         [] NonZero<$rust> => LogicalType::Integer(Integer { signed: <$rust>::MIN != 0, bits: <$rust>::BITS, nonzero: true });
     )+}};
 }
 
-impl_integers!(u8, u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize);
+impl_integers!(u16, u32, u64, u128, usize, i8, i16, i32, i64, i128, isize);
+impl_shape!([] String => LogicalType::String, text(true));
+impl MapKey for u8 {}
 
-fn inner<T: FieldShape>() -> Box<LogicalType> {
+fn inner<T: Stored>() -> Box<LogicalType> {
     Box::new(T::logical_type())
 }
 
-/// Lists and arrays of `u8` are bytes.
-fn unless_bytes<T: FieldShape>(
+fn map<K: Stored, V: Stored>() -> LogicalType {
+    LogicalType::Map(inner::<K>(), inner::<V>())
+}
+
+/// Lists and arrays of `u8`, and of newtypes around it, are bytes.
+fn unless_bytes<T: Stored>(
     bytes: LogicalType,
     list: impl FnOnce(Box<LogicalType>) -> LogicalType,
 ) -> LogicalType {
@@ -128,12 +171,12 @@ fn unless_bytes<T: FieldShape>(
     }
 }
 
-impl_shape! {
+impl_shapes! {
     [] bool => LogicalType::Bool;
+    [] NonZero<u8> => LogicalType::Integer(Integer { nonzero: true, ..Integer::U8 });
     [] f32 => LogicalType::F32;
     [] f64 => LogicalType::F64;
     [] char => LogicalType::Char;
-    [] String => LogicalType::String, text(true);
     [] Box<str> => LogicalType::String, text(true);
     [] Arc<str> => LogicalType::String, text(true);
     [] NodeName => LogicalType::NodeName;
@@ -155,27 +198,32 @@ impl_shape! {
     [] jiff::Timestamp => LogicalType::Timestamp;
     #[cfg(feature = "time")]
     [] time::OffsetDateTime => LogicalType::Timestamp;
-    [T: FieldShape] Box<T> => T::logical_type(), of(T);
-    [T: FieldShape] Arc<T> => T::logical_type(), of(T);
+    [T: FieldShape] Box<T> => *inner::<T>(), of(T);
+    [] Box<u8> => *inner::<u8>();
+    [T: Stored] Arc<T> => *inner::<T>(), of(T);
     [T: FieldShape] Option<T> => LogicalType::Optional(inner::<T>()), of(T);
+    [] Option<u8> => LogicalType::Optional(inner::<u8>());
     [T: FieldShape] Vec<T> => unless_bytes::<T>(LogicalType::Bytes, LogicalType::List), of(T);
-    [T: FieldShape] VecDeque<T> => Vec::<T>::logical_type(), of(T);
-    [T: FieldShape, const N: usize] [T; N] =>
+    [] Vec<u8> => LogicalType::Bytes;
+    [T: Stored] VecDeque<T> => unless_bytes::<T>(LogicalType::Bytes, LogicalType::List), of(T);
+    [T: Stored, const N: usize] [T; N] =>
         unless_bytes::<T>(LogicalType::ByteArray(N), |item| LogicalType::Array(item, N)), of(T);
-    [T: FieldShape] BTreeSet<T> => LogicalType::Set(inner::<T>()), of(T), ordered(T::IS_TEXT);
-    [T: FieldShape, S] HashSet<T, S> => LogicalType::Set(inner::<T>()), of(T), ordered(false);
-    [K: FieldShape, V: FieldShape] BTreeMap<K, V> =>
-        LogicalType::Map(inner::<K>(), inner::<V>()), of(K V), ordered(K::IS_TEXT);
-    [K: FieldShape, V: FieldShape, S] HashMap<K, V, S> =>
-        LogicalType::Map(inner::<K>(), inner::<V>()), of(K V), ordered(false);
+    [T: Stored] BTreeSet<T> => LogicalType::Set(inner::<T>()), of(T), ordered(T::IS_TEXT);
+    [T: Stored, S] HashSet<T, S> => LogicalType::Set(inner::<T>()), of(T), ordered(false);
+    [T: FieldShape] BTreeMap<String, T> => map::<String, T>(), of(T);
+    [] BTreeMap<String, u8> => map::<String, u8>();
+    [K: MapKey, V: Stored] BTreeMap<K, V> => map::<K, V>(), of(K, V), ordered(K::IS_TEXT);
+    [T: FieldShape, S] HashMap<String, T, S> => map::<String, T>(), of(T), ordered(false);
+    [S] HashMap<String, u8, S> => map::<String, u8>(), ordered(false);
+    [K: MapKey, V: Stored, S] HashMap<K, V, S> => map::<K, V>(), of(K, V), ordered(false);
 }
 
 macro_rules! impl_tuples {
     () => {};
     ($first:ident $($item:ident)*) => {
-        impl_shape! {
-            [$first: FieldShape, $($item: FieldShape),*] ($first, $($item,)*) =>
-                LogicalType::Tuple(vec![$first::logical_type(), $($item::logical_type()),*]), of($first $($item)*);
+        impl_shapes! {
+            [$first: Stored, $($item: Stored),*] ($first, $($item,)*) =>
+                LogicalType::Tuple(vec![$first::logical_type(), $($item::logical_type()),*]), of($first $(, $item)*);
         }
         impl_tuples!($($item)*);
     };
@@ -185,7 +233,7 @@ impl_tuples!(A B C D E F G H I J K L);
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{BTreeMap, FieldShape, FieldType, HashMap, NodeName};
 
     #[test]
     fn rust_types_have_the_field_types_of_the_documentation() {

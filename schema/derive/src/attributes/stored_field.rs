@@ -59,7 +59,7 @@ impl StoredField {
     /// trait only once.
     pub(crate) fn shape(&self, root: &Path, item: TokenStream) -> TokenStream {
         let ty = self.shape_type(root);
-        quote_spanned!(self.type_span()=> <#ty as #root::FieldShape>::#item)
+        quote_spanned!(self.type_span()=> <#ty as #root::__private::Stored>::#item)
     }
 
     /// Whether the field's bytes need no check at a write. A type that is stored as JSON may not read what it writes.
