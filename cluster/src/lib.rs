@@ -33,52 +33,35 @@
 struct Readme;
 
 pub mod admin;
-#[cfg(feature = "test-hooks")]
-#[doc(hidden)]
-pub mod decoders;
-pub mod discovery;
 pub mod error;
 // For the documentation alone.
-pub mod calls;
 #[cfg(any(doc, doctest))]
 pub mod guide;
-pub mod locks;
-pub mod needs;
-pub mod query;
-pub mod recover;
-pub mod services;
-#[cfg(any(test, feature = "test-hooks"))]
-#[doc(hidden)]
-pub mod simulation;
-pub mod singletons;
-pub mod system_tables;
 pub mod transport;
 
-mod backup;
-mod copy;
-mod downing;
-mod events;
-mod failure_detector;
-mod former_names;
-mod indexes;
-mod members;
+mod base;
+mod coordination;
+mod data;
+mod engine;
 mod membership;
-mod mutex;
 mod node;
-mod progress;
-mod raft;
-mod replica;
-mod rpc;
-mod runtime;
-mod shutdown;
-#[cfg(not(any(test, feature = "test-hooks")))]
-#[allow(dead_code, unreachable_pub, reason = "a simulation alone uses the rest")]
-mod simulation;
-mod table;
-mod tables;
-mod text;
-mod transaction;
-mod write;
+mod server;
+
+#[cfg(any(test, feature = "test-hooks"))]
+#[doc(hidden)]
+pub use base::simulation;
+pub use coordination::calls;
+pub use coordination::locks;
+pub use coordination::needs;
+pub use coordination::registry as system_tables;
+pub use coordination::services;
+pub use coordination::singletons;
+pub use data::query;
+pub use membership::formation as discovery;
+pub use membership::recover;
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub use server::decoders;
 
 #[doc(hidden)]
 pub use tabularaft_discovery::text_file;
@@ -94,52 +77,58 @@ pub use tabularaft_store::{
     IndexReadError, LabelOverride, LogIndex, MemberStatus, RemovalReason,
 };
 
-pub use backup::{
+pub use admin::backup::{
     BackupFailure, BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreReport,
     Restored, RestoredTable,
 };
-pub use downing::config::{DowningConfig, DowningStrategy, OnDown};
+pub use base::progress::Progress;
+pub use data::ddl::sequence::Sequence;
+pub use data::ddl::versions::MemberVersions;
+pub use data::events::{
+    AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, SubscribeError, Subscription,
+};
+pub use data::indexes::{IndexInfo, IndexScan};
+pub use data::member_view::event::{MemberEvent, MemberEventKind};
+pub use data::member_view::ring::Ring;
+pub use data::member_view::snapshot::{MemberInfo, Membership};
+pub use data::query::Query;
+pub use data::table::record_iter::Records;
+pub use data::table::{
+    BulkError, Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, TypedIndex, Versioned,
+};
+pub use data::transaction::{
+    ReadTable, ReadView, Scan, Transacted, TransactionError, TransactionOptions, Tx, TxError, TxTable,
+};
+pub use engine::config::downing::{DowningConfig, DowningStrategy, OnDown};
+pub use engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig, ZoneDistance};
+pub use engine::config::membership::MembershipConfig;
+pub use engine::config::node::NodeConfig;
+pub use engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
+#[doc(hidden)]
+pub use engine::write::functions::{AnyFunction, Registered};
+pub use engine::write::functions::{Function, Update};
+pub use engine::write::{Delta, DuplicateValue, Rejection, TableLimit};
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use error::LeaveError;
 pub use error::{
     CallError, Error, FailedWrite, FlushError, JoinError, LockError, MembershipError, Mismatch, NotReady,
     ReadError, RegisterError, StartError, TableError, TooLarge, WriteError,
 };
-pub use events::{
-    AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, SubscribeError, Subscription,
-};
-pub use failure_detector::config::{DetectorMethod, FailureDetectorConfig, ZoneDistance};
-pub use failure_detector::reachability::{Reachability, ReachabilityEvent};
-#[doc(hidden)]
-#[expect(deprecated, reason = "the former names are kept")]
-pub use former_names::{IndexProgress, LeaveError};
-pub use indexes::{IndexInfo, IndexScan};
-pub use members::config::MembershipConfig;
-pub use members::event::{MemberEvent, MemberEventKind};
-pub use members::ring::Ring;
-pub use members::snapshot::{MemberInfo, Membership};
-pub use members::subscription::{MemberSubscription, MemberUpdate};
-pub use membership::LocalData;
-pub use membership::join_checks::JoinCheck;
-pub use membership::outcome::{Joined, RemoveOptions, Removed};
-pub use node::builder::NodeBuilder;
-pub use node::config::NodeConfig;
+pub use membership::changes::LocalData;
+pub use membership::changes::join_checks::JoinCheck;
+pub use membership::failure_detector::reachability::{Reachability, ReachabilityEvent};
+pub use membership::roster::subscription::{MemberSubscription, MemberUpdate};
 pub use node::handle::Node;
 pub use node::lifecycle::{Lifecycle, PrepareHook, RebootHook};
 pub use node::reason::{Reason, StopCause};
+pub use node::shutdown_hooks::{HookFailed, ShutdownHook, ShutdownPhase};
+pub use server::builder::NodeBuilder;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
-pub use node::testing::{Entry, Remains, Standing};
-pub use progress::Progress;
-pub use query::Query;
-pub use shutdown::hooks::{HookFailed, ShutdownHook, ShutdownPhase};
-pub use table::record_iter::Records;
-pub use table::{BulkError, Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, TypedIndex, Versioned};
-#[doc(hidden)]
-pub use tables::functions::{AnyFunction, Registered};
-pub use tables::functions::{Function, Update};
-pub use tables::sequence::Sequence;
-pub use tables::versions::MemberVersions;
-pub use transaction::{
-    ReadTable, ReadView, Scan, Transacted, TransactionError, TransactionOptions, Tx, TxError, TxTable,
-};
+pub use server::testing::{Entry, Remains, Standing};
 pub use transport::{Secret, SecretError};
-pub use write::{Delta, DuplicateValue, Rejection, TableLimit};
+
+#[doc(hidden)]
+#[deprecated(since = "0.1.0", note = "use `Progress`")]
+pub type IndexProgress = Progress;

@@ -11,11 +11,11 @@ use super::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
 use super::response::{replica, same_table};
 use super::state::HeldBackup;
 use super::{AdminError, records};
-use crate::mutex::Mutex;
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::write::{Guard, Op, Request};
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
-use crate::runtime;
-use crate::write::{Guard, Op, Request};
 
 /// The approximate size of one part.
 const PART_BYTES: usize = 1 << 20;

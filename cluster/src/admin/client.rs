@@ -14,11 +14,11 @@ use super::protocol::{
     TableRef,
 };
 use super::{ClusterStatus, VerifyReport};
-use crate::membership::LocalData;
-use crate::membership::outcome::RemoveOptions;
-use crate::rpc::message::{Answer, Call};
-use crate::runtime;
-use crate::text::duration_text;
+use crate::base::runtime;
+use crate::base::text::duration_text;
+use crate::engine::rpc::member_outcome::RemoveOptions;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::membership::changes::LocalData;
 use crate::transport::{
     ConnectError, Connection, Hello, Lane, PeerIdentity, RequestError, Role, Secret, TransportConfig,
 };

@@ -10,9 +10,9 @@ use super::coordination_request::{
 };
 use super::error::AdminError;
 use super::protocol::{AdminReply, AdminRequest};
-use crate::locks::info::LockInfo;
-use crate::services::provider::Provider;
-use crate::singletons::placement::SingletonInfo;
+use crate::coordination::locks::info::LockInfo;
+use crate::coordination::services::provider::Provider;
+use crate::coordination::singletons::placement::SingletonInfo;
 
 impl AdminClient {
     /// The providers of services and offers, as far as the node has applied the log.

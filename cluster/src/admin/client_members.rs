@@ -3,15 +3,24 @@
 use tabularaft_store::feature_level;
 
 use super::client::AdminClient;
-use super::details::{NodeDetails, StatusDetails};
 use super::document::ClusterStatus;
 use super::error::{AdminError, AdminErrorKind};
 use super::protocol::{AdminReply, AdminRequest, ControlRequest};
-use crate::discovery::DiscoveryStatus;
-use crate::failure_detector::reachability::Reachability;
-use crate::members::snapshot::Membership;
+use crate::data::member_view::snapshot::Membership;
+use crate::membership::failure_detector::reachability::Reachability;
+use crate::membership::formation::DiscoveryStatus;
+use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 
 impl AdminClient {
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    #[doc(hidden)]
+    #[deprecated(since = "0.1.0", note = "use `ClusterStatus::recoveries`")]
+    pub async fn recoveries(&self) -> Result<Vec<crate::admin::RecoveryStatus>, AdminError> {
+        Ok(self.status().await?.recoveries)
+    }
+
     /// As [`AdminClient::status`], with the details that later releases have added.
     ///
     /// # Cancel safety

@@ -12,16 +12,19 @@ use super::error::AdminError;
 use super::listings::{self, list};
 use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::{replica, start_operation};
-use crate::calls::route::Target;
-use crate::error::CallError;
-use crate::locks::info::LockInfo;
+use crate::base::runtime;
+use crate::base::text::duration_text;
+use crate::coordination::calls::route::Target;
+use crate::coordination::error::CallError;
+use crate::coordination::locks::info::LockInfo;
+use crate::coordination::registry::access::create_system_table;
+use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::limits::check_name;
+use crate::coordination::services::provider::providers;
+use crate::coordination::singletons::placement::SingletonInfo;
+use crate::engine::system::records::{LockRecord, ServiceRecord, SingletonRecord, singleton_lock};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
-use crate::runtime;
-use crate::singletons::placement::SingletonInfo;
-use crate::system_tables::limits::check_name;
-use crate::system_tables::records::{LockRecord, ServiceRecord, SingletonRecord, singleton_lock};
-use crate::text::duration_text;
 
 const HAND_OVER_POLL: Duration = Duration::from_millis(20);
 
@@ -32,12 +35,12 @@ pub(super) async fn answer(shared: &Arc<NodeShared>, request: CoordinationReques
     let node = Node { inner: Arc::clone(shared) };
     Ok(AdminReply::Coordination(match request {
         Ask::Services(filter) => {
-            Reply::Services(list(shared, filter, |row: ServiceRecord| row.name, NodeShared::providers).await?)
+            Reply::Services(list(shared, filter, |row: ServiceRecord| row.name, providers).await?)
         }
         Ask::Service(name, timeout) => Reply::Service(describe(&node, &name, timeout).await?),
         Ask::Call(request, timeout) => Reply::Call(call(&node, request, timeout).await?),
         Ask::PrepareWatch(_) => {
-            shared.create_system_table(ServiceRecord::table_def()).await?;
+            create_system_table(shared, ServiceRecord::table_def()).await?;
             Reply::PrepareWatch
         }
         Ask::Needs(filter) => Reply::Needs(listings::needs(shared, filter).await?),
@@ -123,7 +126,7 @@ fn unanswered(error: &CallError<Value>) -> AdminError {
 }
 
 fn singleton(node: &Node, name: &str) -> Result<SingletonInfo, AdminError> {
-    Ok(SingletonInfo::of(&*node.inner.store_view()?, name)?)
+    Ok(SingletonInfo::of(&*store_view(&node.inner)?, name)?)
 }
 
 async fn move_singleton(node: Node, name: String, to: Option<NodeName>) -> Result<Outcome, AdminError> {

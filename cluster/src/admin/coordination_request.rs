@@ -5,12 +5,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
 
-use crate::events::ClusterPosition;
-use crate::locks::info::LockInfo;
-use crate::needs::report::ComponentStatus;
-use crate::services::provider::Provider;
-use crate::services::service::ServiceInfo;
-use crate::singletons::placement::SingletonInfo;
+use crate::coordination::locks::info::LockInfo;
+use crate::coordination::needs::report::ComponentStatus;
+use crate::coordination::services::provider::Provider;
+use crate::coordination::services::service::ServiceInfo;
+use crate::coordination::singletons::placement::SingletonInfo;
+use crate::data::events::ClusterPosition;
 
 /// The largest [`NameFilter::limit`].
 pub const LISTING_ITEMS_MAX: u32 = 10_000;

@@ -7,7 +7,7 @@
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{CopyMode, IndexDef, NodeName, TableDef, TableId, TableKind, TableName};
 
-use crate::events::ClusterPosition;
+use crate::data::events::ClusterPosition;
 
 /// The cluster, as seen by the node that answered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

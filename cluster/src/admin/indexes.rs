@@ -12,7 +12,7 @@ use super::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, ScanPlan, ScanRequest,
 };
 use super::response::{no_table, replica, start_operation};
-use crate::indexes::{self, IndexInfo};
+use crate::data::indexes::{self, IndexInfo};
 use crate::node::shared::NodeShared;
 
 pub(super) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {

@@ -15,10 +15,10 @@ use super::protocol::{
 };
 use super::response::{no_table, replica, start_operation};
 use super::{records, table_changes};
+use crate::data::ddl::versions::{self, MemberVersions};
+use crate::data::ddl::{contract, transform};
+use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
-use crate::tables::versions::{self, MemberVersions};
-use crate::tables::{contract, transform};
-use crate::write::Op;
 
 pub(super) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest) -> AdminResult {
     match request {
@@ -62,7 +62,7 @@ async fn create(node: &NodeShared, def: Box<TableDef>, layout: Arc<Layout>, rest
     }
     let present = view.schema().table(name.as_str()).map(|table| view.schema().layout(table));
     if let Some(present) = present.filter(|present| !present.encodes_as(&layout)) {
-        let differences = crate::text::joined(present.differences(&def, &layout, &def), "; ");
+        let differences = crate::base::text::joined(present.differences(&def, &layout, &def), "; ");
         return Err(AdminError::refused(format!(
             "table `{name}` exists with another definition: {differences}"
         )));

@@ -9,15 +9,16 @@ use tabularaft_store::View;
 
 use super::coordination_request::{LISTING_ITEMS_MAX, Listing, NameFilter, NeedsListing};
 use super::error::AdminError;
-use crate::error::ReadError;
-use crate::events::ClusterPosition;
-use crate::needs::report::NeedsReport;
+use crate::base::runtime;
+use crate::base::text::in_range;
+use crate::coordination::needs::report::NeedsReport;
+use crate::coordination::registry::access::store_view;
+use crate::data::events::ClusterPosition;
+use crate::engine::error::ReadError;
+use crate::engine::replica::readable::decoded;
+use crate::engine::system::read;
+use crate::engine::system::records::ComponentRecord;
 use crate::node::shared::NodeShared;
-use crate::runtime;
-use crate::system_tables::read;
-use crate::system_tables::records::ComponentRecord;
-use crate::table::decoded;
-use crate::text::in_range;
 
 /// No name is longer, even with the prefix of a singleton's lock.
 const FILTER_BYTES_MAX: usize = 512;
@@ -35,7 +36,7 @@ pub(super) async fn list<R: Record, T: Send + 'static>(
 ) -> Result<Listing<T>, AdminError> {
     filter.check().map_err(AdminError::invalid)?;
     blocking(node, move |node| {
-        let (view, mut items, mut last) = (node.store_view()?, Vec::new(), filter.after);
+        let (view, mut items, mut last) = (store_view(node)?, Vec::new(), filter.after);
         let position = ClusterPosition::new(view.system(), view.applied());
         while let Some(name) = next_record(&view, &filter.prefix, last.as_deref())?.map(name_of) {
             if items.len() >= filter.limit as usize {
@@ -79,7 +80,7 @@ fn part_of(mut report: NeedsReport, filter: &NameFilter) -> NeedsListing {
 
 /// The warnings for the status. There are none while the tables cannot be read, which the status reports itself.
 pub(super) async fn missing_needs(node: &Arc<NodeShared>) -> Vec<String> {
-    if !node.store_view().is_ok_and(|view| view.schema().table(ComponentRecord::TABLE).is_some()) {
+    if !store_view(node).is_ok_and(|view| view.schema().table(ComponentRecord::TABLE).is_some()) {
         return Vec::new();
     }
     let lines = blocking(node, |node| Ok(diagnoses(&NeedsReport::of(node)?, STATUS_DIAGNOSES_MAX, |_| true)));

@@ -9,15 +9,15 @@ use super::control_request::ControlRequest;
 use super::operations::Reporter;
 use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::start_operation;
-use crate::discovery::status::DiscoveryPhase;
-use crate::members::snapshot::Membership;
-use crate::membership::outcome::{Joined, RemoveOptions, Removed};
-use crate::membership::{self, LocalData};
+use crate::data::member_view::snapshot::Membership;
+use crate::engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
+use crate::membership::changes::{self, LocalData};
+use crate::membership::formation::status::DiscoveryPhase;
 use crate::node::handle::Node;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
-use crate::shutdown::hooks::HookFailed;
+use crate::node::shutdown_hooks::HookFailed;
 
 pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) -> AdminResult {
     start_operation(node, "joining", |node, reporter| join_and_report(node, peer, local_data, reporter))
@@ -25,21 +25,21 @@ pub(super) fn join(node: &Arc<NodeShared>, peer: String, local_data: LocalData) 
 
 pub(super) fn leave(node: &Arc<NodeShared>) -> AdminResult {
     start_operation(node, "leaving", |node, _| async move {
-        membership::leave(&node).await?;
+        changes::leave(&node).await?;
         Ok(Outcome::Done)
     })
 }
 
 pub(super) fn remove(node: &Arc<NodeShared>, name: NodeName, options: RemoveOptions) -> AdminResult {
     start_operation(node, "removing", |node, _| async move {
-        let removed = membership::remove_member(&node, &name, options).await?;
+        let removed = changes::remove_member(&node, &name, options).await?;
         Ok(Outcome::Removed { changed: removed == Removed::Removed })
     })
 }
 
 pub(super) fn let_vote(node: &Arc<NodeShared>, name: NodeName, may_vote: bool) -> AdminResult {
     start_operation(node, "changing the voters", |node, _| async move {
-        membership::let_vote(&node, &name, may_vote).await?;
+        changes::let_vote(&node, &name, may_vote).await?;
         Ok(Outcome::Done)
     })
 }
@@ -50,7 +50,7 @@ pub(super) fn list(node: &NodeShared) -> AdminResult {
 
 /// A node that sends no probes must not answer that nobody is unreachable.
 pub(super) fn reachability(node: &NodeShared) -> AdminResult {
-    super::response::replica(node).map(|_| AdminReply::Reachability(node.reachability.snapshot()))
+    super::response::replica(node).map(|_| AdminReply::Reachability(node.membership.reachability.snapshot()))
 }
 
 pub(super) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminResult {
@@ -90,9 +90,9 @@ async fn join_and_report(
     local_data: LocalData,
     reporter: Reporter,
 ) -> Result<Outcome, AdminError> {
-    let _suspended = node.formation.suspend().await;
+    let _suspended = node.membership.formation.suspend().await;
     let mut events = node.lifecycle.subscribe();
-    let joining = membership::join(&node, &peer, local_data, Reason::Join);
+    let joining = changes::join(&node, &peer, local_data, Reason::Join);
     tokio::pin!(joining);
     let joined = loop {
         tokio::select! {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::error::AdminError;
 use super::protocol::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest};
-use crate::rpc::confirmed;
+use crate::transport::confirmed;
 
 impl AdminRequest {
     /// The bytes of this request.

@@ -1,6 +1,8 @@
-//! Administration: the protocol between `store-admin` and a node, its client, and the documents it reads.
+//! Administration: the protocol between `store-admin` and a node, its client, the documents it reads, and backups. It
+//! imports from `coordination` and the layers below it.
 
 mod access;
+pub(crate) mod backup;
 mod backups;
 mod client;
 mod client_coordination;
@@ -10,10 +12,10 @@ mod client_watch;
 mod control_request;
 mod coordination;
 mod coordination_request;
-mod details;
 mod document;
 mod error;
 mod filter;
+pub(crate) mod former_names;
 mod indexes;
 mod layout_request;
 mod layouts;
@@ -38,8 +40,9 @@ mod verify;
 mod watch;
 pub(crate) mod watch_request;
 
+pub use crate::engine::replica::held_views::HeldView;
+pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 pub use client::{AdminClient, Written};
-pub use details::{HeldView, NodeDetails, StatusDetails};
 pub use document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,

@@ -5,7 +5,7 @@ use tabularaft_schema::NodeName;
 
 use super::document::VerifyReport;
 use super::error::AdminError;
-use crate::progress::Progress;
+use crate::base::progress::Progress;
 
 /// An operation on the answering node. Ids are not reused while the node runs; a finished operation is kept for a
 /// while.

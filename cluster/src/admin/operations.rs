@@ -7,9 +7,9 @@ use tabularaft_schema::TableName;
 
 use super::error::AdminError;
 use super::operation_status::{OperationId, OperationStatus, Outcome};
-use crate::mutex::Mutex;
-use crate::progress::Progress;
-use crate::runtime;
+use crate::base::mutex::Mutex;
+use crate::base::progress::Progress;
+use crate::base::runtime;
 
 /// Operations that are kept; the oldest finished ones are dropped first.
 const REMEMBERED_MAX: usize = 256;

@@ -23,6 +23,9 @@ pub use super::coordination_request::{
 };
 use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary};
 use super::error::AdminError;
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use super::former_names::{OnLocalData, Progress, WatchPlace};
 pub use super::layout_request::{LayoutRequest, TableLayout};
 pub use super::operation_status::{OperationId, OperationStatus, Outcome};
 pub use super::scans::{
@@ -33,14 +36,11 @@ pub use super::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
-use crate::discovery::DiscoveryStatus;
-use crate::failure_detector::reachability::Reachability;
-#[doc(hidden)]
-#[expect(deprecated, reason = "the former names are kept")]
-pub use crate::former_names::{OnLocalData, Progress, WatchPlace};
-use crate::members::snapshot::Membership;
-use crate::membership::LocalData;
-use crate::tables::versions::MemberVersions;
+use crate::data::ddl::versions::MemberVersions;
+use crate::data::member_view::snapshot::Membership;
+use crate::membership::changes::LocalData;
+use crate::membership::failure_detector::reachability::Reachability;
+use crate::membership::formation::DiscoveryStatus;
 
 /// Version of the bytes made here; the first byte of every request and reply.
 ///
@@ -364,7 +364,7 @@ pub enum AdminReply {
     DetailedStatus {
         /// The status.
         status: ClusterStatus,
-        /// Its [`StatusDetails`](super::StatusDetails) in JSON.
+        /// Its [`StatusDetails`](crate::membership::roster::status_details::StatusDetails) in JSON.
         details: String,
     },
     /// To [`LayoutRequest::Layout`].

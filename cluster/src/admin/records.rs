@@ -18,10 +18,10 @@ use super::protocol::{
 use super::response::{no_table, replica, same_table, written};
 use super::state::HeldScan;
 use super::{AdminError, RecordFilter};
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
-use crate::runtime;
-use crate::write::{Op, Request};
 
 /// The most records that are read for one page, however few pass the filter: the page must arrive before its
 /// caller times out.

@@ -8,10 +8,10 @@ use tabularaft_store::OpResult;
 use super::AdminError;
 use super::operations::Reporter;
 use super::protocol::{AdminReply, Outcome, TableRef};
-use crate::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
+use crate::engine::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
+use crate::engine::replica::Replica;
+use crate::engine::write::Committed;
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
-use crate::write::Committed;
 
 /// How many records a committed request touched.
 pub(super) fn written(committed: &Committed) -> AdminReply {

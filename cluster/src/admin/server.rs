@@ -9,9 +9,9 @@ use tabularaft_schema::SchemaChange;
 use super::protocol::{AdminReply, AdminRequest, AdminResult};
 use super::table_changes::{self, changed};
 use super::{backups, coordination, indexes, layouts, members, records, status, verify, watch};
-use crate::membership::outcome::RemoveOptions;
+use crate::base::runtime;
+use crate::engine::rpc::member_outcome::RemoveOptions;
 use crate::node::shared::NodeShared;
-use crate::runtime;
 
 /// How long a request waits for a node that is restarting.
 const RESTART_WAIT_MS: u64 = 3_000;
@@ -44,7 +44,9 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::MayVote { name, may_vote } => members::let_vote(node, name, may_vote),
             Ask::Membership => members::list(node),
             Ask::Reachability => members::reachability(node),
-            Ask::DiscoveryStatus => Ok(AdminReply::DiscoveryStatus(node.formation.status.borrow().clone())),
+            Ask::DiscoveryStatus => {
+                Ok(AdminReply::DiscoveryStatus(node.membership.formation.status.borrow().clone()))
+            }
             Ask::Control(request) => members::control(node, request),
             Ask::Coordination(request) => coordination::answer(node, request).await,
             Ask::Layouts(request) => layouts::answer(node, request).await,

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use tabularaft_store::{BackupPart, BackupSource, View};
 
 use super::operations::Operations;
-use crate::copy::view_leases::ViewLeases;
-use crate::mutex::Mutex;
+use crate::base::mutex::Mutex;
+use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.
 const SCANS_MAX: usize = 64;

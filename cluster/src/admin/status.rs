@@ -8,7 +8,6 @@ use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
 
 use super::AdminError;
-use super::details::StatusDetails;
 use super::document::{
     ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
     TableInfo, TableSummary,
@@ -16,17 +15,18 @@ use super::document::{
 use super::listings::missing_needs;
 use super::protocol::{AdminReply, AdminResult};
 use super::response::{no_table, replica};
-use crate::events::ClusterPosition;
-use crate::members::{details, settings_drift};
-use crate::membership::{Candidate, why_no_vote};
+use crate::base::text::duration_text;
+use crate::data::events::ClusterPosition;
+use crate::engine::replica::Replica;
+use crate::engine::replica::description::describe;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::error::PeerError;
+use crate::engine::rpc::message::{Answer, Call, Description};
+use crate::membership::changes::{Candidate, why_no_vote};
+use crate::membership::roster::status_details::StatusDetails;
+use crate::membership::roster::{details, settings_drift};
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
-use crate::replica::Replica;
-use crate::replica::description::describe;
-use crate::rpc::client::KnownMember;
-use crate::rpc::error::PeerError;
-use crate::rpc::message::{Answer, Call, Description};
-use crate::text::duration_text;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
@@ -78,7 +78,7 @@ async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterSta
         futures::join!(describe_all(replica), readiness::presence(replica), missing_needs(node));
     let view = replica.store.view();
     let system = view.system();
-    let status = replica.raft().map(crate::raft::RaftHandle::status);
+    let status = replica.raft().map(crate::engine::raft::RaftHandle::status);
     let known = status.as_ref().map_or(0, |status| status.committed).max(view.applied_index().0);
     let committed =
         descriptions.values().filter_map(MemberReport::applied).max().map_or(known, |most| known.max(most));
@@ -97,7 +97,7 @@ async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterSta
     });
     let voters: BTreeSet<NodeId> = match replica.raft() {
         Some(raft) => raft.membership().voters,
-        None => crate::raft::voters_of(&view).into_keys().collect(),
+        None => crate::engine::raft::voters_of(&view).into_keys().collect(),
     };
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
@@ -146,12 +146,12 @@ fn warnings(node: &NodeShared) -> Vec<String> {
     let has_left = node.storage.identity().is_some_and(|identity| identity.left);
     let left = has_left
         .then(|| "this node has left its cluster, and serves alone without that cluster's data".to_owned());
-    down.into_iter().chain(prepared).chain(left).chain(node.formation.warnings()).collect()
+    down.into_iter().chain(prepared).chain(left).chain(node.membership.formation.warnings()).collect()
 }
 
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
     let mut why = node.why_no_replica();
-    if !node.formation.has_met_cluster() {
+    if !node.membership.formation.has_met_cluster() {
         why += "; if you are sure that there is no cluster, `cluster form` makes one";
     }
     ClusterStatus {
@@ -300,7 +300,7 @@ fn node_status(
     }
 }
 
-fn copy_status(node: &NodeName, held: &crate::rpc::message::DescribedTable) -> Option<CopyStatus> {
+fn copy_status(node: &NodeName, held: &crate::engine::rpc::message::DescribedTable) -> Option<CopyStatus> {
     Some(CopyStatus {
         table: TableName::new(held.name.as_str()).ok()?,
         node: node.clone(),

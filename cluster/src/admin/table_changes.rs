@@ -8,12 +8,12 @@ use super::AdminError;
 use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::{no_table, replica, start_operation, written};
 use super::verify::hex;
-use crate::error::TableError;
+use crate::base::progress::OnProgress;
+use crate::data::ddl::copies::{self, Copied};
+use crate::data::ddl::transform;
+use crate::engine::error::TableError;
+use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
-use crate::progress::OnProgress;
-use crate::tables::copies::{self, Copied};
-use crate::tables::transform;
-use crate::write::Op;
 
 /// Sets the options one after the other. If one is refused, those before it stay changed, and the error names it.
 pub(super) async fn set_options(

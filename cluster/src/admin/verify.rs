@@ -9,9 +9,9 @@ use super::AdminError;
 use super::document::{CopyDigest, TableVerdict, VerifyReport};
 use super::protocol::{AdminReply, Outcome};
 use super::response::{replica, start_operation};
+use crate::data::ddl::compare;
+use crate::engine::rpc::message::DigestOf;
 use crate::node::shared::NodeShared;
-use crate::rpc::message::DigestOf;
-use crate::tables::compare;
 
 /// Starts the comparison; with `content` it covers the content of the records and not their versions.
 pub(super) fn start(node: &Arc<NodeShared>, content: bool) -> Result<AdminReply, AdminError> {

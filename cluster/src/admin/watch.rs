@@ -14,13 +14,14 @@ use super::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
-use crate::events::{
-    AnyRecord, Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, as_any,
-    check_followed,
+use crate::base::runtime;
+use crate::data::events::{
+    Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
 };
-use crate::members::event::MemberEventKind;
+use crate::data::member_view::event::MemberEventKind;
+use crate::node::any_record::AnyRecord;
+use crate::node::any_record::as_any;
 use crate::node::shared::NodeShared;
-use crate::runtime;
 
 pub(super) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Result<AdminReply, AdminError> {
     let replica = replica(node)?;

@@ -6,8 +6,8 @@ use tabularaft_schema::TableName;
 use tabularaft_store::RemovalReason;
 
 use super::table_ref::TableRef;
-use crate::events::ClusterPosition;
-use crate::members::snapshot::MemberInfo;
+use crate::data::events::ClusterPosition;
+use crate::data::member_view::snapshot::MemberInfo;
 
 /// The longest that a node waits for a change before it answers without one, in milliseconds.
 pub const WATCH_WAIT_MAX_MS: u32 = 30_000;

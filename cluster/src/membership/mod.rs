@@ -1,46 +1,11 @@
-//! Joining and leaving a cluster, and which nodes vote. Every change of a node's membership stops its replica and
-//! starts another one.
-//!
-//! ```text
-//! check -> prepare hooks -> stop -> retire local data -> admit -> copy -> start -> catch up -> decide -> vote -> reboot hooks
-//! \______ nothing touched ______/   \______ a failure brings the retired data back ______/   \__ resumes at a restart __/
-//! ```
-//!
-//! From the prepare hooks on, a change runs in a task of the node: dropping the caller's future does not stop it
-//! half-way. After any failure the node runs again, with its former or its new data; see `former_state`.
+//! Who belongs to the cluster: forming, joining, leaving, failure detection, downing, drain and recovery. It imports from `data`
+//! and the layers below it.
 
-pub(crate) mod address_exchange;
-pub(crate) mod admissions;
-pub(crate) mod admit;
-pub(crate) mod compatibility;
-pub(crate) mod crash_rejoin;
-pub(crate) mod crash_rejoin_decision;
-pub(crate) mod crash_state;
-pub(crate) mod diverged_copy;
-pub(crate) mod export_tables;
-pub(crate) mod former_state;
-pub(crate) mod incarnation_check;
-pub(crate) mod join;
-pub(crate) mod join_checks;
-mod join_request;
-pub(crate) mod leader_answer;
-mod leave;
-pub(crate) mod outcome;
-pub(crate) mod presence;
-pub(crate) mod removal_watch;
-pub(crate) mod remove;
-mod vote_changes;
-mod voters;
-
-pub(crate) use admit::{admit, finish};
-pub(crate) use compatibility::check_joiner;
-pub use export_tables::LocalData;
-pub(crate) use join::{join, join_cluster};
-pub(crate) use join_request::may_rejoin;
-pub(crate) use leave::{
-    be_removed, bootstrap_with_retries, give_vote_back, leave, let_vote, member_id, remove_member,
-    withdraw_diskless,
-};
-pub(crate) use remove::remove;
-pub(crate) use vote_changes::{begin_leave, consider, replace_voter, set_may_vote, take_vote_of_stopping};
-pub(crate) use voters::{Candidate, why_no_vote};
+pub(crate) mod changes;
+pub(crate) mod downing;
+pub(crate) mod drain;
+pub(crate) mod failure_detector;
+pub mod formation;
+pub mod recover;
+pub(crate) mod roster;
+pub(crate) mod state;

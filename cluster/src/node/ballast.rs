@@ -3,7 +3,7 @@
 use tabularaft_store::DataDir;
 use tabularaft_store::os::files::Opening;
 
-use super::config::NodeConfig;
+use crate::engine::config::node::NodeConfig;
 
 const BALLAST: &str = "ballast";
 

@@ -5,21 +5,16 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
-use tabularaft_schema::{CopyMode, NodeName, Record, SchemaChange, TableDef, TableName};
+use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
-use super::reason::Reason;
-use crate::error::{JoinError, MembershipError, NotReady, ReadError, TableError, WriteError};
-use crate::membership::outcome::{Joined, RemoveOptions, Removed};
-use crate::membership::{self, LocalData};
-use crate::node::builder::NodeBuilder;
+use crate::base::runtime;
+use crate::engine::error::{NotReady, ReadError, TableError, WriteError};
+use crate::engine::write::{Committed, Op, Request};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::readiness;
 use crate::node::shared::NodeShared;
-use crate::runtime;
-use crate::table::Table;
-use crate::write::{Committed, Op, Request};
 
 /// A running node. Cloning gives another handle on the same node; the node runs until [`Node::shutdown`].
 ///
@@ -42,11 +37,6 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts to describe a node. The name is `name@host`; it is the node's identity, whatever its address.
-    pub fn builder(name: impl Into<String>) -> NodeBuilder {
-        NodeBuilder::new(name.into())
-    }
-
     /// The node's name.
     pub fn name(&self) -> &NodeName {
         &self.inner.name
@@ -67,42 +57,6 @@ impl Node {
         self.inner.lifecycle.subscribe()
     }
 
-    /// Creates a table from a definition made at run time. An existing table with the same definition is no error.
-    /// Returns whether the table is new.
-    ///
-    /// # Errors
-    ///
-    /// [`TableError`] naming everything that differs when a table of this name has another definition.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn create(&self, def: TableDef) -> Result<bool, TableError> {
-        self.inner.create(def).await
-    }
-
-    /// Drops a table with all its copies.
-    ///
-    /// # Errors
-    ///
-    /// [`TableError`] if there is none.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn drop_table(&self, table: &TableName) -> Result<LogIndex, TableError> {
-        self.inner.change_schema(SchemaChange::DropTable(table.clone())).await
-    }
-
-    /// A typed table of this cluster.
-    ///
-    /// # Errors
-    ///
-    /// When there is no such table, or the record type cannot use it; see [`Node::create_table`].
-    pub fn table<R: Record>(&self) -> Result<Table<R>, ReadError> {
-        self.table_named(&R::declaration().def.name)
-    }
-
     /// Whether all tables of this node can be read, and writes have a leader. It needs no network.
     /// [`Node::wait_for_tables`] says what is missing.
     pub fn is_ready(&self) -> bool {
@@ -120,108 +74,6 @@ impl Node {
     /// Safe: dropping the future changes nothing.
     pub async fn wait_for_tables(&self, tables: &[&str], timeout: Duration) -> Result<(), NotReady> {
         readiness::wait(&self.inner, tables, timeout).await
-    }
-
-    /// Changes how a node of the cluster holds a table. The copy is made before this returns, and compared with the
-    /// other copies at one log index.
-    ///
-    /// # Errors
-    ///
-    /// [`TableError`] when the table or node is unknown, or the copies differ.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped the copy may or may not be made; it is not compared with the others then.
-    pub async fn copy_table(
-        &self,
-        table: &TableName,
-        to: &NodeName,
-        mode: CopyMode,
-    ) -> Result<(), TableError> {
-        crate::tables::copies::copy_table(&self.inner, table, to, None, mode, &|_| {}).await.map(|_| ())
-    }
-
-    /// Joins the cluster of `peer` (`host:port`). Refused when this node holds records; see [`Node::join_with`].
-    ///
-    /// # Errors
-    ///
-    /// See [`JoinError`]: either nothing was touched, or the former data was restored.
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future while the peer is being asked changes nothing. From the prepare hooks on, the join
-    /// completes in the background: the node becomes a member, or runs with its former data. [`Node::lifecycle`]
-    /// reports which. Until then other changes of membership are refused with [`JoinError::Busy`].
-    pub async fn join(&self, peer: &str) -> Result<Joined, JoinError> {
-        self.join_with(peer, LocalData::Refuse).await
-    }
-
-    /// As [`Node::join`], with a choice of what happens to local records.
-    ///
-    /// # Errors
-    ///
-    /// As [`Node::join`].
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`Node::join`].
-    pub async fn join_with(&self, peer: &str, local_data: LocalData) -> Result<Joined, JoinError> {
-        let _suspended = self.inner.formation.suspend().await;
-        membership::join(&self.inner, peer, local_data, Reason::Join).await
-    }
-
-    /// Leaves the cluster: its data stays there, and this node serves alone and empty.
-    ///
-    /// # Errors
-    ///
-    /// See [`MembershipError`].
-    ///
-    /// # Cancel safety
-    ///
-    /// Once polled, it completes in the background, as [`Node::join`].
-    pub async fn leave(&self) -> Result<(), MembershipError> {
-        membership::leave(&self.inner).await
-    }
-
-    /// Removes another node from the cluster. Its id is never used again. The removal is refused if the node runs,
-    /// or if the remaining voters that answer are no majority, unless the options allow it.
-    ///
-    /// # Errors
-    ///
-    /// See [`MembershipError`].
-    ///
-    /// # Cancel safety
-    ///
-    /// The removal may or may not happen after the future was dropped; the same call may be made again.
-    pub async fn remove(&self, name: &NodeName, options: RemoveOptions) -> Result<Removed, MembershipError> {
-        membership::remove_member(&self.inner, name, options).await
-    }
-
-    /// Lets a member be a voter from now on. It becomes one when it has the newest log, the number of voters stays
-    /// odd and there are at most `voters_max`.
-    ///
-    /// # Errors
-    ///
-    /// See [`MembershipError`].
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn promote(&self, name: &NodeName) -> Result<(), MembershipError> {
-        membership::let_vote(&self.inner, name, true).await
-    }
-
-    /// Takes a member's vote for good. A learner that is fit takes its place.
-    ///
-    /// # Errors
-    ///
-    /// See [`MembershipError`].
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
-    pub async fn demote(&self, name: &NodeName) -> Result<(), MembershipError> {
-        membership::let_vote(&self.inner, name, false).await
     }
 
     /// The names of all members, as this node knows them.

@@ -11,10 +11,10 @@ use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::{broadcast, watch};
 
 use super::reason::Reason;
-use crate::events::AnyRecord;
-use crate::mutex::Mutex;
-use crate::progress::Progress;
-use crate::shutdown::hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};
+use crate::base::mutex::Mutex;
+use crate::base::progress::Progress;
+use crate::node::any_record::AnyRecord;
+use crate::node::shutdown_hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};
 
 /// One step of a node's lifecycle, in the order in which the steps happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,8 +98,8 @@ const EVENTS_KEPT: usize = 1_024;
 /// The node's hooks in the order of their registration, and its event stream.
 #[derive(Clone)]
 pub(crate) struct LifecycleHub {
-    pub(super) prepare: Vec<(String, PrepareHook)>,
-    pub(super) reboot: Vec<(String, RebootHook)>,
+    pub(crate) prepare: Vec<(String, PrepareHook)>,
+    pub(crate) reboot: Vec<(String, RebootHook)>,
     events: broadcast::Sender<Lifecycle>,
     pub(crate) shutdown: ShutdownPlan,
     services: Arc<Mutex<Services>>,

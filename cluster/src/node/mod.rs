@@ -1,21 +1,14 @@
-//! A node: the parts that outlive the incarnations of its data.
+//! A node: the parts that outlive the incarnations of its data, and the handle `Node`. It imports from `engine` and the layers
+//! below it. Higher layers add their own methods to `Node`.
 
-pub(crate) mod advertise;
-mod background;
+pub(crate) mod any_record;
 mod ballast;
-pub(crate) mod boot_tables;
-pub(crate) mod builder;
-pub(crate) mod config;
-pub(crate) mod coordination;
 pub(crate) mod handle;
-mod incarnation;
 pub(crate) mod lifecycle;
-mod listen;
-pub(crate) mod not_member;
 pub(crate) mod readiness;
 pub(crate) mod reason;
-pub(crate) mod restart;
+pub(crate) mod running;
 pub(crate) mod shared;
+pub(crate) mod shutdown_hooks;
 pub(crate) mod storage;
-#[cfg(any(test, feature = "test-hooks"))]
-pub(crate) mod testing;
+pub(crate) mod wiring;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use tabularaft_schema::{NodeId, NodeName, TableName};
 
-use crate::error::NotReady;
+use crate::base::runtime;
+use crate::engine::error::NotReady;
+use crate::engine::raft::Hearing;
+use crate::engine::replica::Replica;
 use crate::node::shared::NodeShared;
-use crate::raft::Hearing;
-use crate::replica::Replica;
-use crate::runtime;
 use crate::transport::Lane;
 
 const POLL_MS: u64 = 20;
@@ -155,7 +155,7 @@ async fn why_unled(replica: &Replica) -> Option<String> {
 /// Checks which voters are reachable.
 pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     let view = replica.store.view();
-    let voters = crate::raft::voters_of(&view);
+    let voters = crate::engine::raft::voters_of(&view);
     let looked = voters.iter().map(|(id, address)| {
         let address = replica.peers.address_of(*id).unwrap_or_else(|| address.clone());
         async move { *id == replica.node() || is_reachable(replica, &address).await }

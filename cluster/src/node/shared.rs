@@ -1,31 +1,30 @@
 //! What all handles on a node share.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use tabularaft_discovery::LocalNode;
 use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
-use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
+use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::task::JoinSet;
 
-use super::coordination::Coordination;
 use super::reason::StopCause;
-use crate::discovery::state::Formation;
-use crate::error::MembershipError;
-use crate::failure_detector::reachability::ReachabilityHub;
-use crate::membership::join_checks::JoinChecks;
-use crate::mutex::Mutex;
-use crate::node::config::NodeConfig;
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
+use crate::coordination::state::Coordination;
+use crate::data::ddl::record_types::RecordTypes;
+use crate::engine::config::node::NodeConfig;
+use crate::engine::error::MembershipError;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::{Introduction, Peers};
+use crate::membership::state::MembershipState;
 use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
-use crate::replica::Replica;
-use crate::rpc::client::{Introduction, Peers};
-use crate::runtime;
-use crate::tables::record_types::RecordTypes;
+use crate::node::wiring::Wiring;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
 
 /// How long a stopped replica's files may stay open for reads that are under way.
@@ -50,27 +49,14 @@ pub(crate) struct NodeShared {
     pub(crate) stopped: watch::Sender<Option<StopCause>>,
     /// The tasks that outlive the incarnations.
     pub(crate) tasks: Mutex<JoinSet<()>>,
-    pub(crate) formation: Formation,
-    pub(crate) coordination: Coordination,
-    pub(crate) join_checks: JoinChecks,
-    pub(crate) reachability: ReachabilityHub,
-    /// Notified when the reachability or the own status has changed.
-    pub(crate) downing_wake: Arc<Notify>,
-    /// Whether this node's side of the present partition has the lease of `lease-majority`.
-    pub(crate) holds_lease: AtomicBool,
-    pub(super) rejoins: Mutex<Rejoins>,
-    pub(crate) admin: crate::admin::AdminState,
+    pub(crate) wiring: &'static Wiring,
+    // The state of each higher layer. These four are the only imports that point upwards.
     pub(crate) record_types: RecordTypes,
+    pub(crate) membership: MembershipState,
+    pub(crate) coordination: Coordination,
+    pub(crate) admin: crate::admin::AdminState,
     pub(crate) replica: ArcSwapOption<Replica>,
     pub(crate) listeners: Mutex<Vec<Listener>>,
-}
-
-/// The attempts of a node to rejoin under a new id.
-#[derive(Default)]
-pub(super) struct Rejoins {
-    pub(super) last: Option<Instant>,
-    /// How many have failed since one succeeded, after they had stopped the node.
-    pub(super) failures: u32,
 }
 
 impl NodeShared {
@@ -133,12 +119,12 @@ impl NodeShared {
 
     /// Whether this node waits for its first cluster.
     pub(crate) fn is_unformed(&self) -> bool {
-        self.replica().is_none() && !self.formation.has_served.load(Ordering::Relaxed)
+        self.replica().is_none() && !self.membership.formation.has_served.load(Ordering::Relaxed)
     }
 
     pub(crate) fn why_no_replica(&self) -> String {
         if self.is_unformed() {
-            self.formation.why_no_cluster()
+            self.membership.formation.why_no_cluster()
         } else {
             "this node is restarting; try again".to_owned()
         }

@@ -16,12 +16,12 @@ use tabularaft_store::{
 use tokio::sync::watch;
 
 use super::reason::Reason;
-use crate::error::StartError;
-use crate::mutex::Mutex;
-use crate::node::config::NodeConfig;
-use crate::replica::{Opened, Replica};
-use crate::runtime;
-use crate::simulation::{self, Mutation};
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::config::node::NodeConfig;
+use crate::engine::error::StartError;
+use crate::engine::replica::{Opened, Replica};
 
 /// The file that tests whether the disk is writable.
 const PROBE: &str = "probe";

@@ -25,7 +25,7 @@ use super::task::OwnedTask;
 use super::window::Window;
 use super::writer::Side;
 use super::{Closed, ConnectError, Hello, PeerIdentity, RequestError, TransportConfig};
-use crate::runtime;
+use crate::base::runtime;
 
 /// A connection to one peer on one lane. Clones share it; it is closed when the last one is dropped.
 #[derive(Clone)]

@@ -9,7 +9,7 @@ use thiserror::Error;
 
 use super::Refusal;
 use super::refusal::CallRefusal;
-use crate::text::duration_text;
+use crate::base::text::duration_text;
 
 /// Why a listener could not start.
 #[derive(Debug, Error)]

@@ -29,7 +29,7 @@ use super::record::{Opener, Protection, Sealer};
 use super::socket::Stream;
 use super::writer::FrameWriter;
 use super::{Admission, Closed, ConnectError, Hello, Refusal, Secret, TransportConfig, noise};
-use crate::runtime;
+use crate::base::runtime;
 
 const STEP_KEY: u8 = 1;
 const STEP_REFUSAL: u8 = 2;

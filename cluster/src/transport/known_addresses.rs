@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::mutex::Mutex;
+use crate::base::mutex::Mutex;
 
 /// How many addresses are remembered: those noted last.
 const ADDRESSES_MAX: usize = 1_024;

@@ -15,8 +15,8 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::watch;
 
 use super::{PeerIdentity, TransportConfig};
-use crate::mutex::Mutex;
-use crate::runtime;
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
 
 /// How many bytes a link takes in while it holds them back; the rest stays with the sender, as it would with TCP.
 const HELD_BYTES_MAX: usize = 1 << 20;

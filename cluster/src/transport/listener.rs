@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::{Instrument, debug, debug_span, info_span, warn};
 
-use crate::rpc::fault_log::{FaultLog, Report};
+use crate::transport::fault_log::{FaultLog, Report};
 
 use super::error::HandshakeError;
 use super::handshake::{self, Arrival};
@@ -17,7 +17,7 @@ use super::newcomers::{Displaced, Newcomers, Slot};
 use super::socket::{self, Acceptor, Stream};
 use super::task::OwnedTask;
 use super::{Admission, Closed, Hello, SessionFactory, TransportConfig, TransportError, served};
-use crate::runtime;
+use crate::base::runtime;
 
 /// The pause after a failed accept, as when the process has no file descriptors left; it doubles up to the maximum.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);

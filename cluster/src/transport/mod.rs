@@ -1,4 +1,4 @@
-//! Authenticated, encrypted connections between nodes, and from tools to nodes.
+//! Authenticated, encrypted connections between nodes, and from tools to nodes. This layer imports only from `base`.
 //!
 //! Only addresses, the secret and the errors that a node reports are public.
 //!
@@ -57,6 +57,8 @@ mod links;
 #[path = "no_links.rs"]
 mod links;
 
+pub(crate) mod confirmed;
+pub(crate) mod fault_log;
 #[cfg(test)]
 mod tests;
 

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use super::known_addresses::KnownAddresses;
-use crate::mutex::Mutex;
-use crate::runtime;
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
 
 /// A newcomer that has waited this long has had its chance to authenticate. Among those the newest loses its slot
 /// first: a flood displaces itself, and slow dialers that connected before it keep their slots.

@@ -10,8 +10,8 @@ use super::frame::{FRAME_BYTES_MAX, Frame, HEADER_BYTES};
 use super::parts::next_frame;
 use super::window::Window;
 use super::{Closed, TransportConfig};
-use crate::mutex::Mutex;
-use crate::runtime;
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
 
 /// Whether a message may overtake those that were sent before it on the same connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use super::parts::Incoming;
 use super::reader::FrameReader;
 use super::refusal::CallRefusal;
 use super::{Closed, RequestError};
-use crate::mutex::Mutex;
+use crate::base::mutex::Mutex;
 
 /// The requests of a connection that wait for their replies.
 pub(crate) struct Calls {

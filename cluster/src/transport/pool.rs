@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tracing::debug_span;
 
-use crate::runtime;
+use crate::base::runtime;
 
 use super::task::OwnedTask;
 use super::{ConnectError, Connection, Hello, Lane, TransportConfig};
-use crate::mutex::Mutex;
+use crate::base::mutex::Mutex;
 
 /// Makes the hello for a new connection on this lane to the node with this id. Called for each dial, since the
 /// local node's identity may have changed.

@@ -11,7 +11,7 @@ use super::frame::{FRAME_BYTES_MAX, Frame, FrameDecoder, FrameKind};
 use super::links::Gate;
 use super::record::Opener;
 use super::socket::ReadHalf;
-use crate::runtime;
+use crate::base::runtime;
 
 /// How much is read with one system call at first, and at most.
 const READ_BYTES_MIN: usize = 8 * 1024;

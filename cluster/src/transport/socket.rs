@@ -8,10 +8,8 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-use super::{
-    TransportConfig, TransportError,
-    network::{Accept, ByteStream},
-};
+use super::network::{Accept, ByteStream};
+use super::{TransportConfig, TransportError};
 
 /// How long a connection may be idle before the kernel sends keepalive probes. If a reply was lost with its link,
 /// the caller waits this long after the link is restored: the other side has closed the connection meanwhile, and

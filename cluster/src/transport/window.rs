@@ -58,7 +58,7 @@ impl Window {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runtime;
+    use crate::base::runtime;
 
     /// Simulates sending for `lasting` over a link of this rate and round trip. Returns how many bytes arrived,
     /// and the longest time that a part took in the second half.

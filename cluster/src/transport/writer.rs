@@ -11,7 +11,7 @@ use super::frame::{Frame, FrameKind};
 use super::outbox::Outbox;
 use super::record::Sealer;
 use super::socket::WriteHalf;
-use crate::runtime;
+use crate::base::runtime;
 
 /// Sealed bytes are written from this size on, even if more frames wait: it bounds the buffer of a connection.
 const WRITE_BYTES: usize = 128 * 1024;

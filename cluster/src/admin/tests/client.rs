@@ -8,7 +8,7 @@ use tabularaft_store::Incarnation;
 
 use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationStatus, Outcome, TableRef};
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
-use crate::rpc::message::{Answer, Call};
+use crate::engine::rpc::message::{Answer, Call};
 use crate::transport::{
     Admission, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Session, SessionFactory,
     TransportConfig,
@@ -105,7 +105,7 @@ async fn interrupted<T: std::fmt::Debug>(
 fn progress(records_done: u64, finished: Option<Result<Outcome, AdminError>>) -> Reaction {
     let progress = OperationStatus {
         phase: "copy".into(),
-        progress: crate::progress::Progress::of_records(records_done, 3),
+        progress: crate::base::progress::Progress::of_records(records_done, 3),
         finished,
     };
     Some(Ok(AdminReply::Progress(progress)))

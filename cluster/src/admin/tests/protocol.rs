@@ -10,9 +10,9 @@ use crate::admin::protocol::{
     Page, ReadMode, ScanRequest, TableRef, TableSwap, WatchCursor, WatchRecords, WatchRequest, WatchScope,
 };
 use crate::admin::{AdminError, AdminErrorKind, RecordFilter, TableVerdict, VerifyReport};
-use crate::membership::LocalData;
-use crate::rpc::confirmed;
-use crate::rpc::message::Call;
+use crate::engine::rpc::message::Call;
+use crate::membership::changes::LocalData;
+use crate::transport::confirmed;
 
 fn def() -> TableDef {
     let builder = TableDef::builder("route").unwrap().kind(TableKind::Set).copy(CopyMode::Ram);
@@ -155,7 +155,7 @@ fn answers_are_read_as_they_were_written() {
     };
     let progress = |finished| OperationStatus {
         phase: "compare".into(),
-        progress: crate::progress::Progress { records: 1, records_total: 2, bytes: 3, bytes_total: 0 },
+        progress: crate::base::progress::Progress { records: 1, records_total: 2, bytes: 3, bytes_total: 0 },
         finished,
     };
     for answer in [

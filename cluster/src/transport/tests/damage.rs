@@ -9,11 +9,9 @@ use tokio::{
 };
 
 use super::*;
-use crate::transport::{
-    frame::{Frame, FrameKind},
-    preamble::Preamble,
-    record::{Protection, Sealer},
-};
+use crate::transport::frame::{Frame, FrameKind};
+use crate::transport::preamble::Preamble;
+use crate::transport::record::{Protection, Sealer};
 
 /// A dialer without a secret that can send any bytes once it is admitted.
 struct RawDialer {

@@ -4,11 +4,9 @@ use bytes::BytesMut;
 use proptest::prelude::*;
 
 use super::*;
-use crate::transport::{
-    frame::{Frame, FrameDecoder, FrameKind, HEADER_BYTES},
-    preamble::Preamble,
-    record::{Opener, Protection, Sealer},
-};
+use crate::transport::frame::{Frame, FrameDecoder, FrameKind, HEADER_BYTES};
+use crate::transport::preamble::Preamble;
+use crate::transport::record::{Opener, Protection, Sealer};
 
 #[test]
 fn the_preamble_keeps_its_bytes() {

@@ -5,6 +5,7 @@
 
 mod cancel;
 mod circles;
+mod cluster_layers;
 mod code;
 mod decisions;
 mod fixtures;
@@ -66,6 +67,7 @@ const RULES: &[Rule] = &[
     retired_words::findings,
     retired_names::findings,
     layers::findings,
+    cluster_layers::findings,
     inheritance::findings,
     raft_adapter::findings,
     cancel::findings,
@@ -100,9 +102,14 @@ fn report(findings: &[Finding]) -> Result<(), String> {
     }
 }
 
-/// Prints which folder of the libraries imports from which.
+/// Prints which layer of `cluster/src` imports from which, and the same for the folders of the other libraries.
 pub(crate) fn print_folders() -> Result<(), String> {
-    print!("{}", circles::folders(&Tree::of_repository(&step::root())?));
+    let tree = Tree::of_repository(&step::root())?;
+    circles::folders(&tree)
+        .lines()
+        .filter(|line| !line.starts_with("cluster/src"))
+        .for_each(|line| println!("{line}"));
+    print!("{}", cluster_layers::overview(&tree));
     Ok(())
 }
 

@@ -1,0 +1,81 @@
+//! Why a backup or a restore failed.
+
+use tabularaft_schema::{Difference, SchemaError, TableName};
+use tabularaft_store::BackupError;
+
+use crate::admin::AdminError;
+use crate::base::text::joined;
+
+/// Why a backup, restore or import failed. A failed restore has changed no table, unless
+/// [`RestoreOptions`](super::RestoreOptions) asked for a merge.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum BackupFailure {
+    /// The file cannot be written or read, is damaged, cut short, of a newer format or no backup.
+    #[error(transparent)]
+    File(#[from] BackupError),
+    /// The node rejected a request, or failed.
+    #[error(transparent)]
+    Node(#[from] AdminError),
+    /// A table exists and holds records.
+    #[error(
+        "table {table} exists with {records} records; --replace puts the backup's table in its place, --merge adds the \
+         backup's records to it, --into {table}=NEW restores it beside under another name"
+    )]
+    Exists {
+        /// The table.
+        table: TableName,
+        /// How many records it holds, as far as the node knows.
+        records: String,
+    },
+    /// A table exists with another definition.
+    #[error("table {table} exists with another definition: {}; --replace puts the backup's table in its place", joined(.differences, "; "))]
+    Definition {
+        /// The table.
+        table: TableName,
+        /// Every differing property, the backup's value first.
+        differences: Vec<Difference>,
+    },
+    /// The table was named and is not in the backup.
+    #[error("there is no table {table} in the backup; it holds {}", if known.is_empty() { "none" } else { known.as_str() })]
+    NotInBackup {
+        /// The table.
+        table: TableName,
+        /// The tables that it holds.
+        known: String,
+    },
+    /// A table of the backup would get a reserved name.
+    #[error("{0}, with --into")]
+    Name(#[from] SchemaError),
+    /// Two tables of the backup would get the same name.
+    #[error("two tables would be restored as {table}; give each a name of its own with --into")]
+    SameName {
+        /// The name.
+        table: TableName,
+    },
+    /// What was loaded is not what the backup holds.
+    #[error(
+        "table {table} was loaded and holds {found}, the backup holds {expected}; it was not put into use"
+    )]
+    Differs {
+        /// The table.
+        table: TableName,
+        /// Count and digest of the backup.
+        expected: String,
+        /// Count and digest of what was loaded.
+        found: String,
+    },
+    /// The restore failed, and its hidden tables could not be removed.
+    #[error(
+        "{cause}; left behind: {tables}, which no program uses: restore again, or `store-admin table drop` each"
+    )]
+    LeftBehind {
+        /// What went wrong.
+        cause: Box<BackupFailure>,
+        /// The hidden tables.
+        tables: String,
+    },
+    /// A thread that reads or writes the file panicked.
+    #[error("a thread of the backup panicked: this is a bug, please report it")]
+    Panicked,
+}

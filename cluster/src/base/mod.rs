@@ -1,0 +1,12 @@
+//! Time, randomness, text and the seams of the simulation. This layer imports from no other.
+
+pub(crate) mod mutex;
+pub(crate) mod progress;
+pub(crate) mod runtime;
+#[cfg(any(test, feature = "test-hooks"))]
+#[doc(hidden)]
+pub mod simulation;
+#[cfg(not(any(test, feature = "test-hooks")))]
+#[allow(dead_code, unreachable_pub, reason = "a simulation alone uses the rest")]
+pub(crate) mod simulation;
+pub(crate) mod text;

@@ -1,0 +1,140 @@
+//! The only source of time and randomness, so that a simulation can own both.
+//!
+//! Time is tokio's: a simulation pauses its clock. Randomness, the time of day and threads for blocking work are taken
+//! from the [simulation](crate::base::simulation) on this thread, if there is one.
+#![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
+
+use std::future::Future;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use tokio::task::JoinHandle;
+
+pub(crate) use tokio::time::sleep;
+
+use crate::base::simulation::{self, Mutation};
+
+/// Monotonic time.
+pub(crate) fn now() -> Instant {
+    tokio::time::Instant::now().into_std()
+}
+
+/// Milliseconds since 1970, for reports alone: the age of records does not depend on it, see
+/// `replica::cluster_time`.
+pub(crate) fn unix_ms() -> u64 {
+    let since_1970 =
+        || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);
+    simulation::unix_ms().unwrap_or_else(since_1970)
+}
+
+pub(crate) fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+/// The deadline for a timeout of the application. The clock cannot add every duration.
+pub(crate) fn after(timeout: Duration) -> Instant {
+    now() + timeout.min(Duration::from_secs(30 * 365 * 86_400))
+}
+
+/// Runs `work` until `stop` resolves, which is polled first; `None` then.
+pub(crate) async fn unless<F: Future>(stop: impl Future, work: F) -> Option<F::Output> {
+    tokio::select! {
+        // The caller chooses futures that may be dropped.
+        biased;
+        _ = stop => None,
+        done = work => Some(done),
+    }
+}
+
+/// Waits until the instant; for ever without one.
+pub(crate) async fn sleep_until(at: Option<Instant>) {
+    match at {
+        Some(at) => tokio::time::sleep_until(at.into()).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Runs `future` for at most `limit`; `None` when time ran out.
+pub(crate) async fn within<F: Future>(limit: Duration, future: F) -> Option<F::Output> {
+    tokio::time::timeout(limit, future).await.ok()
+}
+
+/// Runs `future` until `deadline`; `None` when time ran out.
+pub(crate) async fn until<F: Future>(deadline: Instant, future: F) -> Option<F::Output> {
+    tokio::time::timeout_at(deadline.into(), future).await.ok()
+}
+
+/// Tries until it succeeds, fails permanently or the deadline has passed, with a pause in between. A running
+/// attempt is not cancelled.
+pub(crate) async fn retry_until<T, E, A: Future<Output = Result<T, E>>>(
+    deadline: Instant,
+    pause: Duration,
+    may_pass: impl Fn(&E) -> bool,
+    mut attempt: impl FnMut() -> A,
+) -> Result<T, E> {
+    loop {
+        match attempt().await {
+            Err(error) if may_pass(&error) && now() < deadline => sleep(pause).await,
+            outcome => return outcome,
+        }
+    }
+}
+
+/// A number from the process's random generator.
+pub(crate) fn random_u64() -> u64 {
+    simulation::random_u64().unwrap_or_else(rand::random)
+}
+
+/// A random id that a JSON number holds exactly.
+pub(crate) fn random_id() -> u64 {
+    random_u64() >> 11
+}
+
+/// Distinguishes one start of a node from another one on a copy of the same data.
+pub(crate) fn nonce() -> u32 {
+    if simulation::has(Mutation::CopiesTrusted) {
+        return 0;
+    }
+    random_u64() as u32
+}
+
+/// An identifier that no other cluster has.
+pub(crate) fn random_u128() -> u128 {
+    u128::from(random_u64()) << 64 | u128::from(random_u64())
+}
+
+/// A number from 0 up to, but without, 1.
+pub(crate) fn random_fraction() -> f64 {
+    // As many bits as a double holds.
+    (random_u64() >> 11) as f64 / (1_u64 << 53) as f64
+}
+
+/// Starts blocking work on a thread of its own. It continues when the handle is dropped.
+pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    if simulation::is_running() {
+        // A thread would run at its own pace.
+        return tokio::spawn(async move { work() });
+    }
+    tokio::task::spawn_blocking(work)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_seed_gives_one_sequence() {
+        let draw = |seed| {
+            simulation::begin(seed);
+            let drawn = (random_u64(), random_u128(), unix_ms());
+            simulation::end();
+            drawn
+        };
+        assert_eq!(draw(7), draw(7));
+        assert_ne!(draw(7), draw(8));
+    }
+
+    #[tokio::test]
+    async fn blocking_work_is_done_and_its_result_comes_back() {
+        assert_eq!(blocking(|| 7).await.unwrap(), 7);
+    }
+}

@@ -1,0 +1,209 @@
+//! How a simulation controls the nodes of its thread: randomness, time of day, faults, and bugs reintroduced
+//! on purpose.
+//!
+//! Without the feature `test-hooks` there is never a simulation, and the compiler resolves every check in this
+//! module.
+
+use std::collections::BTreeSet;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+use tabularaft_store::CopyChunk;
+
+/// Faults of a node itself, not of its disk or its network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NodeFault {
+    /// Its sequencer gets no CPU time between a decision and its proposal, while everything else continues.
+    Starved,
+    /// It loses a record of each chunk of a copy that it sends.
+    LosesRecords,
+}
+
+/// A bug reintroduced on purpose, to check that a test finds it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Mutation {
+    /// A vote is given without being saved.
+    VoteNotSaved = 1,
+    /// Entries of disc tables are acknowledged before they are synced.
+    AcknowledgedBeforeSync,
+    /// A repeated request is decided again.
+    RequestsForgotten,
+    /// An entry that was decided in another term than it was logged in is applied nevertheless.
+    FenceOff,
+    /// Once an entry is lost, what was proposed before it is not waited for, and apply does not notice.
+    LostEntryNotWaitedFor,
+    /// The age of records is taken from the wall clock if that is ahead.
+    WallClockTrusted,
+    /// A copy is accepted without a comparison with the digest of its source.
+    CopyUnchecked,
+    /// A joining node may become a voter before it is a permanent member, and decides about its former data only
+    /// afterwards.
+    PromotedBeforeAnnounced,
+    /// The size of an entry is limited by the bytes of its requests, whatever effects they have.
+    EntriesClosedByRequests,
+    /// A node outside the quorum assumes that what it has applied is what the quorum has.
+    DivergenceUnchecked,
+    /// A start on a restored older copy of a data directory is taken for the next start of the node.
+    CopiesTrusted,
+    /// The initialization of a cluster that was interrupted is not completed by the next start.
+    FoundingGivenUp,
+    /// A node whose disk has failed opens its data without what it had only in memory.
+    MemoryDropped,
+    /// A transaction is committed although what it has read has changed.
+    ReadsUnchecked,
+    /// What a leader has decided by itself is carried out by the next leader too.
+    TermUnchecked,
+    /// A unique name is granted although it has a holder.
+    NamesUnchecked,
+    /// A node does not register its names again after a purge.
+    NamesNotRestored,
+    /// A call whose outcome is unknown is sent again although it is not idempotent.
+    CallsRepeated,
+    /// A small call overtakes a large one of the same caller.
+    CallsUnordered,
+    /// A write is accepted under any token.
+    TokenUnchecked,
+    /// A holder extends its lease without a quorum.
+    LeaseUnconfirmed,
+    /// A call whose outcome is unknown is reported as not sent.
+    CallsDenied,
+}
+
+struct Simulation {
+    random: StdRng,
+    unix_ms: u64,
+    mutation: Option<Mutation>,
+    /// By the node's id.
+    faults: BTreeSet<(NodeFault, u64)>,
+}
+
+#[cfg(any(test, feature = "test-hooks"))]
+mod control {
+    use std::cell::RefCell;
+
+    use std::sync::atomic::{AtomicU8, Ordering};
+
+    use rand::SeedableRng;
+    use rand::rngs::StdRng;
+
+    use crate::base::simulation::{Mutation, NodeFault, Simulation};
+
+    thread_local! {
+        static RUNNING: RefCell<Option<Simulation>> = const { RefCell::new(None) };
+    }
+
+    /// The mutation of all nodes of this process; 0 is none.
+    static OF_PROCESS: AtomicU8 = AtomicU8::new(0);
+
+    /// Runs `with` on the simulation of this thread, if there is one.
+    pub(super) fn running<T>(with: impl FnOnce(&mut Simulation) -> T) -> Option<T> {
+        RUNNING.with_borrow_mut(|running| running.as_mut().map(with))
+    }
+
+    pub(super) fn process_has(mutation: Mutation) -> bool {
+        OF_PROCESS.load(Ordering::Relaxed) == mutation as u8
+    }
+
+    /// From now on this thread's randomness comes from `seed`, and its time of day from [`set_unix_ms`].
+    pub fn begin(seed: u64) {
+        RUNNING.set(Some(Simulation {
+            random: StdRng::seed_from_u64(seed),
+            unix_ms: 0,
+            mutation: None,
+            faults: Default::default(),
+        }));
+    }
+
+    /// Ends the simulation of this thread.
+    pub fn end() {
+        RUNNING.set(None);
+    }
+
+    /// Reintroduces a bug in the nodes of this thread's simulation.
+    pub fn mutate(mutation: Mutation) {
+        running(|simulation| simulation.mutation = Some(mutation));
+    }
+
+    /// Reintroduces a bug in all nodes of this process, which need no simulation for it.
+    pub fn mutate_process(mutation: Mutation) {
+        OF_PROCESS.store(mutation as u8, Ordering::Relaxed);
+    }
+
+    /// Gives the node of this id the fault, until it rejoins under another id or the fault is cleared.
+    pub fn inject(fault: NodeFault, node: u64) {
+        running(|simulation| simulation.faults.insert((fault, node)));
+    }
+
+    /// Ends the fault on all nodes.
+    pub fn clear(fault: NodeFault) {
+        running(|simulation| simulation.faults.retain(|(with, _)| *with != fault));
+    }
+
+    /// Sets the time of day that nodes on this thread see, in milliseconds since 1970. It may jump.
+    pub fn set_unix_ms(unix_ms: u64) {
+        running(|simulation| simulation.unix_ms = unix_ms);
+    }
+}
+
+#[cfg(any(test, feature = "test-hooks"))]
+pub use control::{begin, clear, end, inject, mutate, mutate_process, set_unix_ms};
+#[cfg(any(test, feature = "test-hooks"))]
+use control::{process_has, running};
+
+#[cfg(not(any(test, feature = "test-hooks")))]
+fn running<T>(_with: impl FnOnce(&mut Simulation) -> T) -> Option<T> {
+    None
+}
+
+#[cfg(not(any(test, feature = "test-hooks")))]
+fn process_has(_mutation: Mutation) -> bool {
+    false
+}
+
+/// Whether the nodes of this thread have this bug.
+pub(crate) fn has(mutation: Mutation) -> bool {
+    process_has(mutation) || running(|simulation| simulation.mutation == Some(mutation)).unwrap_or(false)
+}
+
+/// Waits while the node is starved, which only happens in a simulation.
+pub(crate) async fn wait_for_processor(node: u64) {
+    while has_fault(NodeFault::Starved, node) {
+        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+    }
+}
+
+/// The chunk that a node sends: a faulty node loses a record of it.
+pub(crate) fn chunk_to_send(node: u64, chunk: CopyChunk) -> CopyChunk {
+    #[cfg(any(test, feature = "test-hooks"))]
+    if has_fault(NodeFault::LosesRecords, node) {
+        return chunk.without_last_record();
+    }
+    let _ = node;
+    chunk
+}
+
+fn has_fault(fault: NodeFault, node: u64) -> bool {
+    running(|simulation| simulation.faults.contains(&(fault, node))).unwrap_or(false)
+}
+
+/// A coverage mark: an event of the target `tabularaft::mark`, named for a rare path that was taken. The simulation
+/// counts them, to show that its faults reach these paths.
+macro_rules! mark {
+    ($name:literal) => {
+        tracing::event!(name: $name, target: "tabularaft::mark", tracing::Level::TRACE, "{}", $name)
+    };
+}
+pub(crate) use mark;
+
+pub(crate) fn is_running() -> bool {
+    running(|_| ()).is_some()
+}
+
+pub(crate) fn random_u64() -> Option<u64> {
+    running(|simulation| simulation.random.next_u64())
+}
+
+pub(crate) fn unix_ms() -> Option<u64> {
+    running(|simulation| simulation.unix_ms)
+}

@@ -1,0 +1,169 @@
+//! The task that runs one singleton on this node whenever it belongs here.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tokio::sync::watch;
+
+use super::context::SingletonContext;
+use super::placement::SingletonInfo;
+use crate::base::runtime;
+use crate::coordination::locks::lock_guard::LockGuard;
+use crate::coordination::registry::owned::OwnedRecord;
+use crate::coordination::registry::start::own;
+use crate::coordination::services::registration::withdraw_name;
+use crate::engine::system::read::name_key;
+use crate::engine::system::records::{SingletonRecord, singleton_lock};
+use crate::node::handle::Node;
+use crate::node::shutdown_hooks::run_hook;
+
+/// The pause before a task starts again doubles from the minimum to the maximum. A run that lasts longer resets it.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// How long a hand-over waits for its release. Without a quorum that would take the whole lease.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) type SingletonTask =
+    Box<dyn Fn(SingletonContext) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+
+pub(super) struct Supervisor {
+    pub(super) node: Node,
+    pub(super) record: SingletonRecord,
+    pub(super) task: SingletonTask,
+    /// True once the application has dropped its handle, or stops it.
+    pub(super) withdrawn: watch::Receiver<bool>,
+}
+
+impl Supervisor {
+    pub(super) async fn run(self, candidacy: OwnedRecord) {
+        runtime::unless(self.report_pauses(), self.compete()).await;
+        drop(candidacy);
+        let coordination = &self.node.inner.coordination;
+        // A lock that never changes again would keep its subscription.
+        coordination.lock_watchers.wake(name_key(&singleton_lock(&self.record.name)).as_bytes());
+        coordination.singletons.names.lock().remove(&self.record.name);
+    }
+
+    async fn report_pauses(&self) {
+        let mut stopped = self.node.inner.lifecycle.are_stopped.subscribe();
+        loop {
+            let paused = *stopped.borrow_and_update();
+            drop(own(&self.node.inner, &SingletonRecord { paused, ..self.record.clone() }));
+            // The node keeps the sender alive.
+            let _ = stopped.changed().await;
+        }
+    }
+
+    async fn compete(&self) {
+        let lock = self.node.lock(&singleton_lock(&self.record.name));
+        loop {
+            self.until(|| self.belongs_here() == Some(true) || *self.withdrawn.borrow()).await;
+            if *self.withdrawn.borrow() {
+                return;
+            }
+            let _running = self.node.inner.coordination.singletons.running.subscribe();
+            match runtime::unless(self.displaced(), lock.request(true)).await {
+                Some(Ok(guard)) => self.run_instance(guard).await,
+                Some(Err(_)) => runtime::sleep(BACKOFF_MIN).await,
+                None => {}
+            }
+        }
+    }
+
+    async fn run_instance(&self, guard: LockGuard) {
+        let (singleton, (stop, stopping)) = (&self.record.name, watch::channel(false));
+        let context = SingletonContext {
+            node: self.node.clone(),
+            name: singleton.clone(),
+            token: guard.token().clone(),
+            calls: Arc::default(),
+            stopping,
+        };
+        tracing::info!(singleton, token = guard.token().number(), "a singleton starts on this node");
+        let overdue = async {
+            self.displaced().await;
+            stop.send_replace(true);
+            runtime::sleep(runtime::ms(self.node.inner.config.lease_ms())).await;
+        };
+        match guard.while_held(runtime::unless(overdue, self.restart_until_stopped(&context))).await {
+            Some(Some(())) => tracing::info!(singleton, "a singleton has stopped on this node"),
+            Some(None) => {
+                tracing::warn!(singleton, "a singleton has not stopped within the lease, and is dropped")
+            }
+            None => tracing::warn!(singleton, "a singleton has lost its lock, and is dropped"),
+        }
+        drop((stop, self.end_service(&context)));
+        runtime::within(RELEASE_TIMEOUT, guard.release()).await;
+    }
+
+    async fn restart_until_stopped(&self, context: &SingletonContext) {
+        let mut pause = BACKOFF_MIN;
+        while !*context.stopping.borrow() {
+            let began = runtime::now();
+            let ended = run_hook(Duration::MAX, async { (self.task)(context.clone()).await }).await;
+            self.end_service(context).await;
+            if runtime::now() - began > BACKOFF_MAX {
+                pause = BACKOFF_MIN;
+            }
+            if let Err(why) | Ok(Err(why)) = ended {
+                tracing::warn!(singleton = context.name, why, ?pause, "the task of a singleton has failed");
+            }
+            runtime::within(pause, context.stopping()).await;
+            pause = (pause * 2).min(BACKOFF_MAX);
+        }
+    }
+
+    /// Refuses new calls at once. The future waits for the others, and ends them if it is dropped.
+    fn end_service(&self, context: &SingletonContext) -> impl Future<Output = ()> + use<> {
+        if self.node.inner.coordination.services.is_of_singleton(&context.name) {
+            drop(withdraw_name(&self.node.inner, &context.name));
+        }
+        context.calls.finish()
+    }
+
+    /// `None`: that is not known at the moment, so nothing starts and nothing stops.
+    fn belongs_here(&self) -> Option<bool> {
+        let node = &self.node.inner;
+        if *self.withdrawn.borrow() || *node.lifecycle.are_stopped.borrow() {
+            return Some(false);
+        }
+        let replica = node.replica()?;
+        let eligible = SingletonInfo::of(&replica.store.view(), &self.record.name).ok()?.eligible;
+        Some(match self.record.on_leader {
+            true => replica.is_leading() && eligible.contains(&node.name),
+            false => eligible.first() == Some(&node.name),
+        })
+    }
+
+    async fn displaced(&self) {
+        self.until(|| self.belongs_here() == Some(false)).await;
+    }
+
+    async fn until(&self, holds: impl Fn() -> bool) {
+        let node = &self.node.inner;
+        let (mut tables, mut stopped, mut withdrawn) = (
+            node.coordination.sessions_changed.subscribe(),
+            node.lifecycle.are_stopped.subscribe(),
+            self.withdrawn.clone(),
+        );
+        withdrawn.mark_unchanged();
+        loop {
+            let mut leadership = node.replica().map(|replica| replica.leadership.clone());
+            leadership.iter_mut().for_each(watch::Receiver::mark_unchanged);
+            let mut lock = node.coordination.lock_watchers.subscribe(&singleton_lock(&self.record.name));
+            if holds() {
+                return;
+            }
+            tokio::select! {
+                // Each arm only waits.
+                biased;
+                _ = tables.changed() => {}
+                _ = lock.changed() => {}
+                _ = stopped.changed() => {}
+                Ok(()) = withdrawn.changed() => {}
+                Some(()) = async { leadership?.changed().await.ok() } => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! What a node keeps for its services, locks and singletons. It outlives the incarnations.
+
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use futures::FutureExt;
+use tabularaft_schema::NodeName;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
+use crate::coordination::calls::connections::ServiceConnections;
+use crate::coordination::locks::session::LockSession;
+use crate::coordination::locks::watchers::LockWatchers;
+use crate::coordination::registry::owned::OwnedRecords;
+use crate::coordination::services::local::LocalServices;
+use crate::coordination::singletons::local::LocalSingletons;
+use crate::engine::config::node::NodeConfig;
+use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPhase};
+use crate::transport::TransportConfig;
+
+pub(crate) struct Coordination {
+    pub(crate) owned: Arc<OwnedRecords>,
+    pub(crate) services: Arc<LocalServices>,
+    pub(crate) connections: Arc<ServiceConnections>,
+    pub(crate) session: Mutex<Option<Arc<LockSession>>>,
+    pub(crate) singletons: Arc<LocalSingletons>,
+    /// Signals a change of the services, the components, the members or their reachability.
+    pub(crate) registry_changed: watch::Sender<()>,
+    pub(crate) lock_watchers: LockWatchers,
+    /// Signals a change of the sessions, the singletons or the members.
+    pub(crate) sessions_changed: watch::Sender<()>,
+    pub(crate) started: Once,
+    pub(crate) session_started: Once,
+    /// `None` once the node has stopped.
+    tasks: Mutex<Option<JoinSet<()>>>,
+}
+
+impl Coordination {
+    pub(crate) fn new(name: &NodeName, config: &NodeConfig, transport: &TransportConfig) -> Self {
+        Self {
+            owned: Arc::new(OwnedRecords::new(config.registrations_max as usize)),
+            services: Arc::default(),
+            connections: Arc::new(ServiceConnections::new(Some(name.clone()), transport.clone())),
+            session: Mutex::default(),
+            singletons: Arc::default(),
+            registry_changed: watch::Sender::new(()),
+            sessions_changed: watch::Sender::new(()),
+            lock_watchers: LockWatchers::default(),
+            started: Once::new(),
+            session_started: Once::new(),
+            tasks: Mutex::new(Some(JoinSet::new())),
+        }
+    }
+
+    /// The node's own part of a drain.
+    pub(crate) fn shutdown_hooks(&self, config: &NodeConfig) -> [ShutdownHook; 2] {
+        let (services, singletons) = (Arc::clone(&self.services), Arc::clone(&self.singletons));
+        let calls = ShutdownHook::new("tabularaft_calls", ShutdownPhase::FinishWork, move |_| {
+            services.calls.finish().map(Ok)
+        });
+        let tasks = ShutdownHook::new("tabularaft_singletons", ShutdownPhase::HandOver, move |_| {
+            singletons.stopped()
+        });
+        [calls, tasks.timeout(runtime::ms(config.lease_ms()) + Duration::from_secs(2))]
+    }
+
+    /// Runs the task until the node stops.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        if let Some(tasks) = self.tasks.lock().as_mut() {
+            while tasks.try_join_next().is_some() {}
+            tasks.spawn(task);
+        }
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.tasks.lock().is_none()
+    }
+
+    pub(crate) fn wake_all(&self) {
+        self.registry_changed.send_replace(());
+        self.sessions_changed.send_replace(());
+        self.lock_watchers.wake_all();
+    }
+
+    /// Ends all calls, tasks and registrations.
+    pub(crate) async fn close(&self) {
+        self.services.close();
+        self.services.calls.finish().await;
+        let tasks = self.tasks.lock().take();
+        tasks.unwrap_or_default().shutdown().await;
+        self.owned.clear();
+
+        self.wake_all();
+    }
+}
+
+/// Looks now and after each change, until `look` finds something. Cancel-safe.
+pub(crate) async fn wait_for<T>(changed: &watch::Sender<()>, mut look: impl FnMut() -> Option<T>) -> T {
+    let mut changes = changed.subscribe();
+    loop {
+        if let Some(found) = look() {
+            return found;
+        }
+        // The sender is borrowed, so this does not fail.
+        let _ = changes.changed().await;
+    }
+}

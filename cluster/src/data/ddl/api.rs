@@ -1,0 +1,64 @@
+//! The methods of a node that create, drop, open and copy tables.
+
+use crate::data::table::Table;
+use crate::engine::error::{ReadError, TableError};
+use crate::node::handle::Node;
+use tabularaft_schema::{CopyMode, NodeName, Record, SchemaChange, TableDef, TableName};
+use tabularaft_store::LogIndex;
+
+impl Node {
+    /// Creates a table from a definition made at run time. An existing table with the same definition is no error.
+    /// Returns whether the table is new.
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] naming everything that differs when a table of this name has another definition.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
+    pub async fn create(&self, def: TableDef) -> Result<bool, TableError> {
+        self.inner.create(def).await
+    }
+
+    /// Drops a table with all its copies.
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] if there is none.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
+    pub async fn drop_table(&self, table: &TableName) -> Result<LogIndex, TableError> {
+        self.inner.change_schema(SchemaChange::DropTable(table.clone())).await
+    }
+
+    /// A typed table of this cluster.
+    ///
+    /// # Errors
+    ///
+    /// When there is no such table, or the record type cannot use it; see [`Node::create_table`].
+    pub fn table<R: Record>(&self) -> Result<Table<R>, ReadError> {
+        self.table_named(&R::declaration().def.name)
+    }
+
+    /// Changes how a node of the cluster holds a table. The copy is made before this returns, and compared with the
+    /// other copies at one log index.
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] when the table or node is unknown, or the copies differ.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the copy may or may not be made; it is not compared with the others then.
+    pub async fn copy_table(
+        &self,
+        table: &TableName,
+        to: &NodeName,
+        mode: CopyMode,
+    ) -> Result<(), TableError> {
+        crate::data::ddl::copies::copy_table(&self.inner, table, to, None, mode, &|_| {}).await.map(|_| ())
+    }
+}

@@ -1,0 +1,99 @@
+//! Boot hooks: the tables that the linked modules declare exist, and are expanded, once the node has a leader.
+
+use std::sync::{Arc, Weak};
+
+use tabularaft_store::View;
+
+use crate::base::runtime;
+use crate::data::ddl::declare::{Missing, Wanted, ensure};
+use crate::engine::error::{StartError, TableError, WriteError};
+use crate::engine::write::Rejection;
+use crate::node::shared::NodeShared;
+
+/// The tables of all boot hooks. From now on the program may open them, also before they are expanded.
+pub(crate) fn wanted(node: &NodeShared) -> Result<Vec<Wanted>, StartError> {
+    let boot = tabularaft_schema::__private::boot_all()
+        .map_err(|error| StartError::Boot { module: "boot".to_owned(), why: error.to_string() })?;
+    let wanted = boot.tables().map(|def| Wanted { def: def.clone(), own: boot.declaration(&def.name) });
+    let declare = |wanted: &Wanted| {
+        wanted.own.into_iter().for_each(|own| node.record_types.declare(&wanted.def.name, own))
+    };
+    Ok(wanted.inspect(declare).collect())
+}
+
+/// Creates the tables of all boot hooks now, which takes a leader.
+pub(crate) async fn create_tables(node: &Arc<NodeShared>) -> Result<(), StartError> {
+    for wanted in wanted(node)? {
+        ensure(node, &wanted).await.map_err(|error| failed(&wanted, &error.to_string()))?;
+    }
+    Ok(())
+}
+
+/// Fails if the program cannot use one of the cluster's tables.
+///
+/// The schema on this node's disk may be behind, so a program that is newer than it is judged only after the node has
+/// caught up. Without a leader it starts, and its handles report what is wrong.
+pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted]) -> Result<(), StartError> {
+    let Some(replica) = node.replica() else { return Ok(()) };
+    for wanted in wanted {
+        let obstacle = |view: &View| wanted.missing(view).err().filter(|_| !wanted.awaits_migration(view));
+        let view = replica.store.view();
+        let Some(why) = obstacle(&view) else { continue };
+        let version =
+            view.schema().table(wanted.def.name.as_str()).map(|table| view.schema().layout(table).version());
+        drop(view);
+        if version >= Some(wanted.def.shape.version) {
+            return Err(failed(wanted, &why));
+        }
+        let Some(read_index) = replica.read_index() else { continue };
+        if read_index.wait(runtime::after(node.config.write_timeout())).await.is_err() {
+            return Ok(());
+        }
+        obstacle(&replica.store.view()).map_or(Ok(()), |why| Err(failed(wanted, &why)))?;
+    }
+    Ok(())
+}
+
+/// Brings the tables up to date in the background. This waits for that, up to the write timeout, only if a record type
+/// has changed, or after a join: any other start does not wait for a leader.
+pub(crate) async fn update_tables(node: &Arc<NodeShared>, wanted: Vec<Wanted>, has_joined: bool) {
+    let Some(view) = node.replica().map(|replica| replica.store.view()) else { return };
+    let is_needed = |wanted: &Wanted| match wanted.missing(&view) {
+        Ok(Missing::Table) => has_joined,
+        Ok(missing) => missing == Missing::Expansion || !wanted.missing_indexes(&view).is_empty(),
+        Err(_) => false,
+    };
+    let waits = wanted.iter().any(is_needed);
+    drop(view);
+    let updating = tokio::spawn(update_until_done(Arc::downgrade(node), wanted));
+    if waits {
+        runtime::within(node.config.write_timeout(), runtime::unless(node.stopping(), updating)).await;
+    }
+}
+
+async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted>) {
+    for wanted in wanted {
+        loop {
+            let Some(node) = node.upgrade() else { return };
+            match ensure(&node, &wanted).await {
+                Ok(()) => break,
+                Err(
+                    error @ (TableError::Index { .. }
+                    | TableError::Write(WriteError::Rejected(
+                        Rejection::Schema(_) | Rejection::Duplicates { .. },
+                    ))),
+                ) => {
+                    tracing::error!(table = %wanted.def.name, %error, "a table of a boot hook is not as it declares");
+                    break;
+                }
+                Err(error) => tracing::debug!(%error, "a table of a boot hook is not created yet"),
+            }
+            drop(node);
+            runtime::sleep(runtime::ms(500)).await;
+        }
+    }
+}
+
+fn failed(wanted: &Wanted, why: &str) -> StartError {
+    StartError::Boot { module: format!("table {}", wanted.def.name), why: why.to_owned() }
+}

@@ -1,0 +1,70 @@
+//! Creates the tables of record types.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{Record, TableName};
+
+use super::declare::{Wanted, ensure};
+use crate::data::table::Table;
+use crate::engine::error::{ReadError, TableError};
+use crate::node::handle::Node;
+
+impl Node {
+    /// Creates the table of a record type, or expands the existing one for it.
+    ///
+    /// An expansion adds the type's new optional or defaulted fields, enum variants and indexes, renames fields that have
+    /// an alias, and widens numbers. It destroys nothing, and programs with the former type keep working beside this
+    /// one until [`Node::contract`]. The table may have other options and more indexes than the type declares, and nodes
+    /// may hold it differently, since an operator may change all these while it is in use.
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] names the differing fields if the change needs a migration, and `store-admin cluster upgrade` if
+    /// it needs a higher feature level.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
+    pub async fn create_table<R: Record>(&self) -> Result<(), TableError> {
+        self.create_table_named::<R>(&R::declaration().def.name).await
+    }
+
+    /// As [`Node::create_table`], under another name than the type declares. One record type may have many tables.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use serde::{Deserialize, Serialize};
+    /// # use tabularaft::{Node, Record};
+    /// # #[derive(Record, Serialize, Deserialize)]
+    /// # #[record(table = "job", copy = "ram")]
+    /// # struct Job { #[key] id: u64 }
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// let failed = "job.failed".parse()?;
+    /// node.create_table_named::<Job>(&failed).await?;
+    /// node.table_named::<Job>(&failed)?.insert(&Job { id: 7 }).await?;
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::create_table`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Node::create_table`].
+    pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
+        let own = R::declaration();
+        ensure(&self.inner, &Wanted::named(table, own)).await?;
+        self.inner.record_types.declare(table, own);
+        Ok(())
+    }
+
+    /// As [`Node::table`], for a table of [`Node::create_table_named`]. Transactions and views take it with `open`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::table`].
+    pub fn table_named<R: Record>(&self, table: &TableName) -> Result<Table<R>, ReadError> {
+        Table::open(Arc::clone(&self.inner), table)
+    }
+}

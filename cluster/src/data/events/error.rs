@@ -1,0 +1,70 @@
+//! Why a subscription fails.
+
+use tabularaft_schema::TableName;
+use tabularaft_store::{HistoryError, LogIndex};
+
+use super::position::ClusterPosition;
+use crate::engine::error::ReadError;
+
+/// Why a subscription did not begin, or cannot continue.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SubscribeError {
+    /// Some of the wanted changes are no longer kept: the subscriber was too slow or away for too long, or the
+    /// node got its copy only later. Take a new view with [`Subscription::resync`](super::Subscription::resync).
+    #[error(
+        "the changes after log index {wanted} are not kept any more, the oldest ones are those after {oldest}: \
+         take a new view (resync), or raise history_bytes"
+    )]
+    Compacted {
+        /// The index after which changes were wanted.
+        wanted: LogIndex,
+        /// The lowest index after which all changes are still there.
+        oldest: LogIndex,
+    },
+    /// The position is of another cluster.
+    #[error("position {0} is of another cluster: take a new view (resync)")]
+    OtherCluster(ClusterPosition),
+    /// Since the position was returned, the cluster was recovered from the loss of its majority.
+    #[error(
+        "position {0} is of before this cluster was recovered from the loss of its majority, and changes up to it may be \
+         lost: take a new view (resync)"
+    )]
+    BeforeRecovery(ClusterPosition),
+    /// All nodes that had synced the entry at the position have lost it, and the log has another entry there now.
+    #[error(
+        "the change at position {0} was lost when all voters lost power, and there is another one now: take a new view \
+         (resync)"
+    )]
+    Lost(ClusterPosition),
+    /// The position is ahead of the cluster's log.
+    #[error(
+        "position {position} is ahead of the cluster, which has come to log index {newest}: take a new view (resync)"
+    )]
+    Ahead {
+        /// The position.
+        position: ClusterPosition,
+        /// The newest committed log index of the cluster.
+        newest: LogIndex,
+    },
+    /// The node keeps no history.
+    #[error("this node keeps no history of changes: set history_bytes to more than 0")]
+    Off,
+    /// The table's content is private to each node and not in the log.
+    #[error("table {0} has local content, whose changes are not in the log and cannot be followed")]
+    LocalContent(TableName),
+    /// The table cannot be read here, a record cannot be read as the record type, or the node is restarting:
+    /// subscribe again when it has started.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+}
+
+impl SubscribeError {
+    pub(super) fn of(error: HistoryError, wanted: ClusterPosition) -> Self {
+        match error {
+            HistoryError::Compacted { oldest } => Self::Compacted { wanted: wanted.index(), oldest },
+            HistoryError::Lost { .. } => Self::Lost(wanted),
+            _ => Self::Off,
+        }
+    }
+}

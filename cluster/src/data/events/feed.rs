@@ -1,0 +1,216 @@
+//! The selected changes of one incarnation of a node, read from the store's history as they come.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use tabularaft_store::{Change, HistoryEntry, LogIndex, Position, Store};
+use tokio::sync::watch;
+
+use super::error::SubscribeError;
+use super::position::ClusterPosition;
+use super::selector::Selector;
+use crate::engine::error::ReadError;
+use crate::engine::replica::Replica;
+use crate::engine::replica::read_index::ReadIndex;
+
+/// How many entries a subscriber takes from the history at once. They stay in memory until it has used them, at most
+/// a megabyte each.
+const ENTRIES_AT_ONCE: usize = 16;
+
+/// A position in the history, and the changes after it that were read but not returned yet.
+pub(crate) struct Feed {
+    /// Weak, so that a subscriber does not keep a stopped store's files open.
+    store: Weak<Store>,
+    applied: watch::Receiver<u64>,
+    /// Finds the cluster's newest committed index; `None`: the node did not participate in Raft yet.
+    read_index: Option<ReadIndex>,
+    selector: Selector,
+    /// Any position in the cluster whose changes these are.
+    cluster: ClusterPosition,
+    /// Every change up to here has been returned; `None`: none has, and the first one may be in the log's first
+    /// entry.
+    after: Option<Position>,
+    /// Up to here the history has been read. Invariant: `after <= read_upto`.
+    read_upto: Option<Position>,
+    read: VecDeque<Arc<HistoryEntry>>,
+    /// The selected changes of the first entry in `read`, by their positions in it.
+    selected: VecDeque<usize>,
+    ended: bool,
+}
+
+/// One selected change.
+pub(crate) struct SelectedChange {
+    /// Its log index.
+    pub(crate) index: LogIndex,
+    /// Another selected change of the same log index follows.
+    pub(crate) more: bool,
+    pub(crate) change: Change,
+}
+
+impl Feed {
+    /// Begins after an entry that this node has applied, if the history reaches back to it.
+    pub(crate) fn begin(
+        replica: &Replica,
+        selector: Selector,
+        after: Option<Position>,
+    ) -> Result<Self, SubscribeError> {
+        let mut feed = Self::new(replica, selector);
+        feed.reposition(after)?;
+        Ok(feed)
+    }
+
+    /// Starts before the log's first entry; `resume` or `reposition` sets another position.
+    pub(crate) fn new(replica: &Replica, selector: Selector) -> Self {
+        Self {
+            store: Arc::downgrade(&replica.store),
+            applied: replica.applied.clone(),
+            read_index: replica.read_index().cloned(),
+            selector,
+            cluster: ClusterPosition::new(replica.store.view().system(), None),
+            after: None,
+            read_upto: None,
+            read: VecDeque::new(),
+            selected: VecDeque::new(),
+            ended: false,
+        }
+    }
+
+    /// Moves to a position that was returned before, perhaps by another node. After an error the feed is still at
+    /// its old position. If the cluster has committed the position but this node has not applied it yet, this
+    /// waits for the node.
+    pub(crate) async fn resume(
+        &mut self,
+        position: ClusterPosition,
+        deadline: Instant,
+    ) -> Result<(), SubscribeError> {
+        let view = self.store()?.view();
+        self.cluster = ClusterPosition::new(view.system(), self.after);
+        if position.cluster_id() != self.cluster.cluster_id() {
+            return Err(match view.system().was(position.cluster_id()) {
+                true => SubscribeError::BeforeRecovery(position),
+                false => SubscribeError::OtherCluster(position),
+            });
+        }
+        drop(view);
+        if position.index().0 > *self.applied.borrow() {
+            let read_index = self.read_index.as_ref().ok_or(ReadError::NoLeader)?;
+            let newest = read_index.index(deadline).await?;
+            if position.index() > newest {
+                return Err(SubscribeError::Ahead { position, newest });
+            }
+            read_index.wait_for(position.index(), deadline).await?;
+        }
+        self.reposition(Some(position.entry()))
+    }
+
+    /// Moves to another entry that this node has applied.
+    pub(crate) fn reposition(&mut self, after: Option<Position>) -> Result<(), SubscribeError> {
+        let store = self.store()?;
+        self.cluster = ClusterPosition::new(store.view().system(), after);
+        let page = store.history().read(after, self.selector.table(), 0);
+        page.map_err(|error| SubscribeError::of(error, self.cluster))?;
+        (self.after, self.read_upto, self.ended) = (after, after, false);
+        self.read.clear();
+        self.selected.clear();
+        Ok(())
+    }
+
+    /// The position up to which every selected change has been returned.
+    pub(crate) fn position(&self) -> ClusterPosition {
+        self.cluster.at(self.after)
+    }
+
+    pub(crate) fn selector(&self) -> &Selector {
+        &self.selector
+    }
+
+    pub(crate) fn store(&self) -> Result<Arc<Store>, SubscribeError> {
+        self.store.upgrade().ok_or(SubscribeError::Read(ReadError::Stopped))
+    }
+
+    /// The next change, as soon as there is one; `None` after the table's end.
+    ///
+    /// # Cancel safety
+    ///
+    /// Nothing is lost if the future is dropped.
+    pub(crate) async fn next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
+        loop {
+            // Marked as seen before reading: an entry that is published meanwhile notifies this task again.
+            self.applied.borrow_and_update();
+            let given = self.try_next()?;
+            if given.is_some() || self.ended {
+                return Ok(given);
+            }
+            self.applied.changed().await.map_err(|_| ReadError::Stopped)?;
+        }
+    }
+
+    /// Resolves when an entry is applied after this call; with `false` if the replica has stopped.
+    pub(super) fn more(&self) -> impl Future<Output = bool> + Send + Sync + use<> {
+        let mut applied = self.applied.clone();
+        applied.borrow_and_update();
+        async move { applied.changed().await.is_ok() }
+    }
+
+    /// The next change, if there is one already.
+    pub(crate) fn try_next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
+        while !self.ended {
+            if let Some(given) = self.give() {
+                return Ok(Some(given));
+            }
+            if !self.read_on()? {
+                break;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the table, or this node's copy of it, was deleted.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended
+    }
+
+    fn give(&mut self) -> Option<SelectedChange> {
+        loop {
+            let entry = self.read.front()?;
+            let Some(at) = self.selected.pop_front() else {
+                self.after = Some(entry.position);
+                self.read.pop_front();
+                self.select();
+                continue;
+            };
+            let change = entry.changes.get(at)?.clone();
+            let (position, more) = (entry.position, !self.selected.is_empty());
+            self.ended = self.selector.ends_with(&change);
+            if !more || self.ended {
+                self.after = Some(position);
+            }
+            return Some(SelectedChange { index: position.log_index(), more: more && !self.ended, change });
+        }
+    }
+
+    /// Looks for selected changes in the first entry that was read.
+    fn select(&mut self) {
+        let Some(entry) = self.read.front() else {
+            self.after = self.read_upto;
+            return;
+        };
+        let wanted = entry.changes.iter().enumerate().filter(|(_, change)| self.selector.wants(change));
+        self.selected = wanted.map(|(at, _)| at).collect();
+    }
+
+    /// Reads more of the history. False if there is nothing more at the moment.
+    fn read_on(&mut self) -> Result<bool, SubscribeError> {
+        let store = self.store()?;
+        // A subscription may be older than the cluster.
+        self.cluster = ClusterPosition::new(store.view().system(), self.after);
+        let page = store.history().read(self.read_upto, self.selector.table(), ENTRIES_AT_ONCE);
+        let page = page.map_err(|error| SubscribeError::of(error, self.position()))?;
+        let progress = page.upto != self.read_upto;
+        self.read_upto = page.upto;
+        self.read = page.entries.into();
+        self.select();
+        Ok(progress)
+    }
+}

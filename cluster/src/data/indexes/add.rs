@@ -1,0 +1,197 @@
+//! Adding and dropping an index while its table is in use.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft_schema::{IndexDef, SchemaChange, TableId, TableName};
+use tabularaft_store::LogIndex;
+
+use super::report;
+use crate::base::progress::{OnProgress, Progress};
+use crate::base::runtime;
+use crate::engine::error::{ReadError, TableError, WriteError};
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::ReportedState;
+use crate::engine::write::Rejection;
+use crate::node::handle::Node;
+use crate::node::shared::NodeShared;
+
+const POLL_MS: u64 = 20;
+
+impl Node {
+    /// Adds a secondary index to a table that is in use, and returns when every live node has built it. Reads and
+    /// writes continue meanwhile; the table is neither copied nor locked.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// use serde::{Deserialize, Serialize};
+    /// use tabularaft::schema::{IndexDef, IndexOn};
+    /// use tabularaft::{Node, Record, TableName};
+    ///
+    /// #[derive(Record, Serialize, Deserialize)]
+    /// #[record(table = "post", copy = "ram", crate = "tabularaft::schema")]
+    /// struct Post { #[key] id: u64, tags: Vec<String> }
+    ///
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// node.create_table::<Post>().await?;
+    /// let posts = node.table::<Post>()?;
+    /// posts.insert(&Post { id: 1, tags: vec!["raft".into(), "rust".into()] }).await?;
+    ///
+    /// let by_tag = IndexDef::new("by_tag", IndexOn::Each("tags".into()));
+    /// node.add_index(&TableName::new("post").unwrap(), by_tag).await?;
+    /// assert_eq!(posts.index("by_tag")?.get("rust")?[0].id, 1);
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The field does not exist, another index has the name, or a node lacks the function ([`TableError::Index`]);
+    /// for a unique index also [`Rejection::Duplicates`] with duplicate values and their keys. Then the index is
+    /// dropped again.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the index is built all the same, and the leader activates it some time later.
+    pub async fn add_index(&self, table: &TableName, index: IndexDef) -> Result<(), TableError> {
+        self.add_index_with(table, index, &|_| {}).await
+    }
+
+    /// As [`Node::add_index`], and reports the progress of the node that is furthest behind.
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::add_index`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Node::add_index`].
+    pub async fn add_index_with(
+        &self,
+        table: &TableName,
+        index: IndexDef,
+        on_progress: &(dyn Fn(Progress) + Send + Sync),
+    ) -> Result<(), TableError> {
+        add(&self.inner, table, index, on_progress).await
+    }
+
+    /// Drops a secondary index.
+    ///
+    /// # Errors
+    ///
+    /// When there is no such table or index.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the change may or may not be made; if it is made, it is carried out without the
+    /// caller.
+    pub async fn drop_index(&self, table: &TableName, index: &str) -> Result<LogIndex, TableError> {
+        self.inner.change_schema(drop_change(table, index)).await
+    }
+
+    /// Waits until an index can be read on this node.
+    ///
+    /// # Errors
+    ///
+    /// At the deadline: why the index cannot be read. At once if there is no such index, or this program lacks its
+    /// function.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn wait_for_index(
+        &self,
+        table: &TableName,
+        index: &str,
+        timeout: Duration,
+    ) -> Result<(), ReadError> {
+        let deadline = runtime::after(timeout);
+        let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
+        runtime::retry_until(deadline, runtime::ms(POLL_MS), ReadError::is_retryable, readable).await
+    }
+}
+
+/// Adds an index, waits until all live nodes have built it, and activates it.
+pub(crate) async fn add(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    index: IndexDef,
+    on_progress: &OnProgress<'_>,
+) -> Result<(), TableError> {
+    let name = index.name.clone();
+    let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
+    node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
+    loop {
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        if is_active(&replica, table, id, &name)? {
+            return Ok(());
+        }
+        if all_have_built(node, &replica, table, id, &name, on_progress).await? {
+            activate(node, table, &name).await?;
+        } else {
+            runtime::sleep(runtime::ms(POLL_MS)).await;
+        }
+    }
+}
+
+/// `false` while the index is being built. Fails if the index or its table was dropped.
+fn is_active(replica: &Replica, table: &TableName, id: TableId, index: &str) -> Result<bool, TableError> {
+    match replica.store.view().schema().table_by_id(id) {
+        Some(known) if known.building.contains(index) => Ok(false),
+        Some(known) if known.def.index(index).is_some() => Ok(true),
+        _ => {
+            let why = "it was dropped while it was built".to_owned();
+            Err(TableError::Index { table: table.clone(), index: index.to_owned(), why })
+        }
+    }
+}
+
+/// Whether every live member can read through the index. If a member never can, the index is dropped again.
+async fn all_have_built(
+    node: &Arc<NodeShared>,
+    replica: &Arc<Replica>,
+    table: &TableName,
+    id: TableId,
+    index: &str,
+    on_progress: &OnProgress<'_>,
+) -> Result<bool, TableError> {
+    let mut furthest_behind: Option<Progress> = None;
+    for (member, state) in report::of_members(replica, id, index).await {
+        match state {
+            ReportedState::Ready => {}
+            ReportedState::Building(progress) => {
+                if furthest_behind.is_none_or(|behind| progress.records < behind.records) {
+                    furthest_behind = Some(progress);
+                }
+            }
+            ReportedState::Unavailable { why } => {
+                drop_again(node, table, index).await;
+                let (table, index) = (table.clone(), index.to_owned());
+                return Err(TableError::Index { table, index, why: format!("on {member}: {why}") });
+            }
+        }
+    }
+    if let Some(progress) = furthest_behind {
+        on_progress(progress);
+    }
+    Ok(furthest_behind.is_none())
+}
+
+/// Activates the index. A unique index for which there are duplicates is dropped instead.
+async fn activate(node: &NodeShared, table: &TableName, index: &str) -> Result<LogIndex, TableError> {
+    let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
+    let activated = node.change_schema(activation).await;
+    if let Err(TableError::Write(WriteError::Rejected(Rejection::Duplicates { .. }))) = &activated {
+        drop_again(node, table, index).await;
+    }
+    activated
+}
+
+async fn drop_again(node: &NodeShared, table: &TableName, index: &str) {
+    if let Err(error) = node.change_schema(drop_change(table, index)).await {
+        tracing::warn!(%error, %table, index, "an index that cannot be kept is not dropped yet");
+    }
+}
+
+fn drop_change(table: &TableName, index: &str) -> SchemaChange {
+    SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() }
+}

@@ -1,0 +1,71 @@
+//! The leader activates indexes that the node which added them has not activated.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use tabularaft_schema::{SchemaChange, TableId, TableName};
+
+use super::report;
+use crate::base::runtime;
+use crate::engine::error::WriteError;
+use crate::engine::replica::Replica;
+use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::rpc::message::ReportedState;
+use crate::engine::write::{Op, Rejection, Request};
+
+/// How long the node that added an index has to activate it, before the leader does so.
+const ADDER_MS: u64 = 10_000;
+
+type IndexName = (TableId, String);
+
+/// While this node leads: activates indexes that are built, if the node that added them has not done so.
+#[derive(Default)]
+pub(crate) struct IndexCompletion {
+    built_since: BTreeMap<IndexName, Instant>,
+}
+
+impl Reconcile for IndexCompletion {
+    const PAUSE_MS: u64 = 1_000;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let building = building(replica);
+        self.built_since.retain(|index, _| building.iter().any(|(known, _)| known == index));
+        let next = if building.is_empty() { Next::OnChange } else { Next::Soon };
+        for (index, table) in building {
+            let states = report::of_members(replica, index.0, &index.1).await;
+            if !states.iter().all(|(_, state)| *state == ReportedState::Ready) {
+                continue;
+            }
+            let since = *self.built_since.entry(index.clone()).or_insert_with(runtime::now);
+            if runtime::now().saturating_duration_since(since) >= runtime::ms(ADDER_MS) {
+                finish(replica, &table, &index.1).await;
+            }
+        }
+        next
+    }
+}
+
+fn building(replica: &Replica) -> Vec<(IndexName, TableName)> {
+    let view = replica.store.view();
+    let indexes = view.schema().tables().flat_map(|table| {
+        table.building.iter().map(|index| ((table.id, index.clone()), table.def.name.clone()))
+    });
+    indexes.collect()
+}
+
+async fn finish(replica: &Arc<Replica>, table: &TableName, index: &str) {
+    let write = |change| replica.write_for_task(Request::one(Op::Schema(change)));
+    let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
+    match write(activation).await {
+        Ok(_) => tracing::info!(%table, index, "an index was activated in place of its adder"),
+        Err(WriteError::Rejected(Rejection::Duplicates { values, .. })) => {
+            tracing::warn!(%table, index, values, "an index cannot be unique and is dropped again");
+            let dropped = SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() };
+            if let Err(error) = write(dropped).await {
+                tracing::debug!(%error, %table, index, "the index is not dropped yet");
+            }
+        }
+        Err(error) => tracing::debug!(%error, %table, index, "an index is not activated yet"),
+    }
+}

@@ -1,0 +1,61 @@
+//! The progress of nodes that build an index.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{NodeName, TableId};
+use tabularaft_store::IndexState;
+
+use crate::base::progress::Progress;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::message::{Answer, Call, IndexReport, ReportedState};
+
+const ANSWER_MS: u64 = 1_000;
+
+/// The indexes of this node's copy of a table; none while it is being loaded, or not held.
+pub(crate) fn reports(replica: &Replica, table: TableId) -> Vec<IndexReport> {
+    let view = replica.store.view();
+    let Some(copy) = view.table(table).filter(|copy| copy.is_ready()) else { return Vec::new() };
+    let report = |index: &tabularaft_store::IndexView| IndexReport {
+        name: index.def().name.clone(),
+        state: match index.state() {
+            IndexState::Ready => ReportedState::Ready,
+            IndexState::Unavailable { why } => ReportedState::Unavailable { why: why.to_string() },
+            IndexState::Building { records, records_total } => {
+                ReportedState::Building(Progress::of_records(records, records_total))
+            }
+            _ => ReportedState::Building(Progress::default()),
+        },
+    };
+    copy.indexes().iter().map(report).collect()
+}
+
+/// The state of an index on the live members that hold its table. A node that does not answer, or is still loading
+/// the table, is left out: it builds the index before it reads through it.
+pub(super) async fn of_members(
+    replica: &Arc<Replica>,
+    table: TableId,
+    index: &str,
+) -> Vec<(NodeName, ReportedState)> {
+    let view = replica.store.view();
+    let Some(known) = view.schema().table_by_id(table) else { return Vec::new() };
+    let mut holders = replica.peers.members();
+    holders.retain(|member| known.mode_on(&member.name).is_some());
+    drop(view);
+    let asked = holders.into_iter().map(|KnownMember { id, name, address }| async move {
+        let reports = match id == replica.node() {
+            true => reports(replica, table),
+            false => ask(replica, &address, table).await,
+        };
+        let report = reports.into_iter().find(|report| report.name == index)?;
+        Some((name, report.state))
+    });
+    futures::future::join_all(asked).await.into_iter().flatten().collect()
+}
+
+async fn ask(replica: &Replica, address: &str, table: TableId) -> Vec<IndexReport> {
+    match replica.peers.call_within(address, &Call::Indexes { table }, ANSWER_MS).await {
+        Ok(Answer::Indexes(reports)) => reports,
+        _ => Vec::new(),
+    }
+}

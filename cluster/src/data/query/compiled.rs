@@ -1,0 +1,217 @@
+//! A filter that has been checked against a table, ready to be evaluated on each record.
+
+use tabularaft_schema::__private::{FieldPath, LogicalType};
+use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, Subject, Value};
+use tabularaft_store::{IndexView, TableView};
+
+use crate::engine::error::ReadError;
+
+/// A filter whose fields exist and whose values are of their types.
+#[derive(Debug, Clone)]
+pub(super) struct Compiled {
+    /// The conditions that all have to hold, with the present names of the fields and with stored values.
+    pub(super) conjuncts: Vec<Filter>,
+    /// The same with readable values.
+    readable: Vec<Filter>,
+    /// The fields that the conditions read.
+    paths: Vec<FieldPath>,
+    /// All of them lie before this position in the record.
+    fields_end: usize,
+}
+
+impl Compiled {
+    pub(super) fn new(copy: &TableView, filter: &Filter) -> Result<Self, ReadError> {
+        let mut paths = Vec::new();
+        let named = with_tests(filter, &mut |subject, condition| {
+            by_present_names(copy, subject, condition, &mut paths)
+        })?;
+        let readable: Vec<Filter> = named.conjuncts().into_iter().cloned().collect();
+        let stored = |filter| {
+            with_tests(filter, &mut |subject, condition| {
+                Ok(Filter::Test(subject.clone(), fitted(copy, subject, condition)?))
+            })
+        };
+        let conjuncts = readable.iter().map(stored).collect::<Result<_, _>>()?;
+        let fields_end = paths.iter().map(|path| path.first_field() + 1).max().unwrap_or(0);
+        Ok(Self { conjuncts, readable, paths, fields_end })
+    }
+
+    /// The filter without the conjuncts at these positions.
+    pub(super) fn without(self, positions: &[usize]) -> Self {
+        let kept = |all: Vec<Filter>| {
+            all.into_iter()
+                .enumerate()
+                .filter(|(at, _)| !positions.contains(at))
+                .map(|(_, filter)| filter)
+                .collect()
+        };
+        Self { conjuncts: kept(self.conjuncts), readable: kept(self.readable), ..self }
+    }
+
+    /// The conjuncts at these positions in words.
+    pub(super) fn text(&self, positions: impl IntoIterator<Item = usize>) -> String {
+        Filter::All(positions.into_iter().filter_map(|at| self.readable.get(at).cloned()).collect())
+            .to_string()
+    }
+
+    /// Whether the record meets the filter. A record that does not fit its table meets no condition.
+    pub(super) fn passes(&self, copy: &TableView, record: &[u8]) -> bool {
+        self.conjuncts.is_empty()
+            || copy.def().shape.decode_first(record, self.fields_end).is_ok_and(|values| {
+                let candidate = Candidate { copy, record, values: &values, paths: &self.paths };
+                self.conjuncts.iter().all(|filter| candidate.meets(filter))
+            })
+    }
+}
+
+/// A record on which a filter is evaluated.
+struct Candidate<'r> {
+    copy: &'r TableView,
+    record: &'r [u8],
+    values: &'r [Value],
+    paths: &'r [FieldPath],
+}
+
+impl Candidate<'_> {
+    fn meets(&self, filter: &Filter) -> bool {
+        match filter {
+            Filter::All(all) => all.iter().all(|filter| self.meets(filter)),
+            Filter::Any(any) => any.iter().any(|filter| self.meets(filter)),
+            Filter::Not(inner) => !self.meets(inner),
+            Filter::Test(Subject::Field(name), condition) => {
+                let path = self.paths.iter().find(|path| path.name() == name);
+                let value = path.and_then(|path| path.value(self.values.get(path.first_field())?).ok());
+                value.is_some_and(|value| holds(condition, &value))
+            }
+            Filter::Test(Subject::Index(name), condition) => self.index_holds(name, condition),
+        }
+    }
+
+    fn index_holds(&self, name: &str, condition: &Condition) -> bool {
+        let Some(index) = index_of(self.copy, name) else { return false };
+        let Some(value_type) = index.value_type() else { return false };
+        let mut values = IndexValues::default();
+        self.copy.index_values(index, self.record, &mut values);
+        let mut decoded = values.iter().filter_map(|value| value_type.value_of_key(value));
+        decoded.any(|value| holds(condition, &value))
+    }
+}
+
+fn holds(condition: &Condition, value: &Value) -> bool {
+    match condition {
+        Condition::Eq(wanted) => value == wanted,
+        Condition::In(values) => values.contains(value),
+        _ if value.is_null() => false,
+        Condition::Lt(limit) => value < limit,
+        Condition::Le(limit) => value <= limit,
+        Condition::Gt(limit) => value > limit,
+        Condition::Ge(limit) => value >= limit,
+        Condition::Between(low, high) => low <= value && value <= high,
+        Condition::Prefix(prefix) => {
+            matches!(value, Value::String(text) if text.starts_with(prefix.as_str()))
+        }
+        Condition::Contains(item) => match (value, item) {
+            (Value::List(items), item) => items.contains(item),
+            (Value::String(text), Value::String(part)) => text.contains(part.as_str()),
+            _ => false,
+        },
+        _ => false,
+    }
+}
+
+/// The filter, with each test replaced by what `replace` makes of it.
+fn with_tests(
+    filter: &Filter,
+    replace: &mut dyn FnMut(&Subject, &Condition) -> Result<Filter, ReadError>,
+) -> Result<Filter, ReadError> {
+    let mut all = |filters: &[Filter]| {
+        filters.iter().map(|filter| with_tests(filter, replace)).collect::<Result<_, _>>()
+    };
+    Ok(match filter {
+        Filter::All(filters) => Filter::All(all(filters)?),
+        Filter::Any(filters) => Filter::Any(all(filters)?),
+        Filter::Not(inner) => Filter::Not(Box::new(with_tests(inner, replace)?)),
+        Filter::Test(subject, condition) => replace(subject, condition)?,
+    })
+}
+
+/// The test with the name that its field has in the table. One on an index over paths becomes tests of these paths.
+fn by_present_names(
+    copy: &TableView,
+    subject: &Subject,
+    condition: &Condition,
+    paths: &mut Vec<FieldPath>,
+) -> Result<Filter, ReadError> {
+    let mut on_field = |name: &str, condition: Condition| {
+        let path = path_in(copy, name)?;
+        let test = Filter::Test(Subject::Field(path.name().to_owned()), condition);
+        paths.push(path);
+        Ok(test)
+    };
+    let on = index_of(copy, subject.name()).map(|index| &index.def().on);
+    match (subject, on, condition) {
+        (Subject::Field(name), ..) => on_field(name, condition.clone()),
+        (_, Some(IndexOn::Fields(all)), Condition::Eq(Value::List(values))) if values.len() <= all.len() => {
+            let equal =
+                all.iter().zip(values).map(|(path, value)| on_field(path, Condition::Eq(value.clone())));
+            equal.collect::<Result<_, _>>().map(Filter::All)
+        }
+        (_, Some(IndexOn::Fields(all)), _) => {
+            on_field(all.first().map_or("", String::as_str), condition.clone())
+        }
+        _ => Ok(Filter::Test(subject.clone(), condition.clone())),
+    }
+}
+
+pub(super) fn path_in(copy: &TableView, name: &str) -> Result<FieldPath, ReadError> {
+    copy.layout().path(name).map_err(|why| {
+        ReadError::Query(format!("table {} has {}", copy.def().name, why.trim_start_matches("there is ")))
+    })
+}
+
+fn type_of(copy: &TableView, subject: &Subject) -> Result<LogicalType, ReadError> {
+    match subject {
+        Subject::Field(name) => Ok(path_in(copy, name)?.of().clone()),
+        Subject::Index(name) => match index_of(copy, name).and_then(|index| index.keys()?.parts().first()) {
+            Some(of) => Ok(of.clone()),
+            None => Err(copy.index(name).map_or_else(ReadError::from, |_| {
+                ReadError::Query(format!("index `{name}` cannot be read"))
+            })),
+        },
+    }
+}
+
+pub(super) fn index_of<'v>(copy: &'v TableView, name: &str) -> Option<&'v IndexView> {
+    copy.indexes().iter().find(|index| index.def().name == name)
+}
+
+/// The condition, with its values converted to the stored form of the subject's type.
+fn fitted(copy: &TableView, subject: &Subject, condition: &Condition) -> Result<Condition, ReadError> {
+    let of = &type_of(copy, subject)?;
+    let unfit = |of: &LogicalType, what: &str| {
+        ReadError::Query(format!(
+            "table {}: `{}` is of type {of} and {what}",
+            copy.def().name,
+            subject.name()
+        ))
+    };
+    let fit_to = |of: &LogicalType, value: &Value| {
+        of.operand(value).ok_or_else(|| unfit(of, &format!("cannot be compared with {}", value.kind_name())))
+    };
+    let fit = |value: &Value| fit_to(of, value);
+    let limit = |value: &Value| if of.has_order() { fit(value) } else { Err(unfit(of, "has no order")) };
+    Ok(match condition {
+        Condition::Eq(value) => Condition::Eq(fit(value)?),
+        Condition::Lt(value) => Condition::Lt(limit(value)?),
+        Condition::Le(value) => Condition::Le(limit(value)?),
+        Condition::Gt(value) => Condition::Gt(limit(value)?),
+        Condition::Ge(value) => Condition::Ge(limit(value)?),
+        Condition::Between(low, high) => Condition::Between(limit(low)?, limit(high)?),
+        Condition::In(values) => Condition::In(values.iter().map(fit).collect::<Result<_, _>>()?),
+        Condition::Contains(item) if of.is_plain() || of.required().item().is_some() => {
+            Condition::Contains(fit_to(of.required().item().unwrap_or(of.required()), item)?)
+        }
+        Condition::Prefix(prefix) if of.is_plain() => fit(&prefix.into()).map(|_| condition.clone())?,
+        _ => return Err(unfit(of, "is neither text nor a list")),
+    })
+}

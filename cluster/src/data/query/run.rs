@@ -1,0 +1,222 @@
+//! Runs a query along the chosen access path.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use tabularaft_schema::__private::FieldPath;
+use tabularaft_schema::{Filter, Value};
+use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
+
+use super::compiled::{Compiled, path_in};
+use super::plan::{Chosen, Path, Plan};
+use super::planner;
+use crate::engine::error::ReadError;
+
+/// What a query asks of a table, without the caller's closures.
+#[derive(Debug, Clone)]
+pub(super) struct Wanted {
+    pub(super) filter: Filter,
+    /// Bounds on the storage keys.
+    pub(super) keys: IndexBounds,
+    pub(super) order: Option<String>,
+    pub(super) reverse: bool,
+    pub(super) limit: Option<usize>,
+}
+
+/// An access path, and the conditions that are still to be checked on each record.
+pub(super) struct Prepared {
+    chosen: Chosen,
+    rest: Compiled,
+    keys: IndexBounds,
+    /// The field by which the records have to be sorted.
+    sort: Option<FieldPath>,
+    reverse: bool,
+}
+
+/// Whether the visitor wants more records.
+type Next = Result<ControlFlow<()>, ReadError>;
+
+impl Wanted {
+    pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
+        let filter = Compiled::new(copy, &self.filter)?;
+        let order = self.order.as_ref().map(|field| order_path(copy, field)).transpose()?;
+        let mut chosen = planner::choose(copy, &filter, order.as_ref().map(|path| (path.name(), self.limit)));
+        if self.keys != IndexBounds::ALL {
+            let by_keys =
+                planner::key_ranges(copy, vec![self.keys.clone()], "the given keys".to_owned(), Vec::new());
+            chosen = by_keys.filter(|by_keys| by_keys.rows <= chosen.rows).unwrap_or(chosen);
+        }
+        let sort = order.filter(|path| !planner::is_in_order(copy, &chosen.path, path.name()));
+        Ok(Prepared {
+            rest: filter.without(&chosen.covered),
+            chosen,
+            keys: self.keys.clone(),
+            sort,
+            reverse: self.reverse,
+        })
+    }
+
+    pub(super) fn plan(&self, copy: &TableView) -> Result<Plan, ReadError> {
+        let Prepared { chosen, rest, sort, .. } = self.prepare(copy)?;
+        Ok(Plan {
+            table: copy.def().name.to_string(),
+            access: chosen.access,
+            rows: chosen.rows,
+            rows_exact: chosen.rows_exact,
+            rest: (!rest.conjuncts.is_empty()).then(|| rest.text(0..rest.conjuncts.len())),
+            sort: sort.and(self.order.clone()),
+            limit: self.limit,
+        })
+    }
+}
+
+fn order_path(copy: &TableView, field: &str) -> Result<FieldPath, ReadError> {
+    let table = &copy.def().name;
+    match path_in(copy, field) {
+        Ok(path) if path.of().has_order() => Ok(path),
+        Ok(path) => Err(ReadError::Query(format!(
+            "table {table}: `{field}` is of type {} and has no order",
+            path.of()
+        ))),
+        Err(_) => Err(ReadError::Query(format!("table {table} has no field {field:?} to order by"))),
+    }
+}
+
+impl Prepared {
+    /// Gives the records that meet the filter to `visit`, in the wanted order, until it has enough.
+    pub(super) fn visit(
+        &self,
+        copy: &TableView,
+        visit: &mut dyn FnMut(&[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        let Some(path) = &self.sort else {
+            return self.walk(copy, self.reverse, &mut |record| match self.rest.passes(copy, record) {
+                true => visit(record),
+                false => Ok(ControlFlow::Continue(())),
+            });
+        };
+        let mut found: Vec<(Value, Vec<u8>)> = Vec::new();
+        self.walk(copy, self.reverse, &mut |record| {
+            if self.rest.passes(copy, record) {
+                let value = copy
+                    .def()
+                    .shape
+                    .decode_first(record, path.first_field() + 1)?
+                    .pop()
+                    .unwrap_or(Value::Null);
+                found.push((path.value(&value)?.into_owned(), record.to_vec()));
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        found.sort_by(|(a, _), (b, _)| if self.reverse { b.cmp(a) } else { a.cmp(b) });
+        for (_, record) in found {
+            if visit(&record)?.is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`visit`](Self::visit), in no particular order, and only this thread's share of the records.
+    pub(super) fn visit_share(
+        &self,
+        copy: &TableView,
+        share: Share,
+        visit: &mut dyn FnMut(&[u8]) -> Result<(), ReadError>,
+    ) -> Result<(), ReadError> {
+        let mut number = 0;
+        self.walk(copy, false, &mut |record| {
+            let is_mine = share.has(number);
+            number += 1;
+            if is_mine && self.rest.passes(copy, record) {
+                visit(record)?;
+            }
+            Ok(ControlFlow::Continue(()))
+        })
+    }
+
+    fn walk(
+        &self,
+        copy: &TableView,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        let mut give = |stored: Result<StoredRecord<'_>, StoreError>| {
+            let stored = stored?;
+            if !self.keys.contain(stored.key()) {
+                return Ok(ControlFlow::Continue(()));
+            }
+            visit(&copy.record_bytes(&stored)?)
+        };
+        match &self.chosen.path {
+            Path::Scan => until_enough(copy.range(tabularaft_store::ALL_KEYS, reverse, None), &mut give),
+            Path::Keys(keys) => {
+                let mut all = Vec::new();
+                for key in directed(keys, reverse) {
+                    let mut under = copy.get_all(key)?;
+                    if reverse {
+                        under.reverse();
+                    }
+                    all.extend(under.into_iter().map(Ok));
+                }
+                until_enough(all.into_iter(), &mut give)
+            }
+            Path::KeyRanges(ranges) => {
+                let ranges = directed(ranges, reverse);
+                until_enough(ranges.flat_map(|range| copy.range(range.as_bytes(), reverse, None)), &mut give)
+            }
+            Path::Index { index, ranges, repeats, .. } => {
+                let index = copy.index(index)?;
+                let mut seen = BTreeSet::new();
+                for entry in directed(ranges, reverse).flat_map(|range| index.entries(range, reverse)) {
+                    let key = entry.storage_key();
+                    if !self.keys.contain(key) || (*repeats && !seen.insert(key.to_vec())) {
+                        continue;
+                    }
+                    let next = copy.get_with(key, |row| {
+                        let record = copy.record_of(row)?;
+                        visit(&record)
+                    });
+                    let Some(next) = next?.transpose()? else { continue };
+                    if next.is_break() {
+                        break;
+                    }
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+fn directed<T>(all: &[T], reverse: bool) -> impl Iterator<Item = &T> {
+    let (forward, backward) = if reverse { (None, Some(all.iter().rev())) } else { (Some(all.iter()), None) };
+    forward.into_iter().flatten().chain(backward.into_iter().flatten())
+}
+
+fn until_enough<'v>(
+    stored: impl Iterator<Item = Result<StoredRecord<'v>, StoreError>>,
+    give: &mut dyn FnMut(Result<StoredRecord<'v>, StoreError>) -> Next,
+) -> Result<(), ReadError> {
+    for stored in stored {
+        if give(stored)?.is_break() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// One thread's share of the records: the threads take runs of records in turn, so that all have about the same
+/// work.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Share {
+    pub(super) thread: u64,
+    pub(super) threads: u64,
+}
+
+const RUN_RECORDS: u64 = 256;
+
+impl Share {
+    fn has(self, number: u64) -> bool {
+        (number / RUN_RECORDS) % self.threads == self.thread
+    }
+}

@@ -1,0 +1,58 @@
+//! Inserts many records, in steps of bounded size.
+
+use std::borrow::Borrow;
+
+use tabularaft_schema::Record;
+
+use super::Table;
+use super::write::parts;
+use crate::data::transaction::TransactionError;
+use crate::engine::error::WriteError;
+use crate::engine::write::{Op, Request};
+
+/// The limits of one step.
+const STEP_RECORDS: usize = 1_000;
+const STEP_BYTES: usize = 256 * 1024;
+
+/// Why a change of many records has stopped. The steps before the failed one have happened.
+#[derive(Debug, thiserror::Error)]
+#[error("{cause}; {done} records were changed before")]
+#[non_exhaustive]
+pub struct BulkError {
+    /// How many records were inserted, changed or deleted. After [`WriteError::Unknown`] there may be one step more.
+    pub done: u64,
+    /// Why the step has failed.
+    pub cause: TransactionError,
+}
+
+impl<R: Record> Table<R> {
+    /// Inserts records in their order, and returns how many they were. Each step of up to 1,000 records happens as a
+    /// whole; other writers come between the steps.
+    ///
+    /// # Errors
+    ///
+    /// [`BulkError`] says how many of the first records are written, and has the error of [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, some first steps have happened.
+    pub async fn insert_many(
+        &self,
+        records: impl IntoIterator<Item = impl Borrow<R>>,
+    ) -> Result<u64, BulkError> {
+        let (mut records, mut done) = (records.into_iter().peekable(), 0);
+        while records.peek().is_some() {
+            let failed = |error: WriteError| BulkError { done, cause: error.into() };
+            let (target, mut ops, mut bytes) = (self.target().map_err(failed)?, Vec::new(), 0);
+            while let Some(record) = records.next_if(|_| ops.len() < STEP_RECORDS && bytes < STEP_BYTES) {
+                let (key, value) = parts(record.borrow()).map_err(failed)?;
+                bytes += key.len() + value.len();
+                ops.push(Op::Put { table: target.id, key, value });
+            }
+            let count = ops.len() as u64;
+            self.send(Request::transaction(Vec::new(), ops, None), target).await.map_err(failed)?;
+            done += count;
+        }
+        Ok(done)
+    }
+}

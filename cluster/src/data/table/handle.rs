@@ -1,0 +1,142 @@
+//! The handle of a typed table, and how it finds its table in a view.
+
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft_schema::{Record, TableName};
+use tabularaft_store::{TableView, View};
+
+use super::table_id_cache::TableIdCache;
+use crate::data::ddl::record_types::InUse;
+use crate::engine::error::ReadError;
+use crate::engine::system::lock_token::FencingToken;
+use crate::engine::write::Guard;
+use crate::node::shared::NodeShared;
+
+/// A record with the version under which it is stored. Versions grow with every write anywhere in the cluster and are
+/// never used twice, so an equal version means that nothing was written in between.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Versioned<R> {
+    /// The record.
+    pub record: R,
+    /// Its version, greater than zero.
+    pub version: u64,
+}
+
+/// A table of records of type `R`.
+///
+/// Reads are local: they use this node's newest view, need no network, and see this node's own writes. Writes are
+/// replicated, and return when they are committed *and* applied on this node. Every write waits for at most the
+/// node's write timeout (see [`Table::with_timeout`]).
+///
+/// # Durability
+///
+/// A committed write survives the loss of any minority of nodes; in a table with a disc copy also a power loss of
+/// all nodes.
+///
+/// # Cancel safety
+///
+/// A write whose future is dropped may or may not happen.
+///
+/// ```
+/// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+/// use serde::{Deserialize, Serialize};
+/// use tabularaft::{Node, Record};
+///
+/// #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+/// #[record(table = "session", kind = "set", copy = "ram", crate = "tabularaft::schema")]
+/// struct Session { #[key] client: String, node: String, clean: bool }
+///
+/// let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+/// node.create_table::<Session>().await?;
+/// let sessions = node.table::<Session>()?;
+/// sessions.insert(&Session { client: "c1".into(), node: "n1".into(), clean: true }).await?;
+/// assert_eq!(sessions.get("c1")?.unwrap().node, "n1");
+/// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+/// ```
+pub struct Table<R> {
+    pub(super) node: Arc<NodeShared>,
+    name: TableName,
+    /// The record type.
+    pub(crate) own: InUse,
+    /// The id under which the table was last found; checked at each use, since a dropped table's id is never reused.
+    known: Arc<TableIdCache>,
+    pub(super) timeout: Duration,
+    /// What each write requires.
+    pub(crate) guards: Vec<Guard>,
+    record: PhantomData<fn() -> R>,
+}
+
+impl<R> Clone for Table<R> {
+    fn clone(&self) -> Self {
+        Self {
+            node: Arc::clone(&self.node),
+            name: self.name.clone(),
+            own: Arc::clone(&self.own),
+            known: Arc::clone(&self.known),
+            timeout: self.timeout,
+            guards: self.guards.clone(),
+            record: PhantomData,
+        }
+    }
+}
+
+impl<R: Record> Table<R> {
+    pub(crate) fn open(node: Arc<NodeShared>, name: &TableName) -> Result<Self, ReadError> {
+        let replica = node.replica().ok_or(ReadError::Stopped)?;
+        let view = replica.store.view();
+        let table = view.schema().table(name.as_str()).ok_or_else(|| ReadError::NoSuchTable(name.clone()))?;
+        node.record_types.check(R::declaration(), view.schema(), table)?;
+        let (own, timeout) = (node.record_types.open(name, R::declaration()), node.config.write_timeout());
+        let known = Arc::new(TableIdCache::new(&view, table.id));
+        Ok(Self { node, name: name.clone(), own, known, timeout, guards: Vec::new(), record: PhantomData })
+    }
+
+    /// The name under which the table was opened. The handle stays with its table when that is renamed.
+    pub fn name(&self) -> &TableName {
+        &self.name
+    }
+
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
+    pub(crate) fn node(&self) -> &Arc<NodeShared> {
+        &self.node
+    }
+
+    /// The same table with another time limit for writes and waiting reads.
+    #[must_use]
+    pub fn with_timeout(&self, timeout: Duration) -> Self {
+        Self { timeout, ..self.clone() }
+    }
+
+    /// The same table, whose writes the leader rejects with [`Rejection::StaleToken`](crate::Rejection::StaleToken) unless
+    /// the token is still valid. The same holds for a transaction that [opens](crate::Tx::open) this handle.
+    #[must_use]
+    pub fn with_token(&self, token: &FencingToken) -> Self {
+        let mut table = self.clone();
+        table.guards.push(Guard::Token(token.clone()));
+        table
+    }
+
+    /// This node's copy of the table under the id that is known, if it is still the same.
+    pub(super) fn known_copy<'v>(&self, view: &'v View) -> Option<&'v Arc<TableView>> {
+        let copy = view.table(self.known.id_in(view)?)?;
+        // Under one id only the layout can change.
+        self.own.can_use(copy.layout()).then_some(copy)
+    }
+
+    /// The table in this view. The handle follows its table when that is renamed. Once the table is dropped, or the node
+    /// is in another cluster, the handle refers to the table that has its name.
+    pub(super) fn find<'v>(&self, view: &'v View) -> Result<&'v tabularaft_schema::Table, ReadError> {
+        let schema = view.schema();
+        let known = self.known.id_in(view).and_then(|id| schema.table_by_id(id));
+        let table = known.or_else(|| schema.table(self.name.as_str()));
+        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.name.clone()))?;
+        self.node.record_types.check(&self.own, schema, table)?;
+        self.known.set(view, table.id);
+        Ok(table)
+    }
+}

@@ -1,0 +1,185 @@
+//! Reads of a typed table.
+
+use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
+
+use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, TableKind};
+use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
+
+use super::bounds::key_bounds;
+use super::{Table, Versioned};
+use crate::base::runtime;
+use crate::data::table::record_iter::Records;
+use crate::engine::error::ReadError;
+use crate::engine::replica::readable::{all_decoded, decode, decoded, ready};
+
+impl<R: Record> Table<R> {
+    /// The record under the key; of a bag, the first one.
+    ///
+    /// # Errors
+    ///
+    /// When this node holds no loaded copy, or the stored record is not of this type.
+    pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
+        self.get_versioned(key).map(|found| found.map(|versioned| versioned.record))
+    }
+
+    /// As [`Table::get`], with the record's version for [`Table::compare_and_swap`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
+        let key = key.to_key();
+        self.read(|copy| {
+            if copy.def().kind == TableKind::Bag {
+                let Some(stored) = copy.prefix(key.as_bytes()).next().transpose()? else { return Ok(None) };
+                return Ok(Some(Versioned { version: stored.version(), record: decoded(copy, Ok(stored))? }));
+            }
+            let read = |row: RowRef<'_>| {
+                let record = copy.record_of(row)?;
+                Ok(Versioned { record: decode(copy, &record)?, version: row.version() })
+            };
+            copy.get_with(key.as_bytes(), read)?.transpose()
+        })
+    }
+
+    /// All records under the key: of a bag any number, otherwise one or none.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
+        let key = key.to_key();
+        self.read(|copy| all_decoded(copy, &key))
+    }
+
+    /// Whether there is a record under the key.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn contains(&self, key: impl KeyFor<R::Key>) -> Result<bool, ReadError> {
+        let key = key.to_key();
+        self.read(|copy| match copy.def().kind {
+            TableKind::Bag => {
+                copy.prefix(key.as_bytes()).next().transpose().map(|f| f.is_some()).map_err(ReadError::from)
+            }
+            _ => copy.get_with(key.as_bytes(), |_| ()).map(|row| row.is_some()).map_err(ReadError::from),
+        })
+    }
+
+    /// How many records this node's copy holds.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn count(&self) -> Result<u64, ReadError> {
+        self.read(|copy| Ok(copy.len()))
+    }
+
+    /// How many bytes of keys and records this node's copy holds, as the option `bytes_max` counts them. It reads no record.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn bytes(&self) -> Result<u64, ReadError> {
+        self.read(|copy| Ok(copy.payload_bytes()))
+    }
+
+    /// Every record of one view: in key order, except for sets held in memory.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn iter(&self) -> Result<Records<R>, ReadError> {
+        self.records(IndexBounds::ALL)
+    }
+
+    /// The records whose keys lie in the range, in key order. For a set in memory the whole table is scanned.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn range<K: KeyFor<R::Key>>(&self, range: impl RangeBounds<K>) -> Result<Records<R>, ReadError> {
+        self.records(key_bounds::<R::Key, K>(&range))
+    }
+
+    /// The records whose first key field, a string, starts with `prefix`, in key order. For a compound key a JSON
+    /// array of its first values, as in `["kitchen"]`, selects all keys that begin with these values. For a set in
+    /// memory the whole table is scanned.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`]; also if the first key field is no string.
+    pub fn prefix(&self, prefix: &str) -> Result<Records<R>, ReadError> {
+        self.records(IndexBounds::prefix(&self.own.layout.key_prefix(&self.own.def, prefix)?))
+    }
+
+    /// The records whose first key fields are exactly these, in key order: `("kitchen",)` selects one room of the key
+    /// `(room, number)`. For a set in memory the whole table is scanned.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn under(&self, fields: impl KeyPrefix<R::Key>) -> Result<Records<R>, ReadError> {
+        self.records(IndexBounds::prefix(&fields.to_prefix()))
+    }
+
+    /// The records under one key.
+    pub(crate) fn of_key(&self, key: Key) -> Result<Records<R>, ReadError> {
+        self.records(match self.own.def.kind {
+            TableKind::Bag => IndexBounds::prefix(&key),
+            _ => IndexBounds { low: Bound::Included(key.to_vec()), high: Bound::Included(key.into_bytes()) },
+        })
+    }
+
+    /// Waits until this node has applied everything that was acknowledged anywhere before the call, so that the reads
+    /// after it are linearizable.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::NoLeader`] when no leader with a majority answers in time.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
+        let replica = self.node.replica().ok_or(ReadError::Stopped)?;
+        if let Some(reason) = replica.removal() {
+            return Err(ReadError::NotMember { reason: reason.to_owned() });
+        }
+        let read_index = replica.read_index().ok_or(ReadError::NoLeader)?;
+        read_index.wait(runtime::after(self.timeout)).await
+    }
+
+    fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {
+        let replica = self.node.replica().ok_or(ReadError::Stopped)?;
+        let view = replica.store.view();
+        let copy = Arc::clone(self.copy_in(&view)?);
+        Ok(Records::new(view, &copy, bounds))
+    }
+
+    pub(crate) fn read<T>(
+        &self,
+        read: impl FnOnce(&TableView) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
+        let replica = self.node.replica_guard();
+        let Some(replica) = replica.as_ref() else { return Err(ReadError::Stopped) };
+        read(self.copy_in(&replica.store.read())?)
+    }
+
+    /// The newest state of the copy, to be kept as long as needed.
+    pub(crate) fn newest_copy(&self) -> Result<Arc<TableView>, ReadError> {
+        let replica = self.node.replica().ok_or(ReadError::Stopped)?;
+        self.copy_in(&replica.store.view()).map(Arc::clone)
+    }
+
+    /// This node's copy of the table in this view, to be read.
+    pub(crate) fn copy_in<'v>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
+        let copy = match self.known_copy(view) {
+            None => view.table(self.find(view)?.id),
+            known => known,
+        };
+        ready(copy, self.name())
+    }
+}

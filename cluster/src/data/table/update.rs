@@ -1,0 +1,222 @@
+//! Changes of single records that the leader computes, and conditional writes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tabularaft_schema::{FieldUpdate, KeyFor, Record};
+use tabularaft_store::OpResult;
+
+use super::Table;
+use super::changes::{Checker, append, call, checker, combine, typed};
+use super::write::{Sum, bytes, parts, sum, write_error};
+use crate::data::transaction::{TransactionError, TransactionOptions, TxError};
+use crate::engine::error::WriteError;
+use crate::engine::write::functions::Function;
+use crate::engine::write::{Combine, Delta, Guard, Op, Rejection, Request, Update, not_applicable};
+use crate::node::handle::Node;
+
+impl<R: Record> Table<R> {
+    /// Lowers a numeric field to `number` unless it is lower, at the leader. Otherwise as [`Table::add`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::add`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn min(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        number: impl Into<Delta>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        self.combine(key, field, Combine::Min, number.into(), otherwise).await
+    }
+
+    /// Raises a numeric field to `number` unless it is higher, at the leader. Otherwise as [`Table::add`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::add`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn max(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        number: impl Into<Delta>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        self.combine(key, field, Combine::Max, number.into(), otherwise).await
+    }
+
+    /// Appends an item to a list, or adds it to a set, at the leader, so that concurrent appends never conflict. The item
+    /// is converted by value. Without a record under the key, `otherwise` is inserted first. Returns the list's new length.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::NotApplicable`] if the field is no list of such items, [`Rejection::NoSuchRecord`] without record
+    /// and `otherwise`; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn append<I: Serialize>(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        item: &I,
+        otherwise: Option<&R>,
+    ) -> Result<u64, WriteError> {
+        let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise)?;
+        match self.change(key, change).await? {
+            Some(OpResult::Count(length)) => Ok(length),
+            _ => Ok(0),
+        }
+    }
+
+    /// Changes one field at the leader, so that concurrent changes never conflict. Without a record under the key,
+    /// `otherwise` is inserted first. Returns the field's new value, or the new length of a list.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use serde::{Deserialize, Serialize};
+    /// # use tabularaft::{Node, Record, Sum};
+    /// #[derive(Record, Serialize, Deserialize)]
+    /// #[record(table = "player", copy = "ram")]
+    /// struct Player { #[key] name: String, score: u8, badges: Vec<String> }
+    ///
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// # node.create_table::<Player>().await?;
+    /// let (players, player) = (node.table::<Player>()?, Player::fields());
+    /// players.insert(&Player { name: "ann".into(), score: 250, badges: vec![] }).await?;
+    /// assert_eq!(players.update("ann", player.score.plus(5), None).await?, Sum::Unsigned(255));
+    /// assert!(players.update("ann", player.score.plus(1), None).await.is_err(), "a u8 ends at 255");
+    /// players.update("ann", player.badges.append("gold"), None).await?;
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::add`] and [`Table::append`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn update(
+        &self,
+        key: impl KeyFor<R::Key>,
+        change: FieldUpdate<R>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        Ok(sum(self.change(key, typed::<R, WriteError>(&self.own, &change, otherwise)?).await?))
+    }
+
+    /// Runs a registered function on the record, at the leader. Returns the function's result.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::Function`] with the function's reason if it refuses, [`Rejection::NoSuchFunction`] if the
+    /// leader's program does not have it; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn call<A: Serialize, V: DeserializeOwned>(
+        &self,
+        function: &Function<R, A, V>,
+        key: impl KeyFor<R::Key>,
+        argument: &A,
+    ) -> Result<V, WriteError> {
+        let change = call(function, argument)?;
+        let value = match self.change(key, change).await? {
+            Some(OpResult::Value(value)) => value,
+            _ => Bytes::new(),
+        };
+        // The call has happened, but its result is lost: any other error would mean that it had not happened.
+        let lost = |_| WriteError::Unknown { why: "what the function returned cannot be read".to_owned() };
+        postcard::from_bytes(&value).map_err(lost)
+    }
+
+    /// Replaces the record if there is one under its key. Returns the new version.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::NoSuchRecord`] if there is none; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
+        self.put_if(parts(record)?, |table, key| Guard::Present { table, key }).await
+    }
+
+    /// Replaces exactly this record of a set by another one with the same key. Returns the new version.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::ValueDiffers`] if the record is another one, or there is none; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
+        let ((key, before), (other_key, value)) = (parts(expected)?, parts(record)?);
+        if key != other_key {
+            let why = "a record is only replaced by one with the same key".to_owned();
+            return Err(not_applicable(&self.own.def, why).into());
+        }
+        self.put_if((key, value), |table, key| Guard::Value { table, key, record: before }).await
+    }
+
+    pub(super) async fn combine(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        how: Combine,
+        number: Delta,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        Ok(sum(self.change(key, combine::<R, WriteError>(&self.own, field, how, number, otherwise)?).await?))
+    }
+
+    async fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<Option<OpResult>, WriteError> {
+        let (key, mut target) = (bytes(key.to_key()), self.target()?);
+        match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
+            Checker::Table => {}
+            Checker::Layout if self.has_layouts() => target.names_layout = true,
+            Checker::Type if self.own.def.options.local_content => {}
+            Checker::Layout | Checker::Type => {
+                return Box::pin(self.change_here(key, change)).await.map(Some);
+            }
+        }
+        let committed = self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
+        Ok(committed.results.into_iter().next())
+    }
+
+    /// Computes the change on this node, in a transaction that queues with the others for the record.
+    async fn change_here(&self, key: Bytes, change: Update) -> Result<OpResult, WriteError> {
+        let options = TransactionOptions { timeout: Some(self.timeout), attempts_max: Some(u32::MAX) };
+        let node = Node { inner: Arc::clone(&self.node) };
+        let changed = node.transaction_with(options, |tx| match tx.open(self)?.change_here(&key, &change) {
+            // An abort is checked by the leader, so a refusal is not based on a stale record.
+            Err(TxError::Refused(rejection)) if !rejection.is_retryable() => tx.abort(rejection),
+            outcome => outcome,
+        });
+        changed.await.map(|changed| changed.value).map_err(|error| match error {
+            TransactionError::Write(error) => error,
+            TransactionError::Closure(TxError::Read(error)) => write_error(error),
+            TransactionError::Closure(TxError::Record(error)) => error.into(),
+            other => {
+                let rejection = other.aborted_with::<Rejection>().cloned();
+                rejection.unwrap_or_else(|| not_applicable(&self.own.def, other.to_string())).into()
+            }
+        })
+    }
+}

@@ -1,0 +1,278 @@
+//! Writes of single records of a typed table.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tabularaft_schema::{Key, KeyFor, Layout, Record, TableDef, TableId};
+use tabularaft_store::OpResult;
+use tabularaft_store::feature_level::LAYOUTS;
+
+use super::Table;
+use crate::base::runtime;
+use crate::engine::error::{ReadError, WriteError};
+use crate::engine::write::{Combine, Committed, Delta, Guard, Op, Rejection, Request};
+
+impl<R: Record> Table<R> {
+    /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
+    /// Returns the record's version.
+    ///
+    /// # Errors
+    ///
+    /// [`WriteError::Unknown`] when it may have happened, any other when it did not.
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
+        let (key, value) = parts(record)?;
+        self.write(|table| Request::one(Op::Put { table, key, value })).await.map(version)
+    }
+
+    /// Inserts the record if nothing is under its key.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::KeyExists`](crate::Rejection::KeyExists) if the key is taken; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn insert_new(&self, record: &R) -> Result<u64, WriteError> {
+        let (key, value) = parts(record)?;
+        self.write(|table| Request::one(Op::InsertNew { table, key, value })).await.map(version)
+    }
+
+    /// Replaces the record if its version is still `expected` (0: if there is none). Returns the new version.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::VersionDiffers`](crate::Rejection::VersionDiffers) with the version found; else as
+    /// [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
+        self.put_if(parts(record)?, |table, key| Guard::Version { table, key, version: expected }).await
+    }
+
+    /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
+        let key = bytes(key.to_key());
+        self.write(|table| Request::one(Op::Delete { table, key })).await.map(count)
+    }
+
+    /// Deletes the record under the key if its version is still `expected`.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::compare_and_swap`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn compare_and_delete(
+        &self,
+        expected: u64,
+        key: impl KeyFor<R::Key>,
+    ) -> Result<u64, WriteError> {
+        let key = bytes(key.to_key());
+        self.write(|table| {
+            let guard = Guard::Version { table, key: key.clone(), version: expected };
+            Request::guarded(guard, Op::Delete { table, key })
+        })
+        .await
+        .map(count)
+    }
+
+    /// Deletes exactly this record, of a bag or a set. Returns whether it was there.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn delete_object(&self, record: &R) -> Result<bool, WriteError> {
+        let (key, value) = parts(record)?;
+        let done = self.write(|table| Request::one(Op::DeleteObject { table, key, value }));
+        done.await.map(|committed| count(committed) > 0)
+    }
+
+    /// Adds to a numeric field at the leader, so that concurrent additions never conflict. Without a record under the
+    /// key, `otherwise` is inserted first. Returns the field's new value, integers as `f64` only beyond 2⁵³.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is no number or the sum is outside of its type's range,
+    /// [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) without record and `otherwise`; else as
+    /// [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn add(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        delta: impl Into<Delta>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        self.combine(key, field, Combine::Add, delta.into(), otherwise).await
+    }
+
+    /// Deletes every record. Returns how many there were.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, once at most.
+    pub async fn clear(&self) -> Result<u64, WriteError> {
+        self.write(|table| Request::one(Op::Clear { table })).await.map(count)
+    }
+
+    pub(super) async fn write(
+        &self,
+        request: impl FnOnce(TableId) -> Request,
+    ) -> Result<Committed, WriteError> {
+        let target = self.target()?;
+        self.send(request(target.id), target).await
+    }
+
+    /// Sends a request whose records are encoded as the record type encodes them.
+    pub(super) async fn send(&self, request: Request, target: Target) -> Result<Committed, WriteError> {
+        let (Target { id, version, mut names_layout }, deadline) = (target, runtime::after(self.timeout));
+        let mut request = request.with_record_version(id, version);
+        request.guards.splice(..0, self.guards.iter().cloned());
+        loop {
+            if std::mem::take(&mut names_layout) {
+                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(&self.own.layout) });
+            }
+            let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
+            match self.node.write_again(&request, deadline).await {
+                // The table was expanded while the request was on its way.
+                Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
+                    if !is_named && self.has_layouts() =>
+                {
+                    names_layout = true;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Whether the node that decides this table's writes understands layouts.
+    pub(super) fn has_layouts(&self) -> bool {
+        let level = self.node.replica().map(|replica| replica.store.read().system().feature_level());
+        self.own.def.options.local_content || level >= Some(LAYOUTS)
+    }
+
+    /// Puts a record if the guard on its key holds, and returns its version.
+    pub(super) async fn put_if(
+        &self,
+        (key, value): (Bytes, Bytes),
+        guard: impl FnOnce(TableId, Bytes) -> Guard,
+    ) -> Result<u64, WriteError> {
+        let put = |table| Request::guarded(guard(table, key.clone()), Op::Put { table, key, value });
+        self.write(put).await.map(version)
+    }
+
+    /// The table as the newest view has it.
+    pub(super) fn target(&self) -> Result<Target, WriteError> {
+        self.with_table(|id, def, layout| Target {
+            id,
+            version: def.shape.version,
+            names_layout: !layout.encodes_as(&self.own.layout),
+        })
+    }
+
+    pub(super) fn with_table<T>(
+        &self,
+        read: impl FnOnce(TableId, &TableDef, &Layout) -> T,
+    ) -> Result<T, WriteError> {
+        let replica = self.node.replica_guard();
+        let view = replica.as_ref().ok_or(WriteError::Stopped)?.store.read();
+        if let Some(copy) = self.known_copy(&view) {
+            return Ok(read(copy.id(), copy.def(), copy.layout()));
+        }
+        let table = self.find(&view).map_err(write_error)?;
+        Ok(read(table.id, &table.def, &view.schema().layout(table)))
+    }
+}
+
+/// The table that a request is for.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Target {
+    pub(super) id: TableId,
+    /// The version of its stored records.
+    version: u32,
+    /// Whether the request carries the layout of the record type, so that the leader converts or checks its records.
+    pub(super) names_layout: bool,
+}
+
+/// Why a write has not happened, if a read has failed on its way.
+pub(super) fn write_error(error: ReadError) -> WriteError {
+    match error {
+        ReadError::NoSuchTable(name) => WriteError::NoSuchTable(name),
+        ReadError::Definition { table, differences } => WriteError::Definition { table, differences },
+        ReadError::Record(error) => WriteError::Record(error),
+        ReadError::Refused(rejection) => WriteError::Rejected(rejection),
+        ReadError::Stopped => WriteError::Stopped,
+        other => WriteError::Store(other.to_string()),
+    }
+}
+
+pub(super) fn parts<R: Record>(record: &R) -> Result<(Bytes, Bytes), WriteError> {
+    Ok((bytes(record.key()), record.encode()?.into()))
+}
+
+pub(super) fn bytes(key: Key) -> Bytes {
+    key.into_bytes().into()
+}
+
+fn version(committed: Committed) -> u64 {
+    match committed.results.first() {
+        Some(OpResult::Version(version)) => *version,
+        _ => 0,
+    }
+}
+
+fn count(committed: Committed) -> u64 {
+    match committed.results.first() {
+        Some(OpResult::Count(count)) => *count,
+        _ => 0,
+    }
+}
+
+/// The new value of a numeric field.
+pub(super) fn sum(result: Option<OpResult>) -> Sum {
+    match result {
+        Some(OpResult::Unsigned(value) | OpResult::Count(value)) => Sum::Unsigned(value),
+        Some(OpResult::Integer(value)) => Sum::Integer(value),
+        Some(OpResult::Float(value)) => Sum::Float(value),
+        _ => Sum::Unsigned(0),
+    }
+}
+
+/// The new value of a numeric field.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Sum {
+    /// Of an unsigned field.
+    Unsigned(u64),
+    /// Of a signed field.
+    Integer(i64),
+    /// Of a floating-point field.
+    Float(f64),
+}

@@ -1,0 +1,245 @@
+//! Reads one table of a view, as encoded records, with a transaction's own writes.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::iter::Peekable;
+use std::ops::{Bound, ControlFlow};
+
+use bytes::Bytes;
+use tabularaft_store::maps::excludes_all;
+use tabularaft_store::{IndexBounds, RowRef, StoredRecord, TableRange, TableView};
+
+use super::reads::Range;
+use super::state::TxState;
+use super::writes::Own;
+use crate::engine::error::ReadError;
+use crate::engine::write::Space;
+
+/// One table as a closure sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct Reading<'t> {
+    pub(crate) copy: &'t TableView,
+    /// Present in a transaction, which records its reads and sees its own writes.
+    pub(super) state: Option<&'t RefCell<TxState>>,
+}
+
+/// Storage keys or entries of an index between two bounds, and the order in which they are wanted.
+#[derive(Debug, Clone)]
+pub(crate) struct Span {
+    pub(crate) bounds: IndexBounds,
+    pub(crate) reverse: bool,
+}
+
+impl Span {
+    pub(super) const ALL: Self = Self { bounds: IndexBounds::ALL, reverse: false };
+}
+
+/// The storage key or the entry at which the visitor stopped a scan; `None` if the scan came to its end.
+pub(super) type Reached = Result<Option<Vec<u8>>, ReadError>;
+
+/// What the visitor of a scan returns after each record.
+pub(crate) type Next = Result<ControlFlow<()>, ReadError>;
+
+impl<'t> Reading<'t> {
+    /// A reading outside of transactions.
+    pub(crate) fn of(copy: &'t TableView) -> Self {
+        Self { copy, state: None }
+    }
+
+    /// The record under the key of a table that is no bag.
+    pub(super) fn record<T>(
+        &self,
+        key: &Bytes,
+        read: impl FnOnce(&[u8]) -> T,
+    ) -> Result<Option<T>, ReadError> {
+        let Some(state) = self.state else { return self.stored(key, |record, _| read(record)) };
+        let state = &mut *state.borrow_mut();
+        match state.writes.shadow(self.copy.id()).and_then(|shadow| shadow.own(key)).cloned() {
+            Some(Own::Record(record)) => Ok(Some(read(&record))),
+            Some(Own::Gone) => Ok(None),
+            Some(own) => Ok(self.changed(state, key, &own)?.map(|record| read(&record))),
+            None => self.base(state, key, read),
+        }
+    }
+
+    /// The record as the transaction's own writes leave it. If they are based on the view, that is a read.
+    pub(super) fn changed(
+        &self,
+        state: &mut TxState,
+        key: &Bytes,
+        own: &Own,
+    ) -> Result<Option<Bytes>, ReadError> {
+        let before =
+            if own.is_based_on_view() { self.base(state, key, Bytes::copy_from_slice)? } else { None };
+        state.writes.after(self.copy.def(), self.copy.layout(), own, before)
+    }
+
+    /// The record as the view has it or, if the transaction has a lease on it, as the holders before it leave it.
+    /// The transaction records that it was read.
+    pub(super) fn base<T>(
+        &self,
+        state: &mut TxState,
+        key: &Bytes,
+        read: impl FnOnce(&[u8]) -> T,
+    ) -> Result<Option<T>, ReadError> {
+        let table = self.copy.id();
+        if let Some(record) = state.leased.get(&(table, key.clone())) {
+            state.reads.content(table, key, record.clone());
+            return Ok(record.as_deref().map(read));
+        }
+        let found = self.stored(key, |record, version| (read(record), version))?;
+        let (record, version) = found.map_or((None, 0), |(record, version)| (Some(record), version));
+        state.reads.record(table, key, version);
+        Ok(record)
+    }
+
+    /// Passes the record that the view has under the storage key, and its version, to `read`.
+    pub(super) fn stored<T>(
+        &self,
+        key: &[u8],
+        read: impl FnOnce(&[u8], u64) -> T,
+    ) -> Result<Option<T>, ReadError> {
+        let read = |row: RowRef<'_>| self.copy.record_of(row).map(|record| read(&record, row.version()));
+        self.copy.get_with(key, read).and_then(Option::transpose).map_err(ReadError::from)
+    }
+
+    pub(super) fn check_size(&self) -> Result<(), ReadError> {
+        self.state.map_or(Ok(()), |state| state.borrow().check_size().map_err(ReadError::TooLarge))
+    }
+
+    /// Passes the records of the span to `visit` in key order, until it returns `Break`. Records that `visit`
+    /// writes are not among them.
+    pub(super) fn scan(
+        &self,
+        span: &Span,
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        if excludes_all(span.bounds.as_bytes()) {
+            return Ok(());
+        }
+        if self.state.is_none() {
+            return self.visit_committed(span, visit);
+        }
+        self.end_scan(Space::Primary, span, self.visit_all(span, visit))
+    }
+
+    /// A view has no writes to merge and no reads to record, which are most of the work of a short scan.
+    fn visit_committed(
+        &self,
+        span: &Span,
+        visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        for stored in &mut self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None) {
+            let stored = stored?;
+            if visit(stored.key(), &self.copy.record_of(stored.row())?)?.is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn visit_all(&self, span: &Span, visit: &mut dyn FnMut(&[u8], &[u8]) -> Next) -> Reached {
+        let mut merged = self.merge(span);
+        while let Some(found) = merged.take()? {
+            let (key, record) = match &found {
+                ScannedRecord::Stored(stored) => (stored.key(), self.copy.record_bytes(stored)?),
+                ScannedRecord::Own(key, record) => (&key[..], Cow::Borrowed(&record[..])),
+            };
+            if visit(key, &record)?.is_break() {
+                return Ok(Some(key.to_vec()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Records that the span was read, up to where the visitor stopped. A scan that failed counts as a read of all
+    /// of it.
+    pub(super) fn end_scan(&self, space: Space, span: &Span, reached: Reached) -> Result<(), ReadError> {
+        let IndexBounds { mut low, mut high } = span.bounds.clone();
+        if let Ok(Some(reached)) = &reached {
+            let end = if span.reverse { &mut low } else { &mut high };
+            *end = Bound::Included(reached.clone());
+        }
+        if let Some(state) = self.state {
+            let (low, high) = (low.map(Bytes::from), high.map(Bytes::from));
+            state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
+        }
+        reached?;
+        self.check_size()
+    }
+
+    fn merge(&self, span: &Span) -> Visits<'_> {
+        let (own, wiped) = self.own(span);
+        Visits {
+            copy: self.copy,
+            stored: self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None).peekable(),
+            own: own.into_iter().peekable(),
+            state: self.state,
+            wiped,
+            reverse: span.reverse,
+        }
+    }
+
+    /// What the transaction has done within the span so far, in the span's order, and the keys of a bag that it
+    /// has emptied.
+    pub(super) fn own(&self, span: &Span) -> (Vec<(Bytes, Own)>, BTreeSet<Bytes>) {
+        let Some(state) = self.state else { return Default::default() };
+        let state = state.borrow();
+        let Some(shadow) = state.writes.shadow(self.copy.id()) else { return Default::default() };
+        let own = shadow.between(span.bounds.as_bytes());
+        let mut own: Vec<_> = own.map(|(key, own)| (key.clone(), own.clone())).collect();
+        if span.reverse {
+            own.reverse();
+        }
+        (own, shadow.wiped().clone())
+    }
+}
+
+/// A record that a scan finds.
+enum ScannedRecord<'v> {
+    Stored(StoredRecord<'v>),
+    Own(Bytes, Bytes),
+}
+
+/// The records of the view, merged in order with the transaction's own changes.
+struct Visits<'v> {
+    copy: &'v TableView,
+    stored: Peekable<TableRange<'v>>,
+    own: Peekable<std::vec::IntoIter<(Bytes, Own)>>,
+    state: Option<&'v RefCell<TxState>>,
+    wiped: BTreeSet<Bytes>,
+    reverse: bool,
+}
+
+impl<'v> Visits<'v> {
+    fn take(&mut self) -> Result<Option<ScannedRecord<'v>>, ReadError> {
+        loop {
+            let order = match (self.stored.peek(), self.own.peek()) {
+                (None, None) => return Ok(None),
+                (Some(Ok(stored)), Some((key, _))) if self.reverse => key[..].cmp(stored.key()),
+                (Some(Ok(stored)), Some((key, _))) => stored.key().cmp(&key[..]),
+                (Some(_), _) => std::cmp::Ordering::Less,
+                (None, Some(_)) => std::cmp::Ordering::Greater,
+            };
+            let stored = if order.is_le() { self.stored.next().transpose()? } else { None };
+            let stored = stored.filter(|stored| !self.wiped.contains(self.copy.record_key(stored)));
+            if order.is_lt() {
+                match stored {
+                    Some(stored) => return Ok(Some(ScannedRecord::Stored(stored))),
+                    None => continue,
+                }
+            }
+            let Some((key, own)) = self.own.next() else { continue };
+            let before =
+                |stored| self.copy.record_bytes(&stored).map(|record| Bytes::copy_from_slice(&record));
+            let before = stored.map(before).transpose()?;
+            let Some(state) = self.state else { continue };
+            if let Some(record) =
+                state.borrow().writes.after(self.copy.def(), self.copy.layout(), &own, before)?
+            {
+                return Ok(Some(ScannedRecord::Own(key, record)));
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Reads one table through a secondary index, with a transaction's own writes.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use tabularaft_schema::IndexValues;
+use tabularaft_store::{IndexEntry, IndexView, key_of_storage_key};
+
+use super::reading::{Next, Reached, Reading, Span};
+use crate::engine::error::ReadError;
+use crate::engine::write::Space;
+
+/// A record that a transaction has written, and its entry in the index.
+struct OwnEntry {
+    value: Vec<u8>,
+    key: Bytes,
+    record: Bytes,
+}
+
+impl OwnEntry {
+    fn entry(&self) -> IndexEntry<'_> {
+        IndexEntry::of(&self.value, &self.key)
+    }
+}
+
+/// Called for each entry, with its encoded value, the storage key and the record.
+type Visit<'v> = &'v mut dyn FnMut(IndexEntry<'_>, &[u8]) -> Next;
+
+impl Reading<'_> {
+    /// Passes the records of the span to `visit` in the order of their values, until it returns `Break`.
+    pub(crate) fn scan_index(
+        &self,
+        index: &IndexView,
+        span: &Span,
+        visit: Visit<'_>,
+    ) -> Result<(), ReadError> {
+        if self.state.is_none() {
+            return self.visit_view(index, span, visit);
+        }
+        let own = self.own_entries(index, span)?;
+        let space = Space::Index(index.def().name.as_str().into());
+        self.end_scan(space, span, self.visit_both(index, span, own, visit))
+    }
+
+    fn visit_view(&self, index: &IndexView, span: &Span, visit: Visit<'_>) -> Result<(), ReadError> {
+        for entry in index.entries(&span.bounds, span.reverse) {
+            let next = self.stored(entry.storage_key(), |record, _| visit(entry, record))?;
+            if next.transpose()?.is_some_and(|next| next.is_break()) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits the entries of the view, merged in order with the transaction's own changes.
+    fn visit_both(&self, index: &IndexView, span: &Span, own: Vec<OwnEntry>, visit: Visit<'_>) -> Reached {
+        let (changes, wiped) = self.own(&Span::ALL);
+        let touched: BTreeSet<Bytes> = changes.into_iter().map(|(key, _)| key).collect();
+        let is_own = |entry: &IndexEntry<'_>| {
+            touched.contains(entry.storage_key())
+                || wiped.contains(key_of_storage_key(self.copy.def(), entry.storage_key()))
+        };
+        let mut stored = index.entries(&span.bounds, span.reverse).filter(|entry| !is_own(entry)).peekable();
+        let mut own = own.into_iter().peekable();
+        loop {
+            let own_is_first = match (stored.peek(), own.peek()) {
+                (None, None) => return Ok(None),
+                (Some(_), None) => false,
+                (None, Some(_)) => true,
+                (Some(stored), Some(own)) => own.entry().cmp_bytes(stored).is_lt() != span.reverse,
+            };
+            let (entry, next) = if own_is_first {
+                let Some(own) = own.next() else { continue };
+                (own.entry().to_bytes(), visit(own.entry(), &own.record))
+            } else {
+                let Some(entry) = stored.next() else { continue };
+                let Some(next) = self.visit_stored(entry, visit)? else { continue };
+                (entry.to_bytes(), next)
+            };
+            if next?.is_break() {
+                return Ok(Some(entry));
+            }
+        }
+    }
+
+    /// Visits a record of the view; the transaction records that it was read.
+    fn visit_stored(&self, entry: IndexEntry<'_>, visit: Visit<'_>) -> Result<Option<Next>, ReadError> {
+        let visited = self.stored(entry.storage_key(), |record, version| (visit(entry, record), version))?;
+        let Some((next, version)) = visited else { return Ok(None) };
+        if let Some(state) = self.state {
+            let key = Bytes::copy_from_slice(entry.storage_key());
+            state.borrow_mut().reads.record(self.copy.id(), &key, version);
+        }
+        Ok(Some(next))
+    }
+
+    /// The index entries of the transaction's own records within the span, in its order.
+    fn own_entries(&self, index: &IndexView, span: &Span) -> Result<Vec<OwnEntry>, ReadError> {
+        let Some(state) = self.state else { return Ok(Vec::new()) };
+        let mut entries = Vec::new();
+        let mut values = IndexValues::default();
+        let (changes, _) = self.own(&Span::ALL);
+        for (key, own) in changes {
+            let Some(record) = self.changed(&mut state.borrow_mut(), &key, &own)? else { continue };
+            self.copy.index_values(index, &record, &mut values);
+            for value in values.iter() {
+                if span.bounds.contain(&IndexEntry::of(value, &key).to_bytes()) {
+                    entries.push(OwnEntry {
+                        value: value.to_vec(),
+                        key: key.clone(),
+                        record: record.clone(),
+                    });
+                }
+            }
+        }
+        entries.sort_by(|a, b| a.entry().cmp_bytes(&b.entry()));
+        if span.reverse {
+            entries.reverse();
+        }
+        Ok(entries)
+    }
+}

@@ -1,0 +1,81 @@
+//! What a transaction collects while its closure runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use tabularaft_schema::TableId;
+use tabularaft_store::{LogIndex, View};
+
+use crate::data::transaction::reads::Reads;
+use crate::data::transaction::writes::Writes;
+use crate::engine::config::node::NodeConfig;
+use crate::engine::error::ReadError;
+use crate::engine::error::TooLarge;
+use crate::engine::write::RecordKey;
+
+/// What was read and written so far, and the limits for it.
+#[derive(Debug)]
+pub(super) struct TxState {
+    pub(super) reads: Reads,
+    pub(super) writes: Writes,
+    /// The records on which this transaction has a lease, as the holders before it leave them.
+    pub(super) leased: BTreeMap<RecordKey, Option<Bytes>>,
+    /// The records that were read for update without a lease.
+    pub(super) wanted: BTreeSet<RecordKey>,
+    /// The record versions of the tables in the view, where they are not 1.
+    pub(super) record_versions: BTreeMap<TableId, u32>,
+    /// The last version and the log index of the view.
+    pub(super) last_version: u64,
+    pub(super) index: LogIndex,
+    /// How much one transaction may read and write: it is sent as one request, and becomes part of one entry of the
+    /// log.
+    records_max: usize,
+    bytes_max: usize,
+}
+
+impl TxState {
+    pub(super) fn new(config: &NodeConfig, view: &View, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
+        let versions = view.tables().map(|copy| (copy.id(), copy.def().shape.version));
+        Self {
+            reads: Reads::default(),
+            writes: Writes::default(),
+            leased,
+            wanted: BTreeSet::new(),
+            record_versions: versions.filter(|(_, version)| *version != 1).collect(),
+            last_version: view.last_version(),
+            index: view.applied_index(),
+            records_max: config.transaction_records_max as usize,
+            bytes_max: config.transaction_bytes_max as usize,
+        }
+    }
+
+    /// The record is about to be changed, so this transaction should have a lease on it.
+    pub(super) fn want(&mut self, key: RecordKey) {
+        if !self.leased.contains_key(&key) {
+            self.wanted.insert(key);
+        }
+    }
+
+    pub(super) fn check_size(&self) -> Result<(), TooLarge> {
+        let check = |what, found, setting, limit| match found > limit {
+            true => Err(TooLarge { what, found, setting, limit }),
+            false => Ok(()),
+        };
+        let records = self.reads.count() + self.writes.count();
+        check("reads and writes", records, "transaction_records_max", self.records_max)?;
+        let bytes = self.reads.bytes() + self.writes.bytes();
+        check("bytes of reads and writes", bytes, "transaction_bytes_max", self.bytes_max)
+    }
+
+    /// The new contents of the leased records that the transaction changes.
+    pub(super) fn left(&self, view: &View) -> Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError> {
+        let mut left = BTreeMap::new();
+        for (key, before) in &self.leased {
+            let own = self.writes.shadow(key.0).and_then(|shadow| shadow.own(&key.1));
+            if let (Some(own), Some(copy)) = (own, view.table(key.0)) {
+                left.insert(key.clone(), self.writes.after(copy.def(), copy.layout(), own, before.clone())?);
+            }
+        }
+        Ok(left)
+    }
+}

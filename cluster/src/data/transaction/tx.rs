@@ -1,0 +1,143 @@
+//! The handle that a transaction's closure receives.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tabularaft_schema::Record;
+use tabularaft_store::{LogIndex, TableView, View};
+
+use super::error::TxError;
+use super::state::TxState;
+use super::write_table::TxTable;
+use crate::data::table::Table;
+use crate::engine::system::lock_token::FencingToken;
+use crate::engine::write::{Guard, RecordKey, Rejection};
+use crate::node::shared::NodeShared;
+
+/// One attempt of a transaction: reads come from one view, writes are collected. See
+/// [`Node::transaction`](crate::Node::transaction).
+pub struct Tx {
+    node: Arc<NodeShared>,
+    view: Arc<View>,
+    state: RefCell<TxState>,
+}
+
+impl Tx {
+    pub(super) fn new(
+        node: Arc<NodeShared>,
+        view: Arc<View>,
+        leased: BTreeMap<RecordKey, Option<Bytes>>,
+    ) -> Self {
+        let state = RefCell::new(TxState::new(&node.config, &view, leased));
+        Self { node, view, state }
+    }
+
+    /// The table of a record type.
+    ///
+    /// # Errors
+    ///
+    /// When there is no such table, this node has no loaded copy of it, or its content is local to each node.
+    pub fn table<R: Record>(&self) -> Result<TxTable<'_, R>, TxError> {
+        self.part(self.node.record_types.copy_of::<R>(&self.view)?)
+    }
+
+    /// The table of a handle, which avoids the lookup by name.
+    ///
+    /// # Errors
+    ///
+    /// As [`Tx::table`].
+    pub fn open<R: Record>(&self, table: &Table<R>) -> Result<TxTable<'_, R>, TxError> {
+        table.guards.iter().for_each(|guard| self.state.borrow_mut().reads.token(guard));
+        self.part(table.copy_in(&self.view)?)
+    }
+
+    fn part<'t, R: Record>(&'t self, copy: &'t TableView) -> Result<TxTable<'t, R>, TxError> {
+        if copy.def().options.local_content {
+            return Err(TxError::Refused(Rejection::NotApplicable {
+                table: copy.def().name.to_string(),
+                why: "its content is local to each node, so it cannot be used in transactions; read and write it \
+                      through its own handle"
+                    .to_owned(),
+            }));
+        }
+        Ok(TxTable::new(copy, &self.state))
+    }
+
+    /// The leader rejects the transaction with [`Rejection::StaleToken`] unless this token is still valid.
+    pub fn require(&self, token: &FencingToken) {
+        self.state.borrow_mut().reads.token(&Guard::Token(token.clone()));
+    }
+
+    /// The log index of the view that is read.
+    pub fn index(&self) -> LogIndex {
+        self.view.applied_index()
+    }
+
+    /// Aborts the transaction: its writes do not happen. The caller gets the reason, a text or an error of the
+    /// application, in [`TransactionError::Aborted`](crate::TransactionError::Aborted).
+    ///
+    /// # Errors
+    ///
+    /// Always, for the closure to return.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use tabularaft::{Node, TransactionError};
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// let outcome: Result<(), _> = node.transaction(|tx| tx.abort("not today")).await;
+    /// assert!(matches!(outcome, Err(TransactionError::Aborted(reason)) if reason.to_string() == "not today"));
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    pub fn abort<T>(
+        &self,
+        reason: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+    ) -> Result<T, TxError> {
+        Err(TxError::abort(reason))
+    }
+
+    /// Runs a part of the transaction. If it fails, its writes are rolled back and the rest continues. What the
+    /// part has read is still checked, since the failure may be based on it.
+    ///
+    /// # Errors
+    ///
+    /// What `part` returns.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use serde::{Deserialize, Serialize};
+    /// # use tabularaft::{Node, Record, TxError};
+    /// # #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+    /// # #[record(table = "seat", kind = "set", copy = "ram", crate = "tabularaft::schema")]
+    /// # struct Seat { #[key] number: u64, guest: String }
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// # node.create_table::<Seat>().await?;
+    /// node.transaction(|tx| {
+    ///     let seats = tx.table::<Seat>()?;
+    ///     seats.insert(&Seat { number: 1, guest: "Ann".into() })?;
+    ///     let both = tx.savepoint(|tx| {
+    ///         seats.insert(&Seat { number: 2, guest: "Bob".into() })?;
+    ///         tx.abort::<()>("Bob would rather stand")
+    ///     });
+    ///     assert!(both.is_err());
+    ///     assert_eq!(seats.count()?, 1);
+    ///     Ok(())
+    /// })
+    /// .await?;
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    pub fn savepoint<T, E>(&self, part: impl FnOnce(&Tx) -> Result<T, E>) -> Result<T, E> {
+        let before = self.state.borrow().writes.count();
+        let outcome = part(self);
+        if outcome.is_err() {
+            self.state.borrow_mut().writes.roll_back(before);
+        }
+        outcome
+    }
+
+    /// What the closure has collected.
+    pub(super) fn into_state(self) -> TxState {
+        self.state.into_inner()
+    }
+}

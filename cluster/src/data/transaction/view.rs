@@ -1,0 +1,59 @@
+//! Reads several tables at one moment, without any network.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{NodeId, NodeName, Record};
+use tabularaft_store::{LogIndex, View};
+
+use super::read_table::ReadTable;
+use super::reading::Reading;
+use crate::data::table::Table;
+use crate::engine::error::ReadError;
+use crate::node::shared::NodeShared;
+
+/// All tables of this node at one moment. Taking one costs next to nothing; while it is held, records that are
+/// overwritten or deleted are kept.
+///
+/// It shows what this node has applied: its own writes, and those of others up to a moment ago. For a read of what the
+/// whole cluster has acknowledged, wait with [`Table::linearize`] before taking the view.
+pub struct ReadView {
+    node: Arc<NodeShared>,
+    view: Arc<View>,
+}
+
+impl ReadView {
+    pub(crate) fn at(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
+        Self { node: Arc::clone(node), view }
+    }
+
+    /// The table of a record type.
+    ///
+    /// # Errors
+    ///
+    /// When there is no such table, or this node has no loaded copy of it.
+    pub fn table<R: Record>(&self) -> Result<ReadTable<'_, R>, ReadError> {
+        let copy = self.node.record_types.copy_of::<R>(&self.view)?;
+        Ok(ReadTable::new(Reading { copy, state: None }))
+    }
+
+    /// The table of a handle, which avoids the lookup by name.
+    ///
+    /// # Errors
+    ///
+    /// As [`ReadView::table`].
+    pub fn open<R: Record>(&self, table: &Table<R>) -> Result<ReadTable<'_, R>, ReadError> {
+        let copy = table.copy_in(&self.view)?;
+        Ok(ReadTable::new(Reading { copy, state: None }))
+    }
+
+    /// The name of the member with this id; `None` once it is removed. An id takes a byte or two in a record, so
+    /// large tables refer to nodes by it. A node finds its own id in [`Node::incarnation`](crate::Node::incarnation).
+    pub fn member_name(&self, id: NodeId) -> Option<&NodeName> {
+        self.view.system().members.get(&id).map(|member| &member.name)
+    }
+
+    /// The log index of the view.
+    pub fn index(&self) -> LogIndex {
+        self.view.applied_index()
+    }
+}

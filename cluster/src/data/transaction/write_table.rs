@@ -1,0 +1,206 @@
+//! Writing to a typed table in a transaction.
+
+use std::cell::RefCell;
+use std::ops::Deref;
+
+use bytes::Bytes;
+use tabularaft_schema::__private::Fit;
+use tabularaft_schema::{KeyFor, Layout, Record, TableId};
+use tabularaft_store::TableView;
+
+use super::error::TxError;
+use super::read_table::ReadTable;
+use super::reading::Reading;
+use super::state::TxState;
+use crate::engine::error::ReadError;
+use crate::engine::write::{Op, Rejection};
+
+/// A typed table in a transaction. What is read is checked at the end. Writes happen at the end too, but the
+/// transaction's own reads see them before.
+pub struct TxTable<'t, R> {
+    pub(super) read: ReadTable<'t, R>,
+    state: &'t RefCell<TxState>,
+}
+
+impl<'t, R: Record> TxTable<'t, R> {
+    pub(super) fn new(copy: &'t TableView, state: &'t RefCell<TxState>) -> Self {
+        Self { read: ReadTable::new(Reading { copy, state: Some(state) }), state }
+    }
+
+    /// As [`get`](ReadTable::get), for a record that many transactions change at once: they queue at the leader,
+    /// and each reads what the one before it leaves, instead of all trying and all but one failing.
+    ///
+    /// Other writers are not blocked, and what was read is checked as usual. A transaction gets the leases on all
+    /// records that it reads for update at once, so no order is needed and no deadlock is possible. The closure
+    /// runs once to find out which records they are, and again when it has the leases. If transactions hardly ever
+    /// conflict, the first run is the only one.
+    ///
+    /// # Errors
+    ///
+    /// As [`get`](ReadTable::get); also for a bag, whose records cannot be read for update.
+    ///
+    /// ```
+    /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
+    /// # use serde::{Deserialize, Serialize};
+    /// # use tabularaft::{Node, Record, TxError};
+    /// # #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+    /// # #[record(table = "branch", kind = "set", copy = "ram", crate = "tabularaft::schema")]
+    /// # struct Branch { #[key] id: u64, balance: i64 }
+    /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+    /// # node.create_table::<Branch>().await?;
+    /// # node.table::<Branch>()?.insert(&Branch { id: 1, balance: 0 }).await?;
+    /// node.transaction(|tx| {
+    ///     let branches = tx.table::<Branch>()?;
+    ///     let mut branch = branches.get_for_update(1u64)?.ok_or_else(|| TxError::abort("no branch"))?;
+    ///     branch.balance += 10;
+    ///     branches.insert(&branch)
+    /// })
+    /// .await?;
+    /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
+    /// ```
+    pub fn get_for_update(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TxError> {
+        let key: Bytes = key.to_key().into_bytes().into();
+        if self.is_bag() {
+            let table = self.read.reading.copy.def().name.to_string();
+            let why = "the records of a bag cannot be read for update; read them with get_all: the transaction runs \
+                       again if they have changed"
+                .to_owned();
+            return Err(TxError::Refused(Rejection::NotApplicable { table, why }));
+        }
+        self.want(&key);
+        Ok(self.stored(&key)?)
+    }
+
+    /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
+    ///
+    /// # Errors
+    ///
+    /// When the record cannot be encoded, or the transaction has become too large.
+    pub fn insert(&self, record: &R) -> Result<(), TxError> {
+        let (table, key, mut value) = (self.id(), bytes_of(record), record.encode()?);
+        if self.converts()? {
+            if self.is_bag() && !self.stored_as(record, &value)?.is_empty() {
+                return Ok(());
+            }
+            // The fields that the type does not have keep their values, so the record is read.
+            let replaced =
+                if self.is_bag() { None } else { self.read.reading.record(&key, <[u8]>::to_vec)? };
+            value = self.copy().layout().convert(&value, Layout::of::<R>(), replaced.as_deref())?;
+        }
+        self.push(Op::Put { table, key, value: value.into() })
+    }
+
+    /// Inserts the record if nothing is under its key. Returns whether it did.
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::insert`], and as [`ReadTable::get`].
+    pub fn insert_new(&self, record: &R) -> Result<bool, TxError> {
+        let key = bytes_of(record);
+        let taken = if self.is_bag() {
+            self.scan().of_key(record.key()).limit(1).count()? > 0
+        } else {
+            self.read.reading.record(&key, |_| ())?.is_some()
+        };
+        if taken {
+            return Ok(false);
+        }
+        self.insert(record).map(|()| true)
+    }
+
+    /// Deletes the record (of a bag: all records) under the key, if there is one. Nothing is read for it.
+    ///
+    /// # Errors
+    ///
+    /// When the transaction has become too large.
+    pub fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), TxError> {
+        let key = key.to_key().into_bytes().into();
+        self.push(Op::Delete { table: self.id(), key })
+    }
+
+    /// Deletes exactly this record, of a bag or a set, if it is there. Nothing is read for it.
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::insert`].
+    pub fn delete_object(&self, record: &R) -> Result<(), TxError> {
+        let value = record.encode()?;
+        let values = if self.converts()? { self.stored_as(record, &value)? } else { vec![value] };
+        values.into_iter().try_for_each(|value| self.delete_stored(bytes_of(record), value))
+    }
+
+    /// Deletes the record that has these bytes in the table's shape.
+    pub(crate) fn delete_stored(&self, key: Bytes, value: Vec<u8>) -> Result<(), TxError> {
+        self.push(Op::DeleteObject { table: self.id(), key, value: value.into() })
+    }
+
+    /// Whether the table has other records than the type.
+    pub(super) fn converts(&self) -> Result<bool, TxError> {
+        match R::declaration().fit(self.copy().layout()) {
+            Ok(Fit::Exact) => Ok(false),
+            Ok(Fit::Converted) => Ok(true),
+            _ => Err(Rejection::NotExpanded { table: self.copy().def().name.to_string() }.into()),
+        }
+    }
+
+    /// The stored records that the type reads as this one, whose encoding is given too.
+    fn stored_as(&self, record: &R, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
+        let mut found = Vec::new();
+        let mut keep = |stored: &[u8]| {
+            let read = Layout::of::<R>().convert(stored, self.copy().layout(), None);
+            found.extend(read.is_ok_and(|read| read == encoded).then(|| stored.to_vec()));
+        };
+        match self.is_bag() {
+            true => self.scan().of_key(record.key()).visit(&mut |_, stored| {
+                keep(stored);
+                Ok(())
+            })?,
+            false => drop(self.read.reading.record(&bytes_of(record), keep)?),
+        }
+        Ok(found)
+    }
+
+    /// The bytes of the record under a storage key, in the table's shape.
+    pub(crate) fn stored_bytes(&self, key: &Bytes) -> Result<Option<Vec<u8>>, ReadError> {
+        self.read.reading.record(key, <[u8]>::to_vec)
+    }
+
+    /// Writes a record with the fields that the type does not have taken from `stored`, which is in the table's shape.
+    pub(crate) fn replace_stored(&self, stored: &[u8], record: &R) -> Result<(), TxError> {
+        let mut value = record.encode()?;
+        if self.converts()? {
+            value = self.copy().layout().convert(&value, Layout::of::<R>(), Some(stored))?;
+        }
+        self.push(Op::Put { table: self.id(), key: bytes_of(record), value: value.into() })
+    }
+
+    pub(crate) fn copy(&self) -> &'t TableView {
+        self.read.reading.copy
+    }
+
+    pub(super) fn want(&self, key: &Bytes) {
+        self.state.borrow_mut().want((self.id(), key.clone()));
+    }
+
+    pub(super) fn id(&self) -> TableId {
+        self.read.reading.copy.id()
+    }
+
+    pub(super) fn push(&self, op: Op) -> Result<(), TxError> {
+        let mut state = self.state.borrow_mut();
+        state.writes.push(op, self.read.reading.copy.def().kind);
+        Ok(state.check_size()?)
+    }
+}
+
+impl<'t, R> Deref for TxTable<'t, R> {
+    type Target = ReadTable<'t, R>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.read
+    }
+}
+
+fn bytes_of<R: Record>(record: &R) -> Bytes {
+    record.key().into_bytes().into()
+}

@@ -1,5 +1,0 @@
-//! Downing: whether the application's services on this node continue during a partition. Raft alone decides about data.
-
-pub(crate) mod config;
-mod decision;
-pub(crate) mod resolver;

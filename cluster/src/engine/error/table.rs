@@ -1,0 +1,232 @@
+//! Why a table was not written, read or changed. Write errors distinguish what certainly did not happen from what
+//! may have.
+
+use tabularaft_schema::{Difference, KeyError, RecordError, SchemaError, TableName};
+use tabularaft_store::{IndexReadError, LogIndex, StoreError};
+
+use crate::base::text::joined;
+use crate::engine::write::Rejection;
+
+/// The outcome of a write that this node does not know to be committed.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum WriteError {
+    /// It did not and will not happen.
+    #[error(transparent)]
+    Rejected(#[from] Rejection),
+    /// It may have happened or may still happen: its outcome was lost, or did not arrive before the deadline.
+    #[error("the outcome is unknown: the write was sent and may have happened, but {why}")]
+    Unknown {
+        /// Why there is no answer.
+        why: String,
+    },
+    /// It did not happen: this node was removed from its cluster.
+    #[error("this node was {reason}; `store-admin cluster join` makes it a member again")]
+    NotMember {
+        /// By whom and when, as reported to this node.
+        reason: String,
+    },
+    /// It did not happen: no leader was found before the deadline.
+    #[error("no leader before the deadline; `store-admin cluster status` says for whom this node waits")]
+    NoLeader,
+    /// It did not happen: the queue was full until the deadline.
+    #[error(
+        "overloaded: {waiting} writes are waiting already, or 64 MiB; write slower or with a longer deadline"
+    )]
+    Overloaded {
+        /// How many writes may wait.
+        waiting: usize,
+    },
+    /// It did not happen: the node is stopping or restarting.
+    #[error("this node is not running at the moment")]
+    Stopped,
+    /// It did not happen: the table is not in the schema.
+    #[error("there is no table {0}; `store-admin table list` lists them")]
+    NoSuchTable(TableName),
+    /// It did not happen: the record does not fit its table.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// It did not happen: the table on this cluster is not the one the record type declares.
+    #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
+    Definition {
+        /// The table.
+        table: TableName,
+        /// Every differing field with both values.
+        differences: Vec<Difference>,
+    },
+    /// It did not happen: this node's disk failed.
+    #[error("this node's store failed: {0}")]
+    Store(String),
+}
+
+impl WriteError {
+    /// Whether the same write may succeed when it is tried again. `Unknown` is not retryable without care: a new
+    /// request could write twice.
+    pub fn is_retryable(&self) -> bool {
+        match self {
+            WriteError::NoLeader | WriteError::Overloaded { .. } | WriteError::Stopped => true,
+            WriteError::Rejected(rejection) => rejection.is_retryable(),
+            _ => false,
+        }
+    }
+}
+
+/// The failures of writes without waiting since the last flush, see [`NoWait`](crate::NoWait).
+#[derive(Debug, Clone, Default, PartialEq, thiserror::Error)]
+#[error("{failed} writes failed: {}", failures(.first, *.failed))]
+pub struct FlushError {
+    /// How many.
+    pub failed: u64,
+    /// The first thousand of them, in order.
+    pub first: Vec<FailedWrite>,
+}
+
+/// A failed write without waiting, and the reason.
+#[derive(Debug, Clone, PartialEq)]
+pub struct FailedWrite {
+    /// The record's key, as JSON.
+    pub key: String,
+    /// Why. After [`WriteError::Unknown`] it may have happened.
+    pub error: WriteError,
+}
+
+fn failures(first: &[FailedWrite], failed: u64) -> String {
+    let shown: Vec<String> =
+        first.iter().take(3).map(|write| format!("key {}: {}", write.key, write.error)).collect();
+    let more = if failed > shown.len() as u64 { "; …" } else { "" };
+    shown.join("; ") + more
+}
+
+/// Why a read failed.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadError {
+    /// The table is not in the schema.
+    #[error("there is no table {0}; `store-admin table list` lists them")]
+    NoSuchTable(TableName),
+    /// This node holds no copy of the table.
+    #[error("this node holds no copy of table {0}; `store-admin copy-table` makes one")]
+    NoCopy(TableName),
+    /// The copy is being loaded.
+    #[error("the copy of table {0} is still being loaded; wait_for_tables waits for it")]
+    Loading(TableName),
+    /// The table has no such secondary index, it is being built, or this program lacks its function.
+    #[error(transparent)]
+    Index(#[from] IndexReadError),
+    /// A query asks for something that the table does not have.
+    #[error("{0}")]
+    Query(String),
+    /// This node was removed from its cluster, and can only read the data that it had.
+    #[error(
+        "this node was {reason}; a local read is still possible, and `store-admin cluster join` makes it a member again"
+    )]
+    NotMember {
+        /// By whom and when, as reported to this node.
+        reason: String,
+    },
+    /// No leader with a majority answered, and only such a leader knows the newest state.
+    #[error("no leader with a majority answered; a local read is still possible")]
+    NoLeader,
+    /// The node has not applied the wanted index yet.
+    #[error("this node has applied up to {applied}, {wanted} was wanted")]
+    Behind {
+        /// The index that was asked for.
+        wanted: LogIndex,
+        /// The index that is applied.
+        applied: LogIndex,
+    },
+    /// The stored record cannot be read as the record type.
+    #[error(transparent)]
+    Record(#[from] RecordError),
+    /// The given value is not a key, or not a prefix of keys, of the table.
+    #[error(transparent)]
+    Key(#[from] KeyError),
+    /// The cursor belongs to another table, or to one that was dropped.
+    #[error("the cursor is of another table, or of one that was dropped: begin again without a cursor")]
+    Cursor,
+    /// The table on this cluster is not the one the record type declares.
+    #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
+    Definition {
+        /// The table.
+        table: TableName,
+        /// Every differing field with both values.
+        differences: Vec<Difference>,
+    },
+    /// The node is stopping or restarting.
+    #[error("this node is not running at the moment")]
+    Stopped,
+    /// The disc copy cannot be read.
+    #[error("{0}")]
+    Store(String),
+    /// The transaction has read too much.
+    #[error(transparent)]
+    TooLarge(TooLarge),
+    /// An earlier change in the same transaction does not fit the record.
+    #[error(transparent)]
+    Refused(Rejection),
+}
+
+impl From<StoreError> for ReadError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Index(error) => Self::Index(error),
+            StoreError::TableLoading { table } => Self::Loading(table),
+            other => Self::Store(other.to_string()),
+        }
+    }
+}
+
+impl ReadError {
+    /// Whether the same read may succeed a little later.
+    #[must_use]
+    pub fn is_retryable(&self) -> bool {
+        match self {
+            ReadError::Loading(_) | ReadError::NoLeader | ReadError::Behind { .. } | ReadError::Stopped => {
+                true
+            }
+            ReadError::Index(error) => error.is_retryable(),
+            _ => false,
+        }
+    }
+}
+
+/// Why a change of the schema did not happen (or, for `Write(Unknown)`, may not have).
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TableError {
+    /// The change contradicts the schema.
+    #[error(transparent)]
+    Schema(#[from] SchemaError),
+    /// The change could not be written.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    /// The index could not be built, and is dropped again.
+    #[error("secondary index {index} of table {table} is not added: {why}")]
+    Index {
+        /// The table.
+        table: TableName,
+        /// The index.
+        index: String,
+        /// Why not.
+        why: String,
+    },
+    /// The copy could not be made or compared.
+    #[error("{0}")]
+    Copy(String),
+}
+
+/// A transaction over a limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the transaction has {found} {what}, the limit {setting} is {limit}; split the transaction or raise the limit"
+)]
+pub struct TooLarge {
+    /// What there is too much of.
+    pub what: &'static str,
+    /// How much there is.
+    pub found: usize,
+    /// The setting of [`NodeConfig`](crate::NodeConfig) that limits it.
+    pub setting: &'static str,
+    /// Its value.
+    pub limit: usize,
+}

@@ -1,0 +1,394 @@
+//! The interface of Raft for the rest of the crate.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::errors::{ClientWriteError, RaftError as OpenraftError};
+use openraft::impls::ProgressResponder;
+use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
+use openraft::{ChangeMembers, Instant, Raft};
+use tabularaft_schema::NodeId;
+use tabularaft_store::{LogIndex, Position};
+
+use super::divergence::DivergenceCheck;
+use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
+use super::restored_log::RestoredLogCheck;
+use super::state_machine::StateMachine;
+use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, position};
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::error::ReadError;
+
+/// How long a majority may take to agree to a membership change.
+const CHANGE_MS: u64 = 10_000;
+/// How long a node may take to acknowledge the newest entry. A slower one gets no vote and no leadership for now.
+const NEWEST_ENTRY_MS: u64 = 1_000;
+/// How long metrics may be behind.
+const METRICS_MS: u64 = 1_000;
+
+/// Why Raft did not carry out a request.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RaftError {
+    #[error("this node does not lead")]
+    NotLeader,
+    /// Raft changes its members one change at a time.
+    #[error("an earlier change of the voters is not agreed to yet")]
+    InProgress,
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl RaftError {
+    /// Puts what a failure has prevented before its text. `NotLeader` is no failure: the next leader is asked.
+    pub(crate) fn context(self, prevented: String) -> Self {
+        match self {
+            Self::NotLeader => self,
+            why => Self::Failed(format!("{prevented}: {why}")),
+        }
+    }
+}
+
+/// A shared handle on this node's Raft.
+#[derive(Clone)]
+pub(crate) struct RaftHandle {
+    pub(super) raft: Raft<TypeConfig, StateMachine>,
+    pub(super) metrics: MetricsReceiver,
+    pub(super) heard: HeardLeaders,
+    pub(super) divergence: Arc<DivergenceCheck>,
+    pub(super) restored_log: Arc<RestoredLogCheck>,
+    pub(super) majority: MajorityWatch,
+}
+
+/// A proposed entry whose outcome is pending.
+pub(crate) struct Proposal {
+    outcome: tokio::sync::oneshot::Receiver<ClientWriteResult<TypeConfig>>,
+}
+
+/// The outcome of a proposed entry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ProposalOutcome {
+    /// It is applied on this node.
+    Applied(LogIndex),
+    /// Leadership was lost: it may be committed by another leader, or not, or be dropped by its term fence.
+    Lost,
+}
+
+/// Numbers for status.
+#[derive(Debug, Clone)]
+pub(crate) struct RaftStatus {
+    pub(crate) term: u64,
+    pub(crate) committed: u64,
+    pub(crate) fatal: Option<String>,
+}
+
+/// The voters and learners.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct MembershipView {
+    pub(crate) voters: BTreeSet<NodeId>,
+    pub(crate) learners: BTreeSet<NodeId>,
+    /// Whether this is a joint configuration; `voters` then has the old and the new voters.
+    pub(crate) is_changing: bool,
+}
+
+impl MembershipView {
+    /// Whether the log is replicated to the node.
+    pub(crate) fn has(&self, node: NodeId) -> bool {
+        self.voters.contains(&node) || self.learners.contains(&node)
+    }
+}
+
+impl Proposal {
+    /// # Cancel safety
+    ///
+    /// Dropping the future loses nothing; it may be called again.
+    pub(crate) async fn outcome(&mut self) -> ProposalOutcome {
+        match (&mut self.outcome).await {
+            Ok(Ok(response)) if response.data == Applied::Accepted => {
+                ProposalOutcome::Applied(LogIndex(response.log_id.index))
+            }
+            _ => ProposalOutcome::Lost,
+        }
+    }
+}
+
+impl RaftHandle {
+    /// This node's id.
+    pub(crate) fn node(&self) -> NodeId {
+        *self.raft.node_id()
+    }
+
+    /// Proposes one entry. Exactly one task may call this, so that entries keep the order of their decisions.
+    pub(crate) async fn propose(&self, batch: Bytes) -> Result<Proposal, RaftError> {
+        let (responder, outcome) = ProgressResponder::complete_only();
+        self.raft.client_write_ff(Payload(batch), Some(responder)).await.map_err(failed)?;
+        Ok(Proposal { outcome })
+    }
+
+    /// Confirms with a majority that this node still leads, and returns the read index: what a linearizable read
+    /// must have applied. It is at least an entry of the leader's own term.
+    pub(crate) async fn read_index(&self) -> Result<Position, ReadError> {
+        match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
+            Ok(linearizer) => Ok(position(linearizer.read_log_id().log_id())),
+            Err(error) => {
+                tracing::debug!(%error, "no read index");
+                Err(ReadError::NoLeader)
+            }
+        }
+    }
+
+    /// Initializes a cluster of one node; done exactly once per cluster.
+    pub(crate) async fn bootstrap(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
+        self.raft.initialize(BTreeMap::from([(node, peer)])).await.map_err(failed)
+    }
+
+    /// Adds the node as a learner: it receives the log and has no vote.
+    pub(crate) async fn add_learner(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
+        if self.membership().has(node) {
+            return Ok(());
+        }
+        self.change(ChangeMembers::AddNodes(BTreeMap::from([(node, peer)]))).await
+    }
+
+    /// Waits until a node has acknowledged the newest entry that this leader has now.
+    pub(crate) async fn wait_for_log_on(&self, node: NodeId, within_ms: u64) -> Result<(), RaftError> {
+        // The metrics may lag behind the reply that confirmed the new node.
+        let is_in = move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
+        let _ = self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added").await;
+        let newest = self.metrics.borrow_watched().last_log_index;
+        let acknowledged = move |metrics: &Metrics| {
+            let replicated = metrics.replication.as_ref();
+            replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
+        };
+        let is_over = move |metrics: &Metrics| {
+            !metrics.state.is_leader() || !is_in(metrics) || acknowledged(metrics) >= newest
+        };
+        let waited = self.raft.wait(Some(runtime::ms(within_ms))).metrics(is_over, "the newest entry").await;
+        match waited {
+            Ok(metrics) if !metrics.state.is_leader() => Err(RaftError::NotLeader),
+            Ok(metrics) if acknowledged(&metrics) >= newest => Ok(()),
+            Ok(_) => Err(RaftError::Failed("it was taken out of the Raft group meanwhile".to_owned())),
+            Err(_) => Err(RaftError::Failed(format!(
+                "it has not acknowledged the newest log entry within {within_ms} ms"
+            ))),
+        }
+    }
+
+    pub(crate) async fn has_newest_log(&self, node: NodeId) -> bool {
+        self.wait_for_log_on(node, NEWEST_ENTRY_MS).await.is_ok()
+    }
+
+    /// Makes these the voters, with at most one joint-consensus change. Removed voters remain as learners. This
+    /// also completes or reverts a change that stopped in the joint configuration, which needs a majority of the
+    /// old voters and one of the new ones.
+    pub(crate) async fn set_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), RaftError> {
+        let membership = self.membership();
+        if membership.voters == voters && !membership.is_changing {
+            return Ok(());
+        }
+        self.change(ChangeMembers::ReplaceAllVoters(voters)).await
+    }
+
+    /// Removes a learner, which then receives no more entries.
+    pub(crate) async fn drop_learner(&self, node: NodeId) -> Result<(), RaftError> {
+        if !self.membership().learners.contains(&node) {
+            return Ok(());
+        }
+        self.change(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await
+    }
+
+    /// openraft may never answer a leader that has been deposed.
+    async fn change(&self, change: ChangeMembers<u64, Peer>) -> Result<(), RaftError> {
+        let changed = self.raft.change_membership(change, true);
+        match runtime::within(runtime::ms(CHANGE_MS), changed).await {
+            Some(changed) => changed.map(|_| ()).map_err(write_failed),
+            None => {
+                Err(RaftError::Failed("a majority did not agree to the change of voters in time".to_owned()))
+            }
+        }
+    }
+
+    /// The address in the Raft membership, for a node that is no longer a member of the cluster.
+    pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
+        let metrics = self.metrics.borrow_watched();
+        metrics.membership_config.membership().get_node(&node).map(|peer| peer.address.clone())
+    }
+
+    /// The node among these, except this leader, with the most up-to-date log.
+    pub(crate) fn most_up_to_date(&self, nodes: &BTreeSet<NodeId>) -> Option<NodeId> {
+        let metrics = self.metrics.borrow_watched();
+        let replicated = metrics.replication.as_ref()?;
+        let others = nodes.iter().copied().filter(|id| *id != metrics.id);
+        others.max_by_key(|id| replicated.get(id).and_then(|at| at.map(|at| at.index)))
+    }
+
+    /// The last log position that the node has acknowledged to this leader.
+    pub(crate) fn acknowledged_by(&self, node: NodeId) -> Option<Position> {
+        super::hearing::acknowledged_by(&self.metrics.borrow_watched(), node)
+    }
+
+    /// Compares the log with what this node has acknowledged to the leader, before it takes the leader's message.
+    pub(super) fn check_log(&self, term: u64, acknowledged: Option<Position>) {
+        self.restored_log.note_leader(term, acknowledged);
+        if self.outdated_in().is_some() {
+            self.campaigns(false);
+        }
+    }
+
+    /// The term of the leader to which this node has acknowledged more entries than it started with.
+    pub(crate) fn outdated_in(&self) -> Option<u64> {
+        self.restored_log.outdated_in()
+    }
+
+    pub(crate) async fn hand_over_to(&self, node: NodeId) -> Result<(), RaftError> {
+        self.raft.trigger().transfer_leader(node).await.map_err(failed)
+    }
+
+    /// Starts an election now, because the leader's process is known to be gone.
+    ///
+    /// Voters otherwise refuse until the leader's lease expires. The lease protects a running leader from being
+    /// deposed, so a dead leader is treated as if it had transferred leadership to this node. Reads never depend
+    /// on the lease: they ask a majority.
+    pub(crate) async fn elect_in_place_of_dead_leader(&self) -> Result<(), RaftError> {
+        let vote = self.metrics.borrow_watched().vote;
+        let request = TransferLeaderRequest::new(vote, self.node(), None);
+        self.raft.handle_transfer_leader(request).await.map_err(failed)?.map_err(failed)
+    }
+
+    /// Starts an election at once if this node is the only voter.
+    pub(crate) async fn lead_if_alone(&self) -> Result<(), RaftError> {
+        let node = self.node();
+        if self.membership().voters.iter().eq([&node]) {
+            self.raft.trigger().elect(true).await.map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// Sets whether this node starts an election when it hears from no leader.
+    pub(crate) fn campaigns(&self, campaigns: bool) {
+        self.raft.runtime_config().elect(campaigns);
+    }
+
+    /// Purges the log up to `index`, which a checkpoint on disk covers.
+    pub(crate) async fn purge_behind(&self, index: u64) -> Result<(), RaftError> {
+        // openraft purges only what a snapshot covers; ours is a held view, so taking one costs nothing.
+        self.raft.trigger().snapshot().await.map_err(failed)?;
+        let covers = |metrics: &Metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= index);
+        self.raft.wait(Some(runtime::ms(5_000))).metrics(covers, "a snapshot").await.map_err(failed)?;
+        self.raft.trigger().purge_log(index).await.map_err(failed)
+    }
+
+    pub(crate) fn membership(&self) -> MembershipView {
+        let metrics = self.metrics.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        MembershipView {
+            voters: membership.voter_ids().collect(),
+            learners: membership.learner_ids().collect(),
+            is_changing: membership.get_joint_config().len() > 1,
+        }
+    }
+
+    /// Whether the log is replicated to no other node.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.metrics.borrow_watched().membership_config.membership().nodes().count() == 1
+    }
+
+    /// The voters of the newest membership, with the addresses they were admitted with: two sets in a joint
+    /// configuration.
+    pub(crate) fn voter_sets(&self) -> Vec<BTreeMap<NodeId, String>> {
+        let metrics = self.metrics.borrow_watched();
+        super::offline_apply::voter_sets(metrics.membership_config.membership())
+    }
+
+    /// Whether a majority has answered this leader within `ms`; a leader without a majority commits nothing.
+    pub(crate) fn has_majority(&self, ms: u64) -> bool {
+        super::hearing::majority_answered(&self.metrics.borrow_watched(), runtime::ms(ms))
+    }
+
+    /// This node's contact with a leader or, if it leads, with a majority, within `within_ms`.
+    pub(crate) fn hearing(&self, within_ms: u64) -> Hearing {
+        if !self.leads() {
+            return self.heard.hearing(within_ms);
+        }
+        match self.has_majority(within_ms) && self.majority.commits() {
+            true => Hearing::LeadsMajority,
+            false => Hearing::LeadsMinority,
+        }
+    }
+
+    /// Whether this node's log is known to match the quorum's: it is a voter, or its last entry has the term of a
+    /// leader with a majority that it heard from within `within_ms`. That term must be at least `known_term`,
+    /// which another node reports: the last leader may have been heard just before all voters lost power.
+    pub(crate) fn matches_quorum(&self, known_term: u64, within_ms: u64) -> bool {
+        let has_own_id = |set: &BTreeSet<NodeId>| set.contains(&self.node());
+        let membership = Arc::clone(&self.metrics.borrow_watched().membership_config);
+        let votes = membership.membership().get_joint_config().iter().any(has_own_id);
+        if votes || simulation::has(Mutation::DivergenceUnchecked) {
+            return true;
+        }
+        let led = self.heard.majority_term(within_ms).filter(|term| *term >= known_term);
+        led.is_some_and(|term| self.divergence.ends_in(term))
+    }
+
+    /// When this leader last heard from each other node; `None`: not since it became the leader.
+    pub(crate) fn last_contacts(&self) -> BTreeMap<NodeId, Option<std::time::Instant>> {
+        let now = runtime::now();
+        let metrics = self.metrics.borrow_watched();
+        let others = metrics.heartbeat.iter().flatten().filter(|(node, _)| **node != metrics.id);
+        others.map(|(node, at)| (*node, at.as_ref().and_then(|at| now.checked_sub(at.elapsed())))).collect()
+    }
+
+    /// Whether this node is the leader of its term, even if it is not ready to decide writes yet.
+    pub(crate) fn leads(&self) -> bool {
+        self.metrics.borrow_watched().state.is_leader()
+    }
+
+    /// The newest term in which this node has voted, and for whom.
+    pub(crate) fn voted(&self) -> (u64, NodeId) {
+        let vote = self.metrics.borrow_watched().vote;
+        (vote.leader_id.term, vote.leader_id.voted_for)
+    }
+
+    pub(crate) fn status(&self) -> RaftStatus {
+        let metrics = self.metrics.borrow_watched();
+        RaftStatus {
+            term: metrics.current_term,
+            committed: metrics.local_committed.map_or(0, |id| id.index),
+            fatal: metrics.running_state.as_ref().err().map(ToString::to_string),
+        }
+    }
+
+    pub(crate) async fn stop(&self) {
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "raft did not stop cleanly");
+        }
+    }
+}
+
+pub(super) fn failed(error: impl std::fmt::Display) -> RaftError {
+    RaftError::Failed(error.to_string())
+}
+
+/// Replaces openraft's messages for a rejected change, which contain log ids in a form for its own developers.
+fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) -> RaftError {
+    use openraft::errors::ChangeMembershipError as Refused;
+    let refused = match error {
+        OpenraftError::APIError(ClientWriteError::ForwardToLeader(_)) => return RaftError::NotLeader,
+        OpenraftError::APIError(ClientWriteError::ChangeMembershipError(refused)) => refused,
+        OpenraftError::APIError(_) => {
+            return RaftError::Failed("the entry was not written, for the leadership was lost".to_owned());
+        }
+        OpenraftError::Fatal(_) => {
+            return RaftError::Failed("the Raft of this leader has stopped".to_owned());
+        }
+    };
+    match refused {
+        Refused::InProgress(_) => RaftError::InProgress,
+        Refused::EmptyMembership(_) => RaftError::Failed("the last voter must stay one".to_owned()),
+        Refused::LearnerNotFound(missing) => {
+            RaftError::Failed(format!("node id {} is not in the Raft group", missing.node_id))
+        }
+        _ => RaftError::Failed("the leader is not ready yet; try again".to_owned()),
+    }
+}

@@ -1,0 +1,203 @@
+//! openraft's log storage, on the store's Raft log.
+
+use std::fmt::Debug;
+use std::io;
+use std::ops::{Bound, RangeBounds};
+
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{OptionalSend, RaftLogReader};
+use tabularaft_store::log::{Durability, LogError, RaftLog};
+use tokio::sync::oneshot;
+
+use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
+use super::{codec, wire};
+use crate::base::simulation::{self, Mutation};
+
+/// What one read for replication returns at most; a follower that is far behind needs several.
+const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The same for a read that does not continue the one before. A new leader finds the end of each follower's log by a
+/// binary search. Its probes carry entries that the follower nearly always has, and no write is committed meanwhile.
+const PROBE_BYTES_MAX: usize = 8 * 1024;
+
+/// The adapter: a handle on the log, shared with every replication task.
+#[derive(Clone)]
+pub(crate) struct LogStore {
+    log: RaftLog,
+    /// Where the last read for replication has ended. Each follower has its own reader.
+    read_until: u64,
+}
+
+impl LogStore {
+    pub(crate) fn new(log: RaftLog) -> Self {
+        Self { log, read_until: 0 }
+    }
+
+    fn range(&self, range: impl RangeBounds<u64>) -> std::ops::Range<u64> {
+        let first = self.log.bounds().purged.map_or(0, |purged| purged.index + 1);
+        let end = self.log.bounds().last.map_or(first, |last| last.index + 1);
+        let start = match range.start_bound() {
+            Bound::Included(&start) => start,
+            Bound::Excluded(&start) => start + 1,
+            Bound::Unbounded => first,
+        };
+        let stop = match range.end_bound() {
+            Bound::Included(&stop) => stop + 1,
+            Bound::Excluded(&stop) => stop,
+            Bound::Unbounded => end,
+        };
+        start.max(first)..stop.min(end)
+    }
+
+    fn read(&self, range: std::ops::Range<u64>, bytes_max: usize) -> io::Result<Vec<Entry>> {
+        if range.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.log.read(range, bytes_max).map_err(io::Error::other)?.into_iter().map(codec::from_log).collect()
+    }
+}
+
+/// Waits for a write of the log; an I/O error is fatal to this node's Raft, as openraft demands.
+async fn written(
+    start: impl FnOnce(tabularaft_store::log::OnDone) -> Result<(), LogError>,
+) -> io::Result<()> {
+    let (done, wait) = oneshot::channel();
+    start(Box::new(move |result| {
+        let _ = done.send(result);
+    }))
+    .map_err(io::Error::other)?;
+    wait.await.map_err(|_| io::Error::other("the log writer stopped"))?.map_err(io::Error::other)
+}
+
+/// Makes this node vote only in later terms: it may have voted in terms up to `term`, and lost the record of that.
+/// Raft must not be running.
+pub(crate) async fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> io::Result<()> {
+    if saved_vote(log)?.is_some_and(|vote| vote.leader_id.term >= term) {
+        return Ok(());
+    }
+    let vote = codec::encode_vote(Vote::new(term, node))?;
+    written(|done| log.save_vote(vote, done)).await
+}
+
+/// Waits for [`RaftLog::sync_every_entry`].
+pub(crate) async fn sync_every_entry(log: &RaftLog) -> io::Result<()> {
+    written(|done| log.sync_every_entry(done)).await
+}
+
+pub(super) fn saved_vote(log: &RaftLog) -> io::Result<Option<Vote>> {
+    log.vote().map(|bytes| codec::decode::<wire::Vote>(&bytes).map(Vote::from)).transpose()
+}
+
+impl RaftLogReader<TypeConfig> for LogStore {
+    async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> Result<Vec<Entry>, io::Error> {
+        self.read(self.range(range), usize::MAX)
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
+        let bytes_max = if start == self.read_until { READ_BYTES_MAX } else { PROBE_BYTES_MAX };
+        let read = self.read(self.range(start..end), bytes_max);
+        // openraft may purge under a stream that it has just replaced. Later entries, or an error that would stop
+        // Raft, are both wrong for that stream; with no entries it sends a heartbeat and ends.
+        if self.log.bounds().purged.is_some_and(|purged| purged.index >= start) {
+            return Ok(Vec::new());
+        }
+        let entries = read?;
+        self.read_until = start + entries.len() as u64;
+        Ok(entries)
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
+        saved_vote(&self.log)
+    }
+}
+
+impl RaftLogStorage<TypeConfig> for LogStore {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
+        let bounds = self.log.bounds();
+        let purged = bounds.purged.map(log_id);
+        Ok(LogState { last_purged_log_id: purged, last_log_id: bounds.last.map(log_id).or(purged) })
+    }
+
+    async fn get_log_reader(&mut self) -> Self::LogReader {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        let bytes = codec::encode_vote(*vote)?;
+        if simulation::has(Mutation::VoteNotSaved) {
+            return Ok(());
+        }
+        written(|done| self.log.save_vote(bytes, done)).await
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
+        if let Some(committed) = committed {
+            debug_assert!(
+                self.log.bounds().last.is_some_and(|last| committed.index <= last.index),
+                "committing {committed}, which is after the end of the log"
+            );
+            self.log.set_committed(position(&committed));
+        }
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
+        Ok(self.log.committed().map(log_id))
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> Result<(), io::Error>
+    where
+        I: IntoIterator<Item = Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let mut entries = entries.into_iter().map(codec::to_log).collect::<io::Result<Vec<_>>>()?;
+        if simulation::has(Mutation::AcknowledgedBeforeSync) {
+            entries.iter_mut().for_each(|(_, durability)| *durability = Durability::Written);
+        }
+        self.log
+            .append(entries, Box::new(move |result| callback.io_completed(result.map_err(io::Error::other))))
+            .map_err(io::Error::other)
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
+        written(|done| self.log.truncate_after(last.map(|id| id.index), done)).await
+    }
+
+    async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
+        written(|done| self.log.purge(position(&upto), done)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_store::Position;
+    use tabularaft_store::log::LogOptions;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stream_that_reads_from_a_purged_entry_gets_no_later_ones() {
+        let log = RaftLog::in_memory(LogOptions::default());
+        let blank =
+            |index| Entry { log_id: log_id(Position::new(1, index)), payload: openraft::EntryPayload::Blank };
+        let entries = (0..6).map(|index| codec::to_log(blank(index)).unwrap()).collect();
+        written(|done| log.append(entries, done)).await.unwrap();
+        written(|done| log.purge(Position::new(1, 2), done)).await.unwrap();
+        let mut store = LogStore::new(log);
+        assert_eq!(store.limited_get_log_entries(2, 6).await.unwrap().len(), 0);
+        assert_eq!(store.limited_get_log_entries(3, 6).await.unwrap().len(), 3);
+    }
+
+    #[tokio::test]
+    #[cfg(debug_assertions)]
+    #[should_panic(expected = "after the end of the log")]
+    async fn committing_more_than_the_log_has_is_a_bug() {
+        let log = RaftLog::in_memory(LogOptions::default());
+        log.purge(Position::new(1, 4), Box::new(|_| {})).unwrap();
+        let _ = LogStore::new(log).save_committed(Some(log_id(Position::new(1, 5)))).await;
+    }
+}

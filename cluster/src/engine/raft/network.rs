@@ -1,0 +1,272 @@
+//! openraft's outgoing messages: log entries use the Raft lane of the transport, all others the heartbeat lane, so
+//! that they are on time however much there is to append.
+
+use std::future::Future;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt};
+use openraft::OptionalSend;
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
+};
+
+use super::codec;
+use super::hearing::{LeaderReport, MajorityWatch};
+use super::message::{RaftAnswer, RaftMessage};
+use super::snapshot::{self, Offering};
+use super::state_machine::{SnapshotData, SnapshotOf};
+use super::types::{LogId, Peer, TypeConfig, Vote};
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::message::GROUP;
+use crate::transport::{Connection, Lane, Order};
+
+type Rpc<T> = Result<T, RPCError<TypeConfig>>;
+
+/// Append requests that may be in flight to one follower.
+const APPENDS_IN_FLIGHT: usize = 8;
+
+/// How long to wait for the answer to an append while nothing moves on the connection; a broken connection is
+/// noticed earlier. The append as a whole has no timeout: a large one takes as long as its bytes need, and sending
+/// it again would take as long again.
+const APPEND_IDLE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+
+/// How long a replication stream waits before it tries again to reach its follower.
+const RECONNECT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
+
+/// Creates a link per peer and purpose.
+#[derive(Clone)]
+pub(crate) struct Network {
+    pub(super) peers: Arc<Peers>,
+    pub(super) offering: Offering,
+    pub(super) majority: MajorityWatch,
+}
+
+/// Sends to one peer.
+pub(crate) struct Link {
+    network: Network,
+    target: u64,
+    /// The address in the membership entry, used if the system state has no newer one.
+    address: String,
+    /// The lane that its appends use.
+    appends: Lane,
+}
+
+impl RaftNetworkFactory<TypeConfig> for Network {
+    type Network = Link;
+
+    async fn new_client(&mut self, target: u64, node: &Peer) -> Link {
+        Link { network: self.clone(), target, address: node.address.clone(), appends: Lane::Raft }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Link {
+        Link { appends: Lane::Heartbeats, ..self.new_client(target, node).await }
+    }
+}
+
+impl Link {
+    fn address(&self) -> String {
+        self.network.peers.address_of(self.target).unwrap_or_else(|| self.address.clone())
+    }
+
+    async fn moved_from(&self, address: &str) {
+        let mut learned = self.network.peers.learned();
+        while self.address() == address && learned.changed().await.is_ok() {}
+    }
+
+    async fn connection(&self, lane: Lane) -> Rpc<Connection> {
+        let address = self.address();
+        let connected = tokio::select! {
+            // Both arms are cancel-safe. A dial to an address that is gone ends only by its timeout.
+            biased;
+            connected = self.network.peers.connect(&address, lane, Some(self.target)) => connected,
+            () = self.moved_from(&address) => {
+                return Err(unreachable_because("the peer has moved"));
+            }
+        };
+        let connection = connected.map_err(|error| unreachable(&error))?;
+        if !self.network.peers.is_current(connection.peer()) {
+            // Neither its vote nor its acknowledgement counts.
+            return Err(unreachable_because("the peer's data was restored, or copied"));
+        }
+        Ok(connection)
+    }
+
+    async fn call(&self, message: &RaftMessage, option: &RPCOption) -> Rpc<RaftAnswer> {
+        let bytes = encode(message)?;
+        let exchange = async {
+            let connection = self.connection(Lane::Heartbeats).await?;
+            let sent = connection.start(bytes, Order::Any).await.map_err(|error| unreachable(&error))?;
+            sent.await.map_err(|error| unreachable(&error))
+        };
+        let answer = crate::base::runtime::within(option.hard_ttl(), exchange).await;
+        decode(&answer.ok_or_else(|| unreachable_because("no answer in time"))??)
+    }
+}
+
+impl RaftNetworkV2<TypeConfig> for Link {
+    type SnapshotData = SnapshotData;
+
+    async fn append_entries(
+        &mut self,
+        rpc: AppendEntriesRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
+        let (previous, last) = span(&rpc);
+        let report = self.network.majority.report_for(self.target);
+        let answer = self.call(&RaftMessage::Append { request: rpc.into(), report }, &option).await?;
+        append_response(answer, previous, last)
+    }
+
+    /// Pipelined: requests leave in order over one connection, and answers arrive in order.
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        _option: RPCOption,
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<StreamAppendResult<TypeConfig>>>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        Box::pin(async move {
+            let connection = match self.connection(self.appends).await {
+                Ok(connection) => connection,
+                Err(error) => {
+                    // openraft backs off between requests of a stream, not between attempts to open one.
+                    crate::base::runtime::sleep(RECONNECT_PAUSE).await;
+                    return Err(error);
+                }
+            };
+            let (majority, target) = (self.network.majority.clone(), self.target);
+            let answers = input
+                .then(move |request| append(connection.clone(), request, majority.report_for(target)))
+                .buffered(APPENDS_IN_FLIGHT);
+            // The pipeline ends at the first request that did not succeed completely; openraft then starts a new
+            // one.
+            let until_failure = answers.scan(false, |failed, answer| {
+                let stop = *failed;
+                *failed = !matches!(answer, Ok(Ok(_)));
+                futures::future::ready((!stop).then_some(answer))
+            });
+            Ok(until_failure.boxed())
+        })
+    }
+
+    async fn vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Rpc<VoteResponse<TypeConfig>> {
+        match self.call(&RaftMessage::Vote(rpc.into()), &option).await? {
+            RaftAnswer::Vote(answer) => Ok(answer.into()),
+            _ => Err(unexpected()),
+        }
+    }
+
+    async fn pre_vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Rpc<VoteResponse<TypeConfig>> {
+        match self.call(&RaftMessage::PreVote(rpc.into()), &option).await? {
+            RaftAnswer::Vote(answer) => Ok(answer.into()),
+            _ => Err(unexpected()),
+        }
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: SnapshotOf,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let offered = snapshot::offer(
+            Arc::clone(&self.network.peers),
+            self.network.offering.clone(),
+            (self.target, self.address()),
+            vote,
+            self.network.majority.report_for(self.target).acknowledged,
+            snapshot,
+        );
+        tokio::select! {
+            // Both arms may be dropped: an offer that is dropped releases the held view.
+            biased;
+            answer = offered => answer,
+            closed = cancel => Err(StreamingError::Closed(closed)),
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Rpc<TransferLeaderResponse<TypeConfig>> {
+        match self.call(&RaftMessage::TransferLeader(request.into()), &option).await? {
+            RaftAnswer::TransferLeader(answer) => Ok(answer.map_err(Into::into)),
+            _ => Err(unexpected()),
+        }
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(std::iter::repeat(crate::base::runtime::ms(50))))
+    }
+}
+
+/// Sends one append and returns the future of its answer: awaiting the outer future keeps the order of sending.
+async fn append(
+    connection: Connection,
+    request: AppendEntriesRequest<TypeConfig>,
+    report: LeaderReport,
+) -> BoxFuture<'static, Rpc<StreamAppendResult<TypeConfig>>> {
+    let (previous, last) = span(&request);
+    let sent = match encode(&RaftMessage::Append { request: request.into(), report }) {
+        Ok(bytes) => connection.start(bytes, Order::Kept).await.map_err(|error| unreachable(&error)),
+        Err(error) => Err(error),
+    };
+    Box::pin(async move {
+        let answer =
+            connection.reply_of(sent?, APPEND_IDLE_TIMEOUT).await.map_err(|error| unreachable(&error))?;
+        Ok(append_response(decode(&answer)?, previous, last)?.into_stream_result(previous, last))
+    })
+}
+
+/// The entry before those of the request, and the last one that the follower has once it has accepted them.
+fn span(request: &AppendEntriesRequest<TypeConfig>) -> (Option<LogId>, Option<LogId>) {
+    (request.prev_log_id, request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id))
+}
+
+fn append_response(
+    answer: RaftAnswer,
+    previous: Option<LogId>,
+    last: Option<LogId>,
+) -> Rpc<AppendEntriesResponse<TypeConfig>> {
+    let RaftAnswer::Append(answer) = answer else { return Err(unexpected()) };
+    answer.response(previous, last).ok_or_else(|| unreachable_because("the answer does not fit the append"))
+}
+
+fn encode(message: &RaftMessage) -> Rpc<Bytes> {
+    codec::encode(&(GROUP, message))
+        .map(Bytes::from)
+        .map_err(|error| RPCError::Network(NetworkError::new(&error)))
+}
+
+fn decode(bytes: &[u8]) -> Rpc<RaftAnswer> {
+    codec::decode(bytes).map_err(|error| RPCError::Network(NetworkError::new(&error)))
+}
+
+fn unreachable(error: &(impl std::error::Error + 'static)) -> RPCError<TypeConfig> {
+    RPCError::Unreachable(Unreachable::new(error))
+}
+
+fn unreachable_because(why: &str) -> RPCError<TypeConfig> {
+    RPCError::Unreachable(Unreachable::from_string(why))
+}
+
+fn unexpected() -> RPCError<TypeConfig> {
+    unreachable_because("the peer's Raft is not running")
+}

@@ -1,0 +1,126 @@
+//! Raft messages from one peer, handed to openraft in the order of their arrival.
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use tokio::sync::mpsc;
+
+use super::codec;
+use super::handle::RaftHandle;
+use super::hearing::LeaderReport;
+use super::message::{RaftAnswer, RaftMessage, TransferRefusal};
+use super::types::TypeConfig;
+use crate::base::runtime;
+use crate::engine::rpc::message::GROUP;
+use crate::transport::fault_log::PeerFaults;
+use crate::transport::{Reply, Session};
+
+/// Messages of one peer that may wait for openraft.
+const WAITING_MAX: usize = 1_024;
+
+/// Serves one connection of the Raft lane.
+pub(crate) struct RaftSession {
+    messages: mpsc::Sender<(Bytes, Reply)>,
+    faults: PeerFaults,
+}
+
+impl RaftSession {
+    /// `raft` returns the current handle, which changes when the node begins another incarnation.
+    pub(crate) fn open(faults: PeerFaults, raft: impl Fn() -> Option<RaftHandle> + Send + 'static) -> Self {
+        let (messages, waiting) = mpsc::channel(WAITING_MAX);
+        tokio::spawn(serve(raft, waiting, faults.clone()));
+        Self { messages, faults }
+    }
+}
+
+impl Session for RaftSession {
+    fn request(&mut self, payload: Bytes, reply: Reply) {
+        // If a peer sends too much, it receives "no answer" from the dropped reply, and sends again.
+        if self.messages.try_send((payload, reply)).is_err() {
+            self.faults.dropped("too many raft messages wait");
+        }
+    }
+}
+
+async fn serve(
+    raft: impl Fn() -> Option<RaftHandle>,
+    mut waiting: mpsc::Receiver<(Bytes, Reply)>,
+    faults: PeerFaults,
+) {
+    let mut answering: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            // Both arms are cancel-safe: a channel receive and a stream's next.
+            biased;
+            Some(()) = answering.next(), if !answering.is_empty() => {}
+            message = waiting.recv() => {
+                let Some((payload, reply)) = message else { return };
+                let mut answer: BoxFuture<'static, ()> = match (raft(), decode(&payload, &faults)) {
+                    (Some(handle), Some(message)) => Box::pin(answer(handle, message, reply)),
+                    (None, Some(_)) => Box::pin(async move { reply.send_encoded(&RaftAnswer::Stopped) }),
+                    (_, None) => continue,
+                };
+                // Polled once here, so that openraft has taken the message before the next one is handled.
+                if futures::poll!(&mut answer).is_pending() {
+                    answering.push(answer);
+                }
+            }
+        }
+    }
+}
+
+fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
+    match codec::decode::<(u32, RaftMessage)>(payload) {
+        Ok((GROUP, message)) => Some(message),
+        Ok(_) => {
+            faults.dropped("it is for a raft group that this node does not have");
+            None
+        }
+        Err(error) => {
+            faults.dropped("it is a raft message that cannot be read");
+            tracing::debug!(%error, "a raft message that cannot be read");
+            None
+        }
+    }
+}
+
+async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
+    let raft = &handle.raft;
+    let answer = match message {
+        RaftMessage::Append { request, report } => append(&handle, request.into(), report).await,
+        // The node neither votes nor acknowledges until it has rejoined.
+        _ if handle.outdated_in().is_some() => None,
+        RaftMessage::Vote(request) => {
+            raft.vote(request.into()).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
+        }
+        RaftMessage::PreVote(request) => {
+            raft.pre_vote(request.into()).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
+        }
+        RaftMessage::TransferLeader(request) => {
+            let answer = raft.handle_transfer_leader(request.into()).await;
+            answer.ok().map(|answer| RaftAnswer::TransferLeader(TransferRefusal::of(answer)))
+        }
+    };
+    reply.send_encoded(&answer.unwrap_or(RaftAnswer::Stopped));
+}
+
+/// `None` if this node takes no entries: its Raft has stopped, or its log cannot be trusted.
+async fn append(
+    handle: &RaftHandle,
+    request: AppendEntriesRequest<TypeConfig>,
+    report: LeaderReport,
+) -> Option<RaftAnswer> {
+    handle.check_log(request.vote.leader_id.term, report.acknowledged);
+    if handle.outdated_in().is_some() || handle.divergence.contradicts_entries(&request) {
+        return None;
+    }
+    handle.divergence.note_leader(&request.vote);
+    let (vote, at) = (request.vote, runtime::now());
+    let result = handle.raft.append_entries(request).await.ok()?;
+    if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
+        handle.heard.note(&vote, at, report.majority_answers);
+    }
+    Some(RaftAnswer::Append(result.into()))
+}

@@ -1,0 +1,153 @@
+//! Snapshots for followers that need purged log entries: the leader offers a held view, the follower copies its
+//! content.
+
+use std::sync::Arc;
+
+use openraft::errors::{NetworkError, StreamingError, Unreachable};
+use openraft::raft::SnapshotResponse;
+use openraft::storage::{Snapshot, SnapshotMeta};
+use tabularaft_store::{LogIndex, Position, Store};
+
+use super::handle::RaftHandle;
+use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
+use super::state_machine::{SnapshotData, SnapshotOf};
+use super::types::{TypeConfig, Vote, log_id, position};
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::message::{self, GROUP};
+use crate::engine::transfer::view_leases::ViewLeases;
+use crate::engine::transfer::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy};
+use crate::transport::fault_log::Report;
+use crate::transport::{Lane, Order};
+
+/// Where followers copy from.
+#[derive(Clone)]
+pub(crate) struct Offering {
+    pub(crate) sources: Arc<ViewLeases>,
+    pub(crate) address: String,
+}
+
+/// Offers a snapshot and waits until it is installed. That has no deadline: a copy of all tables takes as long as
+/// its bytes need, each of its chunks has a timeout at the follower, and a dead follower breaks the connection.
+pub(super) async fn offer(
+    peers: Arc<Peers>,
+    offering: Offering,
+    (target, address): (u64, String),
+    vote: Vote,
+    acknowledged: Option<Position>,
+    snapshot: SnapshotOf,
+) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+    let SnapshotData::Held(view) = snapshot.snapshot else {
+        return Err(failed("a received snapshot is not offered on"));
+    };
+    let Some(token) = offering.sources.hold(Arc::clone(&view)) else {
+        return Err(failed("too many copies are made from this node at once"));
+    };
+    let _held = ViewLease { sources: Arc::clone(&offering.sources), token };
+    let offer = SnapshotOffer {
+        vote: vote.into(),
+        acknowledged,
+        last: snapshot.meta.last_log_id.as_ref().map(position),
+        last_membership: (&snapshot.meta.last_membership).into(),
+        address: offering.address,
+        token,
+        meta: view.snapshot_meta(),
+        tables: OfferedTable::of(&view),
+    };
+    drop(view);
+    let call = BulkCall::Snapshot { group: GROUP, offer: Box::new(offer) };
+    let exchange = async {
+        let connection = peers.connect(&address, Lane::Bulk, Some(target)).await?;
+        message::decode(&connection.start(message::encode(&call)?, Order::Any).await?.await?)
+    };
+    match exchange.await {
+        Ok(BulkAnswer::Snapshot(answer)) => match *answer {
+            SnapshotAnswer::Answered(vote) => Ok(SnapshotResponse::new(vote.into())),
+            SnapshotAnswer::Failed(why) => Err(failed(&why)),
+        },
+        Ok(other) => Err(failed(&format!("it answered {other:?}"))),
+        Err(error) => Err(StreamingError::Unreachable(Unreachable::new(&error))),
+    }
+}
+
+/// Releases the view when the offer ends, however it ends.
+struct ViewLease {
+    sources: Arc<ViewLeases>,
+    token: u64,
+}
+
+impl Drop for ViewLease {
+    fn drop(&mut self) {
+        self.sources.close(self.token);
+    }
+}
+
+fn failed(why: &str) -> StreamingError<TypeConfig> {
+    StreamingError::Network(NetworkError::from_string(why))
+}
+
+impl RaftHandle {
+    /// Copies the offered snapshot, and hands it to Raft. The snapshot of a deposed leader is useless, so the copy
+    /// is aborted as soon as this node knows of a newer vote.
+    pub(crate) async fn take_snapshot(
+        &self,
+        store: &Arc<Store>,
+        peers: &Arc<Peers>,
+        offer: SnapshotOffer,
+    ) -> SnapshotAnswer {
+        let (term, source) = (Vote::from(offer.vote).leader_id.term, offer.address.clone());
+        let taken = tokio::select! {
+            // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
+            biased;
+            newer = self.newer_vote(term) => return SnapshotAnswer::Answered(newer.into()),
+            taken = self.try_take_snapshot(store, peers, offer) => taken,
+        };
+        match taken {
+            Ok(vote) => SnapshotAnswer::Answered(vote.into()),
+            Err(why) => {
+                if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
+                    let peer = peers.name_at(&source);
+                    tracing::warn!(peer, address = source, times, why, "a snapshot was not taken");
+                }
+                SnapshotAnswer::Failed(why)
+            }
+        }
+    }
+
+    /// The vote of this node once it is of a later term; pending for ever if Raft stops before.
+    async fn newer_vote(&self, term: u64) -> Vote {
+        let is_newer = |vote: &Option<Vote>| vote.is_some_and(|vote| vote.leader_id.term > term);
+        match self.raft.watch_vote_progress().wait_until(is_newer).await {
+            Ok(Some(vote)) => vote,
+            _ => std::future::pending().await,
+        }
+    }
+
+    async fn try_take_snapshot(
+        &self,
+        store: &Arc<Store>,
+        peers: &Arc<Peers>,
+        offer: SnapshotOffer,
+    ) -> Result<Vote, String> {
+        tracing::info!(at = ?offer.last, "a snapshot is offered");
+        let (vote, last_log_id) = (Vote::from(offer.vote), offer.last.map(log_id));
+        if self.divergence.contradicts_snapshot(vote.leader_id.voted_for, last_log_id.as_ref()) {
+            return Err("this node has applied entries that the voters have lost".to_owned());
+        }
+        self.check_log(vote.leader_id.term, offer.acknowledged);
+        if self.outdated_in().is_some() {
+            return Err("the data directory of this node was restored from an older copy".to_owned());
+        }
+        let at = LogIndex(offer.last.map_or(0, |last| last.index));
+        let peers = Arc::clone(peers);
+        let SnapshotOffer { address, token, meta, tables, .. } = offer;
+        let copy = OpenedCopy { peers, address, token, at, meta, tables };
+        let staging = copy.fetch_store(store, &|_, _| {}).await.map_err(|error| error.to_string())?;
+        let snapshot = Snapshot {
+            meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
+            snapshot: SnapshotData::Received(Box::new(staging)),
+        };
+        let response =
+            self.raft.install_full_snapshot(vote, snapshot).await.map_err(|error| error.to_string())?;
+        Ok(response.vote)
+    }
+}

@@ -1,0 +1,120 @@
+//! Starting openraft on a store and a log.
+
+use std::sync::Arc;
+
+use openraft::{Config, Raft, SnapshotPolicy};
+use tabularaft_store::log::RaftLog;
+use tabularaft_store::{Position, Store};
+use tokio::sync::watch;
+use tracing::instrument::WithSubscriber as _;
+
+use super::divergence::DivergenceCheck;
+use super::handle::{RaftError, RaftHandle, failed};
+use super::hearing::{HeardLeaders, MajorityWatch};
+use super::leadership::{self, Leadership};
+use super::log_filter;
+use super::log_store::{LogStore, saved_vote};
+use super::network::Network;
+use super::restored_log::RestoredLogCheck;
+use super::snapshot::Offering;
+use super::state_machine::StateMachine;
+use crate::engine::config::node::NodeConfig;
+use crate::engine::rpc::client::Peers;
+
+/// What Raft needs to start.
+pub(crate) struct RaftParts {
+    pub(crate) node: u64,
+    pub(crate) config: NodeConfig,
+    pub(crate) store: Arc<Store>,
+    pub(crate) log: RaftLog,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) offering: Offering,
+    pub(crate) applied: watch::Sender<u64>,
+    pub(crate) leadership: watch::Sender<Leadership>,
+    /// Receives the leader whose entries contradict what this node has applied.
+    pub(crate) contradicted_by: watch::Sender<Option<u64>>,
+    /// The end of the log, if the log should have every entry that this node has acknowledged.
+    pub(crate) complete_until: Option<Position>,
+    /// Whether this node starts elections; see [`RaftHandle::campaigns`].
+    pub(crate) campaigns: bool,
+}
+
+/// Starts Raft. The second value is the task that watches the leadership, for the caller to run.
+pub(crate) async fn start(
+    parts: RaftParts,
+) -> Result<(RaftHandle, impl Future<Output = ()> + Send), RaftError> {
+    let config = openraft_config(&parts.config, parts.campaigns).map_err(failed)?;
+    let majority = MajorityWatch::new(&parts.config);
+    let applied = parts.applied.subscribe();
+    let divergence = DivergenceCheck::new(Arc::clone(&parts.store), parts.log.clone(), parts.contradicted_by);
+    let voted = saved_vote(&parts.log).map_err(failed)?;
+    let restored_log =
+        RestoredLogCheck::new(parts.complete_until, voted.map_or(0, |vote| vote.leader_id.term));
+    let starting = Raft::new(
+        parts.node,
+        Arc::new(config),
+        Network { peers: Arc::clone(&parts.peers), offering: parts.offering, majority: majority.clone() },
+        LogStore::new(parts.log.clone()),
+        StateMachine::new(parts.store, parts.log, parts.applied),
+    );
+    let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
+    let metrics = raft.metrics();
+    majority.begin(metrics.clone());
+    let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
+    let (divergence, restored_log) = (Arc::new(divergence), Arc::new(restored_log));
+    let heard = HeardLeaders::default();
+    Ok((RaftHandle { raft, metrics, heard, divergence, restored_log, majority }, watch))
+}
+
+fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openraft::ConfigError> {
+    let (election_timeout_min, election_timeout_max) = election_timeouts(config);
+    Config {
+        cluster_name: config.cluster_name.clone(),
+        // How long openraft waits for the answer to a heartbeat; `step_down` sends the heartbeats.
+        heartbeat_interval: election_timeout_min - 1,
+        enable_heartbeat: false,
+        election_timeout_min,
+        election_timeout_max,
+        max_payload_entries: 1_024,
+        // Snapshots are held views, taken when the log is to be purged up to a checkpoint, or a follower needs
+        // one.
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
+        enable_pre_vote: Some(true),
+        // A leader's entries reach its followers before they are in its own log. A leader that was killed in
+        // between must not resume its term: it would write other entries at indexes that its followers have
+        // already filled.
+        enable_leader_restore: Some(false),
+        enable_elect: campaigns,
+        // A leader must not stop because a follower has lost acknowledged entries. Crash rejoin
+        // (`membership::crash_rejoin`) ensures that such a follower does not count towards a quorum.
+        allow_log_reversion: Some(true),
+        ..Config::default()
+    }
+    .validate()
+}
+
+/// After each message a leader has a lease as long as the longest timeout, in which no follower votes for another
+/// node. Only then does each follower's own timeout start, a random time between the two values. Together they
+/// take at least `election_ms`, and at random up to a third more.
+fn election_timeouts(config: &NodeConfig) -> (u64, u64) {
+    let shortest = (config.election_ms / 3).max(config.heartbeat_ms + 1);
+    (shortest, (config.election_ms - config.election_ms / 3).max(shortest + 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hung_leader_is_waited_for_as_long_as_the_settings_say() {
+        let config = NodeConfig { heartbeat_ms: 200, election_ms: 1_200, ..NodeConfig::default() };
+        assert_eq!(election_timeouts(&config), (400, 800));
+        let tight = NodeConfig { heartbeat_ms: 100, election_ms: 300, ..NodeConfig::default() };
+        assert_eq!(election_timeouts(&tight), (101, 200));
+        for config in [config, tight] {
+            assert!(config.validate().is_ok());
+            assert!(openraft_config(&config, true).is_ok());
+        }
+    }
+}

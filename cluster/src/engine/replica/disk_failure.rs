@@ -1,0 +1,74 @@
+//! Whether the disk of a replica has failed or hangs.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use super::Replica;
+use crate::base::runtime;
+use crate::engine::error::WriteError;
+
+/// A disk that takes less time is only busy.
+const HUNG_AFTER_MS_MIN: u64 = 5_000;
+
+/// What has stopped this node from writing.
+#[derive(Debug, Clone)]
+pub(crate) struct DiskFailure {
+    pub(crate) why: String,
+    /// What was acknowledged without a sync, or with one that failed later, may not be on disk.
+    pub(crate) may_have_forgotten: bool,
+}
+
+impl Replica {
+    /// Whether log or store have failed in this incarnation.
+    pub(crate) fn disk_failure(&self) -> Option<DiskFailure> {
+        if let Some(failure) = self.log.failure() {
+            let may_have_forgotten = failure.may_have_forgotten();
+            return Some(DiskFailure { why: format!("the log failed: {failure}"), may_have_forgotten });
+        }
+        let failure = self.store.poisoned()?;
+        // The log has what a checkpoint lacks.
+        Some(DiskFailure { why: format!("the store failed: {failure}"), may_have_forgotten: false })
+    }
+
+    /// For how long the log has waited for the disk, if that counts as hung.
+    pub(crate) fn disk_hung_for(&self) -> Option<Duration> {
+        let (now, mut pending) = (runtime::now(), self.pending_sync.lock());
+        let since = |index| pending.filter(|(before, _)| *before == index).map_or(now, |(_, since)| since);
+        *pending = self.log.first_pending().map(|index| (index, since(index)));
+        let limit = runtime::ms(self.config.election_ms.saturating_mul(2).max(HUNG_AFTER_MS_MIN));
+        pending.map(|(_, since)| now - since).filter(|waited| *waited >= limit)
+    }
+
+    pub(super) fn check_disk(&self) -> Result<(), WriteError> {
+        self.disk_failure().map_or(Ok(()), |failure| Err(WriteError::Store(failure.why)))
+    }
+
+    /// Gives the actual reason for a write without an outcome: if this node has failed or was removed, the caller
+    /// needs to know that, and not that there is no leader.
+    pub(crate) fn explain(&self, error: WriteError) -> WriteError {
+        match (error, self.disk_failure(), self.removal()) {
+            (WriteError::Unknown { .. }, Some(disk_failure), _) => {
+                WriteError::Unknown { why: disk_failure.why }
+            }
+            (WriteError::Stopped | WriteError::NoLeader, Some(disk_failure), _) => {
+                WriteError::Store(disk_failure.why)
+            }
+            (WriteError::Stopped | WriteError::NoLeader, _, Some(reason)) => {
+                WriteError::NotMember { reason: reason.to_owned() }
+            }
+            (error, ..) => error,
+        }
+    }
+}
+
+/// Waits until log or store have failed; `None`: the replica ends before.
+pub(crate) async fn failed(replica: &Weak<Replica>) -> Option<DiskFailure> {
+    let mut storage = replica.upgrade()?.storage.clone();
+    loop {
+        storage.borrow_and_update();
+        if let Some(disk_failure) = replica.upgrade()?.disk_failure() {
+            return Some(disk_failure);
+        }
+        storage.changed().await.ok()?;
+    }
+}

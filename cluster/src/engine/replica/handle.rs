@@ -1,0 +1,418 @@
+//! The replica: its parts, how they start and stop, and how a write enters them.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use tabularaft_schema::{NodeId, NodeName, TableId, TableName};
+use tabularaft_store::log::RaftLog;
+use tabularaft_store::{Incarnation, Position, Store, View};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+
+use super::held_views::HeldViews;
+use super::progress::{Loading, Rewriting};
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::config::node::NodeConfig;
+use crate::engine::error::{StartError, WriteError};
+use crate::engine::raft::{Hearing, Leadership, Offering, RaftHandle, RaftParts};
+use crate::engine::replica::crash_state::CrashState;
+use crate::engine::replica::read_index::ReadIndex;
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::leader::LeaderClient;
+use crate::engine::rpc::learned_addresses::NodeAddress;
+use crate::engine::rpc::matrix::Matrix;
+use crate::engine::rpc::message::Electorate;
+use crate::engine::transfer::Digests;
+use crate::engine::transfer::view_leases::ViewLeases;
+use crate::engine::write::hot::HotRecords;
+use crate::engine::write::{
+    Committed, EFFECTS_BYTES_MAX, Guard, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
+    Submitted, Work, is_local, write_local,
+};
+
+/// Batches that may wait for the sequencer.
+const WORK_WAITING_MAX: usize = 1_024;
+/// Views that are held for copies at once.
+const COPIES_MAX: usize = 8;
+const TASK_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a majority may take to confirm its leader.
+const PROOF_TIMEOUT: Duration = Duration::from_millis(700);
+/// How long a stopping leader waits until another leads.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long stopping waits for tasks to end.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The store and the log of one incarnation.
+pub(crate) struct Opened {
+    pub(crate) store: Arc<Store>,
+    pub(crate) log: RaftLog,
+    /// Notifies when a checkpoint was written, and when the store or the log has failed.
+    pub(crate) storage: watch::Receiver<()>,
+    pub(crate) incarnation: Incarnation,
+    /// The machine crashed since the last incarnation: what was only written to its page cache may be gone.
+    pub(crate) machine_crashed: bool,
+}
+
+/// A running store, and Raft once this node may participate in it.
+pub(crate) struct Replica {
+    pub(crate) name: NodeName,
+    pub(crate) incarnation: Incarnation,
+    /// Where peers reach this node.
+    pub(crate) advertise: String,
+    pub(crate) config: NodeConfig,
+    pub(crate) store: Arc<Store>,
+    pub(crate) log: RaftLog,
+    /// Signals that a checkpoint was written, or that store or log have failed.
+    pub(crate) storage: watch::Receiver<()>,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) sources: Arc<ViewLeases>,
+    pub(crate) held_views: HeldViews,
+    /// The first entry that waited for the disk at the last check, and since when it has.
+    pub(super) pending_sync: Mutex<Option<(u64, Instant)>>,
+    /// See `members::details::drain_order`.
+    pub(crate) drained_at: Mutex<Option<u64>>,
+    /// Tells the sequencer to refuse records for the disk; see `members/full_volumes.rs`.
+    pub(crate) is_out_of_space: Arc<AtomicBool>,
+    pub(crate) digests: Digests,
+    pub(crate) loading: Loading,
+    pub(crate) rewriting: Rewriting,
+    pub(crate) proposer: Proposer,
+    pub(crate) hot_records: Arc<HotRecords>,
+    pub(crate) work: mpsc::Sender<Work>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) applied: watch::Receiver<u64>,
+    /// The leader whose entries contradict what this node has applied; see `raft/divergence.rs`.
+    pub(crate) contradicted_by: watch::Receiver<Option<NodeId>>,
+    /// Empty while the node must not vote, see `membership/crash_rejoin.rs`.
+    raft: OnceLock<(RaftHandle, ReadIndex)>,
+    /// What [`Replica::start_raft`] starts Raft with; taken once.
+    idle: Mutex<Option<Idle>>,
+    tasks: Mutex<JoinSet<()>>,
+    /// Held by the leader while it changes the members: nodes join and leave one at a time.
+    pub(crate) membership: tokio::sync::Mutex<()>,
+    pub(crate) crash_state: CrashState,
+    /// The reports of the failure detectors.
+    pub(crate) matrix: watch::Sender<Matrix>,
+    /// Why this node is no longer a member of its cluster, if so.
+    removal: OnceLock<String>,
+}
+
+struct Idle {
+    applied: watch::Sender<u64>,
+    leadership: watch::Sender<Leadership>,
+    contradicted_by: watch::Sender<Option<NodeId>>,
+    work: mpsc::Receiver<Work>,
+}
+
+impl Replica {
+    /// Serves local reads from now on; nothing of Raft runs until [`Replica::start_raft`].
+    pub(crate) fn open(name: NodeName, config: NodeConfig, opened: Opened, peers: Arc<Peers>) -> Arc<Self> {
+        let Opened { store, log, storage, incarnation, .. } = opened;
+        let at = store.view().applied().map_or(0, |position| position.index);
+        let (applied_tx, applied) = watch::channel(at);
+        let (leadership_tx, leadership) = watch::channel(Leadership::UNKNOWN);
+        let (contradicted_tx, contradicted_by) = watch::channel(None);
+        let (work, waiting) = mpsc::channel(WORK_WAITING_MAX);
+        let (proposer, proposing) = Proposer::new(ProposerParts {
+            incarnation,
+            store: Arc::downgrade(&store),
+            peers: Arc::clone(&peers),
+            leadership: leadership.clone(),
+            sequencer: work.clone(),
+            applied: applied.clone(),
+        });
+        let leader = LeaderClient { peers: Arc::clone(&peers), leadership: leadership.clone() };
+        let (hot_records, leasing) = HotRecords::new(LockClient { leader, sequencer: work.clone() });
+        let mut tasks = JoinSet::new();
+        tasks.spawn(proposing);
+        tasks.spawn(leasing);
+        Arc::new(Self {
+            name,
+            incarnation,
+            advertise: peers.own_address().to_owned(),
+            config,
+            store,
+            log,
+            storage,
+            peers,
+            sources: Arc::new(ViewLeases::new(COPIES_MAX)),
+            held_views: HeldViews::default(),
+            pending_sync: Mutex::default(),
+            drained_at: Mutex::default(),
+            is_out_of_space: Arc::default(),
+            digests: Digests::default(),
+            loading: Loading::default(),
+            rewriting: Rewriting::default(),
+            proposer,
+            hot_records,
+            work,
+            leadership,
+            applied,
+            contradicted_by,
+            raft: OnceLock::new(),
+            idle: Mutex::new(Some(Idle {
+                applied: applied_tx,
+                leadership: leadership_tx,
+                contradicted_by: contradicted_tx,
+                work: waiting,
+            })),
+            tasks: Mutex::new(tasks),
+            membership: tokio::sync::Mutex::new(()),
+            crash_state: CrashState::default(),
+            matrix: watch::Sender::default(),
+            removal: OnceLock::new(),
+        })
+    }
+
+    /// The last position in this node's log, or the last applied one if a crash has truncated the log before that.
+    pub(crate) fn last_position(&self) -> Option<Position> {
+        self.log.bounds().last.max(self.store.view().applied())
+    }
+
+    /// The end of the log, unless a machine crash may have shortened it, which `crash_rejoin` handles.
+    pub(crate) fn complete_until(&self) -> Option<Position> {
+        self.last_position().filter(|_| !self.crash_state.began_after_crash())
+    }
+
+    /// Applies what is known to be committed, for a node that starts without Raft.
+    pub(crate) async fn replay(&self) -> Result<(), StartError> {
+        let (store, log) = (Arc::clone(&self.store), self.log.clone());
+        let replayed = runtime::blocking(move || crate::engine::raft::replay(&store, &log)).await;
+        let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
+        let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+        let _ = self.crash_state.remembered.set(remembered);
+        Ok(())
+    }
+
+    /// The voters, as far as this node knows them.
+    pub(crate) fn electorate(&self) -> Electorate {
+        let newest =
+            || self.crash_state.remembered.get().map(|known| known.newest.clone()).unwrap_or_default();
+        let sets = self.raft().map_or_else(newest, RaftHandle::voter_sets);
+        Electorate { last: self.last_position(), sets, gone: self.crash_state.gone.lock().clone() }
+    }
+
+    /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
+    pub(crate) async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
+        let Some(idle) = self.idle.lock().take() else { return Ok(false) };
+        if let Some(applied) = self.store.view().applied() {
+            idle.applied.send_replace(applied.index);
+        }
+        let parts = RaftParts {
+            node: self.node(),
+            config: self.config.clone(),
+            store: Arc::clone(&self.store),
+            log: self.log.clone(),
+            peers: Arc::clone(&self.peers),
+            offering: Offering { sources: Arc::clone(&self.sources), address: self.advertise.clone() },
+            applied: idle.applied,
+            leadership: idle.leadership,
+            contradicted_by: idle.contradicted_by,
+            complete_until: self.complete_until(),
+            campaigns,
+        };
+        let (raft, watching) =
+            crate::engine::raft::start(parts).await.map_err(|error| StartError::Raft(error.to_string()))?;
+        if campaigns {
+            raft.lead_if_alone().await.map_err(|error| StartError::Raft(error.to_string()))?;
+        }
+        let (read_index, answering) =
+            ReadIndex::new(raft.clone(), self.leader(), self.applied.clone(), self.config.election_ms);
+        let sequencer = Sequencer {
+            raft: raft.clone(),
+            store: Arc::clone(&self.store),
+            leadership: self.leadership.clone(),
+            work: idle.work,
+            rules: Rules {
+                record_bytes_max: u64::from(self.config.record_bytes_max),
+                effects_bytes_max: EFFECTS_BYTES_MAX,
+                is_local: false,
+            },
+            is_out_of_space: Arc::clone(&self.is_out_of_space),
+            proofs: JoinSet::new(),
+        };
+        let _ = self.raft.set((raft, read_index));
+        self.spawn(watching);
+        self.spawn(answering);
+        self.spawn(sequencer.run());
+        Ok(true)
+    }
+
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.tasks.lock().spawn(task);
+    }
+
+    pub(crate) fn node(&self) -> NodeId {
+        self.incarnation.node
+    }
+
+    /// This node's id, incarnation and address.
+    pub(crate) fn own_address(&self) -> NodeAddress {
+        let Incarnation { node, start } = self.incarnation;
+        NodeAddress { node, start, address: self.advertise.clone() }
+    }
+
+    pub(crate) fn raft(&self) -> Option<&RaftHandle> {
+        self.raft.get().map(|(raft, _)| raft)
+    }
+
+    /// The current term; 0 while this node is excluded from Raft.
+    pub(crate) fn term(&self) -> u64 {
+        self.raft().map_or(0, |raft| raft.status().term)
+    }
+
+    pub(crate) fn read_index(&self) -> Option<&ReadIndex> {
+        self.raft.get().map(|(_, read_index)| read_index)
+    }
+
+    /// Records that the cluster has removed this node: it still serves reads, but rejects writes to replicated
+    /// tables.
+    pub(crate) fn note_removal(&self, reason: String) {
+        let _ = self.removal.set(reason);
+    }
+
+    pub(crate) fn removal(&self) -> Option<&str> {
+        self.removal.get().map(String::as_str)
+    }
+
+    /// Whether the entries that this node has applied are known to match the quorum's.
+    pub(crate) fn matches_quorum(&self, known_term: u64) -> bool {
+        self.raft().is_none_or(|raft| raft.matches_quorum(known_term, self.config.election_ms))
+    }
+
+    /// This node's contact with a leader within the election timeout.
+    pub(crate) fn hearing(&self) -> Hearing {
+        self.raft().map_or(Hearing::Silence, |raft| raft.hearing(self.config.election_ms))
+    }
+
+    /// A client for the current leader.
+    pub(crate) fn leader(&self) -> LeaderClient {
+        LeaderClient { peers: Arc::clone(&self.peers), leadership: self.leadership.clone() }
+    }
+
+    pub(crate) fn is_leading(&self) -> bool {
+        self.leadership.borrow().is_leading()
+    }
+
+    /// As [`Replica::is_leading`], but false for a leader without a majority: none of its decisions is committed.
+    pub(crate) fn leads_a_majority(&self) -> bool {
+        self.is_leading() && self.raft().is_some_and(|raft| raft.has_majority(self.config.election_ms))
+    }
+
+    /// Asks a majority whether this node still leads.
+    pub(crate) async fn proves_leadership(&self) -> bool {
+        let Some(raft) = self.raft().filter(|_| self.is_leading()) else { return false };
+        matches!(runtime::within(PROOF_TIMEOUT, raft.read_index()).await, Some(Ok(_)))
+    }
+
+    pub(crate) fn table_id(&self, name: &TableName) -> Result<TableId, WriteError> {
+        let id = self.store.view().schema().table(name.as_str()).map(|table| table.id);
+        id.ok_or_else(|| WriteError::NoSuchTable(name.clone()))
+    }
+
+    /// Writes, and waits until the write is applied on this node.
+    pub(crate) async fn write(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
+        if is_local(&self.store.read(), &request) {
+            self.check_disk()?;
+            let (store, owner) = (Arc::clone(&self.store), self.incarnation);
+            let limit = u64::from(self.config.record_bytes_max);
+            let written = runtime::blocking(move || write_local(&store, owner, limit, &request));
+            return written.await.unwrap_or(Err(WriteError::Stopped));
+        }
+        let submitted = self.submit(request, true, deadline).await?;
+        submitted.outcome().await.map_err(|error| self.explain(error))
+    }
+
+    /// As [`Replica::write`], for a background task, which tries again at its next run.
+    pub(crate) async fn write_for_task(&self, request: Request) -> Result<Committed, WriteError> {
+        self.write(request, runtime::now() + TASK_WRITE_TIMEOUT).await
+    }
+
+    /// As [`Replica::write_for_task`], for what this node has decided because it leads. Writes are forwarded, and the
+    /// reason may not hold under the next leader: that one may have given a vote to the member that this one removes.
+    pub(crate) async fn write_as_leader(&self, mut request: Request) -> Result<Committed, WriteError> {
+        let Leadership::Leading { term } = *self.leadership.borrow() else {
+            return Err(WriteError::NoLeader);
+        };
+        if !simulation::has(Mutation::TermUnchecked) {
+            request.guards.push(Guard::Term(term));
+        }
+        self.write_for_task(request).await
+    }
+
+    /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.
+    pub(crate) async fn wait_until(&self, limit: Duration, holds: impl Fn(&View) -> bool) -> bool {
+        let mut applied = self.applied.clone();
+        matches!(runtime::within(limit, applied.wait_for(|_| holds(&self.store.read()))).await, Some(Ok(_)))
+    }
+
+    /// See [`Proposer::submit`]; for requests to replicated tables.
+    pub(crate) async fn submit(
+        &self,
+        request: Request,
+        is_droppable: bool,
+        deadline: Instant,
+    ) -> Result<Submitted, WriteError> {
+        self.check_disk()?;
+        if let Some(reason) = self.removal() {
+            return Err(WriteError::NotMember { reason: reason.to_owned() });
+        }
+        self.proposer.submit(request, is_droppable, deadline).await.map_err(|error| self.explain(error))
+    }
+
+    /// Stops in an order that loses nothing: first Raft, so that nothing more is accepted or applied, then the
+    /// tasks that wait for it, then the store, which writes its last checkpoint, and finally the log, which that
+    /// checkpoint refers to. Returns whether everything acknowledged is on disk.
+    pub(crate) async fn stop(&self) -> bool {
+        self.pause().await;
+        let (store, log) = (Arc::clone(&self.store), self.log.clone());
+        let closed = runtime::blocking(move || {
+            if let Err(error) = store.close() {
+                tracing::error!(%error, "the last checkpoint failed; the log has what it lacks");
+            }
+            log.close().inspect_err(|error| tracing::error!(%error, "the log was not closed cleanly")).is_ok()
+        });
+        closed.await.unwrap_or(false)
+    }
+
+    /// Asks this voter to take over, and waits a moment until another node leads.
+    pub(crate) async fn hand_over_to(&self, raft: &RaftHandle, next: NodeId) {
+        if let Err(error) = raft.hand_over_to(next).await {
+            tracing::debug!(%error, "leadership was not handed over");
+            return;
+        }
+        let mut leadership = self.leadership.clone();
+        let handed_over = leadership.wait_for(|leadership| leadership.leader().is_some());
+        let _ = runtime::within(HAND_OVER_TIMEOUT, handed_over).await;
+    }
+
+    /// Raft has stopped, but entries that it has committed may still be being applied. Another replica may be
+    /// about to take over the store, or its files about to be moved: this replica must apply nothing after that.
+    async fn wait_for_last_apply(&self) {
+        let mut applied = self.applied.clone();
+        let ended = applied.wait_for(|_| false);
+        if runtime::within(STOP_TIMEOUT, ended).await.is_none() {
+            tracing::warn!("entries are still being applied after Raft has stopped");
+        }
+    }
+
+    /// Stops everything but the store and the log, which another replica may take over.
+    pub(crate) async fn pause(&self) {
+        if let Some(raft) = self.raft() {
+            // A leader hands over to the voter with the most up-to-date log, so that no node has to detect its absence.
+            if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading())
+            {
+                self.hand_over_to(raft, next).await;
+            }
+            raft.stop().await;
+            self.wait_for_last_apply().await;
+        }
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
+        if runtime::within(STOP_TIMEOUT, tasks.shutdown()).await.is_none() {
+            tracing::warn!("tasks of the replica did not end in time");
+        }
+    }
+}

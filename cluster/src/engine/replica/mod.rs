@@ -1,0 +1,25 @@
+//! One incarnation of a node's store, log and Raft, with its tasks: failover, loading copies, time to live, owned
+//! records, purging the log.
+
+mod cluster_time;
+pub(crate) mod commit_index;
+pub(crate) mod copy_loader;
+pub(crate) mod crash_state;
+pub(crate) mod description;
+pub(crate) mod disk_failure;
+pub(crate) mod failover;
+mod handle;
+pub(crate) mod held_views;
+pub(crate) mod liveness;
+pub(crate) mod log_purge;
+pub(crate) mod migration;
+pub(crate) mod own_member;
+pub(crate) mod owner_cleanup;
+mod progress;
+pub(crate) mod read_index;
+pub(crate) mod readable;
+pub(crate) mod reconcile;
+pub(crate) mod ttl;
+pub(crate) mod view_ages;
+
+pub(crate) use handle::{Opened, Replica};

@@ -1,0 +1,86 @@
+//! This incarnation as a member in the log: its announcement and its status.
+
+use crate::base::runtime;
+use crate::engine::error::{MembershipError, WriteError};
+use crate::engine::replica::Replica;
+use crate::engine::write::{Op, Request};
+use futures::future::BoxFuture;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tabularaft_store::{Incarnation, LogIndex, Member, MemberChange, MemberStatus, View};
+
+const RETRY_MS: u64 = 200;
+const CATCH_UP_MS: u64 = 1_000;
+
+impl Replica {
+    /// Announces that this incarnation has begun. For a joining node it also means that it is a permanent member,
+    /// and may become a voter.
+    pub(crate) fn announce(self: &Arc<Self>) {
+        self.spawn(announce(Arc::downgrade(self)));
+    }
+
+    /// Waits until this node has applied the entry that announces this incarnation.
+    pub(crate) async fn announced(&self, within: Duration) {
+        self.wait_until(within, |view| self.own_member(view).is_some()).await;
+    }
+
+    /// This incarnation in the log, once it is announced.
+    pub(crate) fn own_member<'v>(&self, view: &'v View) -> Option<&'v Member> {
+        view.system().members.get(&self.node()).filter(|member| member.start == self.incarnation.start)
+    }
+
+    pub(crate) fn own_status(&self) -> Option<MemberStatus> {
+        self.own_member(&self.store.view()).map(|member| member.status)
+    }
+
+    /// Whether the whole cluster is about to stop. Its members and voters stay as they are then.
+    pub(crate) fn is_shutting_down(&self) -> bool {
+        self.own_status().is_some_and(MemberStatus::is_shutting_down)
+    }
+
+    /// Applies all that is committed now, and returns its index. `None` without a quorum.
+    pub(crate) async fn catch_up(&self) -> Option<LogIndex> {
+        self.read_index()?.wait(runtime::now() + runtime::ms(CATCH_UP_MS)).await.ok()
+    }
+
+    pub(crate) async fn set_own_status(&self, status: MemberStatus) -> Result<(), MembershipError> {
+        self.change_members(vec![MemberChange::Status { of: self.incarnation, status }]).await
+    }
+
+    /// Writes the changes in one entry, and waits until it is applied here.
+    pub(crate) fn change_members(
+        &self,
+        changes: Vec<MemberChange>,
+    ) -> BoxFuture<'_, Result<(), MembershipError>> {
+        let request = Request::transaction(Vec::new(), changes.into_iter().map(Op::Member).collect(), None);
+        Box::pin(async move {
+            self.write_for_task(request).await.map(drop).map_err(|error| match error {
+                WriteError::Rejected(why) => MembershipError::Refused(why.to_string()),
+                other => MembershipError::NotDone(other.to_string()),
+            })
+        })
+    }
+}
+
+/// Writes this incarnation into the system state, so that peers know its address, and records of earlier
+/// incarnations can be deleted.
+async fn announce(replica: Weak<Replica>) {
+    while let Some(replica) = replica.upgrade().filter(|replica| replica.own_status().is_none()) {
+        let Incarnation { node, start } = replica.incarnation;
+        let (address, labels) = (replica.advertise.clone(), replica.config.labels());
+        let started = MemberChange::Started { node, start, address, labels: Box::new(labels) };
+        // This fails until the node has applied its admission.
+        let after = replica.store.view().system().apply(&started, LogIndex(0));
+        if let Ok(after) = after {
+            let mut changes = vec![started];
+            if replica.config.membership.has_minimum(&after) {
+                changes.push(MemberChange::Status { of: replica.incarnation, status: MemberStatus::Up });
+            }
+            if let Err(error) = replica.change_members(changes).await {
+                tracing::debug!(%error, "this incarnation is not announced yet");
+            }
+        }
+        drop(replica);
+        runtime::sleep(runtime::ms(RETRY_MS)).await;
+    }
+}

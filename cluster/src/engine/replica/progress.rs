@@ -1,0 +1,63 @@
+//! Progress of copy loading and of record rewriting, for callers that wait.
+
+use std::collections::{BTreeMap, HashMap};
+
+use tabularaft_schema::{NodeName, TableId};
+
+use crate::base::mutex::Mutex;
+use crate::base::progress::Progress;
+
+/// Copies that are being loaded, and the source that the operator prefers.
+#[derive(Default)]
+pub(crate) struct Loading {
+    tables: Mutex<HashMap<TableId, Entry>>,
+}
+
+#[derive(Default)]
+struct Entry {
+    progress: Option<Progress>,
+    preferred: Option<NodeName>,
+}
+
+impl Loading {
+    pub(super) fn set_progress(&self, table: TableId, progress: Progress) {
+        self.tables.lock().entry(table).or_default().progress = Some(progress);
+    }
+
+    pub(super) fn ended(&self, table: TableId) {
+        self.tables.lock().remove(&table);
+    }
+
+    pub(crate) fn progress(&self, table: TableId) -> Option<Progress> {
+        self.tables.lock().get(&table).and_then(|entry| entry.progress)
+    }
+
+    pub(crate) fn prefer(&self, table: TableId, from: NodeName) {
+        self.tables.lock().entry(table).or_default().preferred = Some(from);
+    }
+
+    pub(super) fn preferred(&self, table: TableId) -> Option<NodeName> {
+        self.tables.lock().get(&table).and_then(|entry| entry.preferred.clone())
+    }
+}
+
+/// Progress of the rewriting of tables, for callers that wait for its end on the leader.
+#[derive(Default)]
+pub(crate) struct Rewriting {
+    done: Mutex<BTreeMap<TableId, u64>>,
+}
+
+impl Rewriting {
+    /// How many records of the table have been rewritten by this node.
+    pub(crate) fn done(&self, table: TableId) -> Option<u64> {
+        self.done.lock().get(&table).copied()
+    }
+
+    pub(super) fn add(&self, table: TableId, records: u64) {
+        *self.done.lock().entry(table).or_default() += records;
+    }
+
+    pub(super) fn forget(&self, table: TableId) {
+        self.done.lock().remove(&table);
+    }
+}

@@ -1,0 +1,94 @@
+//! Linearizable reads: one round to the leader serves every read that waits for it.
+
+use std::time::{Duration, Instant};
+
+use tabularaft_store::LogIndex;
+use tokio::sync::{mpsc, oneshot, watch};
+
+use crate::base::runtime;
+use crate::engine::error::ReadError;
+use crate::engine::raft::RaftHandle;
+use crate::engine::rpc::leader::LeaderClient;
+use crate::engine::rpc::message::{Answer, Call, GROUP};
+
+const WAITING_MAX: usize = 16_384;
+/// The pause before the next attempt when there is no leader, or the node that was asked does not lead.
+const RETRY_AFTER: Duration = Duration::from_millis(10);
+
+/// Asks for the index up to which a read that starts now must have applied.
+#[derive(Clone)]
+pub(crate) struct ReadIndex {
+    questions: mpsc::Sender<oneshot::Sender<Result<LogIndex, ReadError>>>,
+    applied: watch::Receiver<u64>,
+}
+
+impl ReadIndex {
+    /// The handle, and the task that its owner runs.
+    pub(crate) fn new(
+        raft: RaftHandle,
+        leader: LeaderClient,
+        applied: watch::Receiver<u64>,
+        election_ms: u64,
+    ) -> (Self, impl Future<Output = ()> + Send) {
+        let (questions, waiting) = mpsc::channel(WAITING_MAX);
+        (Self { questions, applied }, answer(waiting, raft, leader, election_ms))
+    }
+
+    /// The index; every write acknowledged before the call is at or below it.
+    pub(crate) async fn index(&self, deadline: Instant) -> Result<LogIndex, ReadError> {
+        let ask = || async {
+            let (reply, answer) = oneshot::channel();
+            self.questions.send(reply).await.map_err(|_| ReadError::Stopped)?;
+            answer.await.unwrap_or(Err(ReadError::Stopped))
+        };
+        // The leader may just have changed.
+        let may_pass = |error: &ReadError| *error == ReadError::NoLeader;
+        let asked = runtime::retry_until(deadline, RETRY_AFTER, may_pass, ask);
+        runtime::until(deadline, asked).await.unwrap_or(Err(ReadError::NoLeader))
+    }
+
+    /// Waits until this node has applied everything acknowledged before the call.
+    pub(crate) async fn wait(&self, deadline: Instant) -> Result<LogIndex, ReadError> {
+        let index = self.index(deadline).await?;
+        self.wait_for(index, deadline).await?;
+        Ok(index)
+    }
+
+    /// Waits until this node has applied `index`.
+    pub(crate) async fn wait_for(&self, index: LogIndex, deadline: Instant) -> Result<(), ReadError> {
+        let mut applied = self.applied.clone();
+        match runtime::until(deadline, applied.wait_for(|applied| *applied >= index.0)).await {
+            Some(Ok(_)) => Ok(()),
+            Some(Err(_)) => Err(ReadError::Stopped),
+            None => Err(ReadError::Behind { wanted: index, applied: LogIndex(*self.applied.borrow()) }),
+        }
+    }
+}
+
+async fn answer(
+    mut waiting: mpsc::Receiver<oneshot::Sender<Result<LogIndex, ReadError>>>,
+    raft: RaftHandle,
+    leader: LeaderClient,
+    election_ms: u64,
+) {
+    let mut round = Vec::new();
+    while waiting.recv_many(&mut round, WAITING_MAX).await > 0 {
+        let answer = leader.ask(&Call::ReadIndex { group: GROUP }, read_index(&raft)).await;
+        let index = match answer {
+            // A learner may have applied other entries up to this index, which all voters have lost.
+            Some(Answer::ReadIndex(at)) if raft.matches_quorum(at.term, election_ms) => Ok(at.log_index()),
+            _ => Err(ReadError::NoLeader),
+        };
+        for reply in round.drain(..) {
+            let _ = reply.send(index.clone());
+        }
+    }
+}
+
+/// This node's answer to a request for the leader's read index.
+pub(crate) async fn read_index(raft: &RaftHandle) -> Answer {
+    match raft.read_index().await {
+        Ok(at) => Answer::ReadIndex(at),
+        Err(_) => Answer::NotLeader { leader: None },
+    }
+}

@@ -1,0 +1,37 @@
+//! Whether a copy can be read as records of a type, and their decoding.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{Record, TableName};
+use tabularaft_store::{StoreError, StoredRecord, TableView};
+
+use crate::engine::error::ReadError;
+
+/// The copy, if there is one that can be read.
+pub(crate) fn ready<'v>(
+    copy: Option<&'v Arc<TableView>>,
+    name: &TableName,
+) -> Result<&'v Arc<TableView>, ReadError> {
+    let copy = copy.ok_or_else(|| ReadError::NoCopy(name.clone()))?;
+    if copy.is_ready() { Ok(copy) } else { Err(ReadError::Loading(name.clone())) }
+}
+
+/// Decodes a record that is in the copy's present shape.
+#[inline]
+pub(crate) fn decode<R: Record>(copy: &TableView, record: &[u8]) -> Result<R, ReadError> {
+    Ok(copy.layout().decode(copy.def(), record)?)
+}
+
+/// Decodes a stored record.
+pub(crate) fn decoded<R: Record>(
+    copy: &TableView,
+    stored: Result<StoredRecord<'_>, StoreError>,
+) -> Result<R, ReadError> {
+    let stored = stored?;
+    decode(copy, &copy.record_bytes(&stored)?)
+}
+
+/// All records under an encoded key.
+pub(crate) fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
+    copy.get_all_with(key, |row| decode(copy, &copy.record_of(row)?))
+}

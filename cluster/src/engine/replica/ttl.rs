@@ -1,0 +1,190 @@
+//! Records with a time to live: the leader logs the cluster's clock, and deletes expired records.
+//!
+//! A record's age follows from its version (see the store's version clock), and the current time from
+//! `cluster_time`. Records written before the first logged time count as written then, so that setting the option
+//! on a full table does not empty it at once.
+//!
+//! The time is logged while there are new versions to cover, or records that will expire. So a node that starts
+//! learns it soon, and the next leader is never far behind. No record is deleted before its time to live has
+//! passed. The deletion may be late by a sixteenth of the time to live, plus a step for the mark that covers the
+//! record, plus a step and the time without a leader for each change of leaders since it was written, plus the
+//! time in which no node ran.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use tabularaft_schema::TableId;
+use tabularaft_store::{StoreError, View};
+
+use super::Replica;
+use super::cluster_time::ClusterTime;
+use super::reconcile::{Next, Reconcile};
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::write::{Op, Request, conditional_deletions};
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// The time is logged, and records are scanned, this many times within the shortest time to live.
+const STEPS_PER_TTL: u64 = 8;
+const STEP_MS_MIN: u64 = 100;
+const STEP_MS_MAX: u64 = 60_000;
+
+/// Tables with a time to live in milliseconds.
+fn tables(view: &View) -> Vec<(TableId, u64)> {
+    let with_ttl = view.schema().tables().filter_map(|table| Some((table.id, table.def.options.ttl_ms?)));
+    with_ttl.collect()
+}
+
+fn step_ms(ttl_ms: u64) -> u64 {
+    (ttl_ms / STEPS_PER_TTL).clamp(STEP_MS_MIN, STEP_MS_MAX)
+}
+
+/// What a node knows about the time, and about what it has deleted while it leads.
+#[derive(Default)]
+pub(crate) struct Expiry {
+    time: Option<ClusterTime>,
+    began_unix_ms: Option<u64>,
+    /// The version up to which no record of a table is left: none can appear again, since versions grow with every
+    /// write.
+    looked: BTreeMap<TableId, u64>,
+}
+
+impl Reconcile for Expiry {
+    const PAUSE_MS: u64 = 50;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        // The view is taken first, so that all of it was written before the clock is read.
+        let view = replica.store.view();
+        let now = runtime::now();
+        let began_unix_ms = *self.began_unix_ms.get_or_insert_with(runtime::unix_ms);
+        let time = self.time.get_or_insert_with(|| ClusterTime::seen(view.logged_ms(), now));
+        time.follow(view.logged_ms(), now);
+        let tables = tables(&view);
+        if tables.is_empty() || !replica.is_leading() {
+            self.looked.clear();
+            return Next::OnChange;
+        }
+        let done = async {
+            log_time(replica, &view, &tables, time, now).await?;
+            let now_ms = match simulation::has(Mutation::WallClockTrusted) {
+                true => time.at(now).max(runtime::unix_ms().saturating_sub(began_unix_ms)),
+                false => time.at(now),
+            };
+            for (table, ttl_ms) in &tables {
+                // The clock has not yet counted a whole time to live, so no record is certain to have expired.
+                let Some(written_by_ms) = now_ms.checked_sub(*ttl_ms) else { continue };
+                delete_expired(replica, &view, *table, written_by_ms, &mut self.looked).await?;
+            }
+            Ok::<(), Failure>(())
+        };
+        match done.await {
+            Ok(()) => next_look(&replica.store.view(), &tables, time, now),
+            Err(why) => {
+                tracing::debug!(%why, "records whose time has passed are not deleted yet");
+                Next::Soon
+            }
+        }
+    }
+}
+
+/// When the time is to be logged again, or the next records may have expired.
+fn next_look(view: &View, tables: &[(TableId, u64)], time: &ClusterTime, now: Instant) -> Next {
+    if tables.iter().any(|(table, _)| view.table(*table).is_some_and(|copy| copy.is_loading())) {
+        return Next::Soon;
+    }
+    let now_ms = time.at(now);
+    let to_log = is_time_needed(view, tables).then(|| time_due_ms(tables, time));
+    let filled = tables.iter().filter(|(table, _)| !is_empty(view, *table));
+    let to_delete = filled.filter_map(|(_, ttl_ms)| {
+        let written_ms = now_ms.checked_sub(*ttl_ms).map_or(Some(0), |upto| view.next_clock_mark(upto));
+        written_ms.map(|written_ms| written_ms.saturating_add(*ttl_ms))
+    });
+    let due = to_log.into_iter().chain(to_delete).min();
+    due.map_or(Next::OnChange, |due_ms| Next::At(now + runtime::ms(due_ms.saturating_sub(now_ms))))
+}
+
+fn is_empty(view: &View, table: TableId) -> bool {
+    view.table(table).is_none_or(|copy| copy.is_empty())
+}
+
+/// Whether a clock mark would cover new versions, or any record waits to expire.
+fn is_time_needed(view: &View, tables: &[(TableId, u64)]) -> bool {
+    let is_covered = view.last_clock_mark().is_some_and(|mark| mark.version >= view.last_version());
+    !is_covered || tables.iter().any(|(table, _)| !is_empty(view, *table))
+}
+
+/// When the time is logged next, by the cluster's clock.
+fn time_due_ms(tables: &[(TableId, u64)], time: &ClusterTime) -> u64 {
+    let shortest_ms = tables.iter().map(|(_, ttl_ms)| *ttl_ms).min().unwrap_or(u64::MAX);
+    time.logged_ms().map_or(0, |logged_ms| logged_ms.saturating_add(step_ms(shortest_ms)))
+}
+
+/// Logs the time if it is due and needed.
+async fn log_time(
+    replica: &Replica,
+    view: &View,
+    tables: &[(TableId, u64)],
+    time: &mut ClusterTime,
+    now: Instant,
+) -> Result<(), Failure> {
+    let at_ms = time.at(now);
+    if at_ms < time_due_ms(tables, time) || !is_time_needed(view, tables) {
+        return Ok(());
+    }
+    let op = Op::Clock { at_ms, upto: view.last_version(), after_ms: time.logged_ms() };
+    if replica.write_for_task(Request::one(op)).await?.had_effect()
+        && replica.store.view().logged_ms() == Some(at_ms)
+    {
+        time.logged(at_ms, now);
+    }
+    Ok(())
+}
+
+/// Deletes what was certainly written at or before a time, and not written again since.
+async fn delete_expired(
+    replica: &Replica,
+    view: &Arc<View>,
+    table: TableId,
+    written_by_ms: u64,
+    looked: &mut BTreeMap<TableId, u64>,
+) -> Result<(), Failure> {
+    let Some(version) = view.written_by(written_by_ms) else { return Ok(()) };
+    if looked.get(&table).is_some_and(|gone| version <= *gone)
+        || view.table(table).is_none_or(|copy| copy.is_loading())
+    {
+        return Ok(());
+    }
+    let held = Arc::clone(view);
+    let expired = runtime::blocking(move || expired(&held, table, version)).await??;
+    for deletion in conditional_deletions(table, expired.records) {
+        replica.write_for_task(Request::one(deletion)).await?;
+    }
+    looked.insert(table, expired.gone_upto);
+    Ok(())
+}
+
+/// The result of scanning a table.
+struct Expired {
+    /// Storage keys and versions of records to delete.
+    records: Vec<(Bytes, u64)>,
+    /// No record up to this version is left once `records` are deleted.
+    gone_upto: u64,
+}
+
+fn expired(view: &View, table: TableId, version: u64) -> Result<Expired, StoreError> {
+    // What is written after this view has a greater version than its last.
+    let mut expired = Expired { records: Vec::new(), gone_upto: view.last_version() };
+    let Some(copy) = view.table(table) else { return Ok(expired) };
+    for stored in copy.rows() {
+        let stored = stored?;
+        if stored.version() <= version {
+            expired.records.push((Bytes::copy_from_slice(stored.key()), stored.version()));
+        } else {
+            expired.gone_upto = expired.gone_upto.min(stored.version().saturating_sub(1));
+        }
+    }
+    Ok(expired)
+}

@@ -1,0 +1,37 @@
+//! The proof of one grant of a lock.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::engine::system::records::LockRecord;
+
+/// The proof of one grant of a lock. It may be sent to other nodes.
+///
+/// A holder can be paused beyond its lease, so holding a lock excludes nobody by itself. Pass the token to
+/// [`Table::with_token`](crate::Table::with_token) or [`Tx::require`](crate::Tx::require), or have another system refuse
+/// a [number](Self::number) below the highest that it has seen (Kleppmann, 2016).
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FencingToken {
+    lock: Arc<str>,
+    number: u64,
+    /// Another cluster has the same numbers, and other sessions.
+    session: u64,
+}
+
+impl FencingToken {
+    pub(crate) fn of(lock: &LockRecord) -> Self {
+        Self { lock: lock.name.as_str().into(), number: lock.token, session: lock.holder.session }
+    }
+
+    /// The name of the lock.
+    pub fn lock(&self) -> &str {
+        &self.lock
+    }
+
+    /// The position of the grant among all writes of the cluster. It is greater than that of every earlier grant of any
+    /// lock, also after a recovery. A new cluster begins at a low number, even if a backup is restored into it.
+    pub fn number(&self) -> u64 {
+        self.number
+    }
+}

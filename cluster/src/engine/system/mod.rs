@@ -1,0 +1,7 @@
+//! The records and operations of the store's own tables, which the sequencer decides.
+
+pub(crate) mod lock_queue;
+pub(crate) mod lock_token;
+pub(crate) mod op;
+pub(crate) mod read;
+pub(crate) mod records;

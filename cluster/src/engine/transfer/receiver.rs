@@ -1,0 +1,221 @@
+//! The receiving side of a copy.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tabularaft_schema::{TableId, TableName};
+use tabularaft_store::{LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest};
+
+use super::message::{BulkAnswer, BulkCall};
+use super::offered_table::OfferedTable;
+use crate::base::progress::{OnProgress, Progress};
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::error::PeerError;
+use crate::engine::rpc::message::{self, GROUP};
+use crate::transport::{Lane, Order};
+
+const CHUNK_BYTES: u32 = 256 * 1024;
+/// How long to wait for a chunk while no part of it arrives, before the request is sent again.
+const CHUNK_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a source may be unreachable before the copy fails.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
+/// The longest that a source may take to apply the requested index, or to compute the digest of a table.
+const SLOW_CALL: Duration = Duration::from_secs(120);
+
+/// Why a copy failed. What was received so far is discarded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CopyError {
+    #[error("the source {address} is unreachable: {source}")]
+    Source { address: String, source: PeerError },
+    #[error("the source {address} no longer holds the view that was copied from")]
+    ViewGone { address: String },
+    #[error("the source {address} failed: {why}")]
+    Failed { address: String, why: String },
+    #[error(transparent)]
+    Store(#[from] tabularaft_store::StoreError),
+}
+
+/// A view held at a source, and what is in it.
+pub(crate) struct OpenedCopy {
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) address: String,
+    pub(crate) token: u64,
+    /// The index of the view.
+    pub(crate) at: LogIndex,
+    /// Schema, members and windows as of the view.
+    pub(crate) meta: Bytes,
+    pub(crate) tables: Vec<OfferedTable>,
+}
+
+impl OpenedCopy {
+    /// Asks the node at `address` to hold a view of at least this index. If that node is not a voter, it must have
+    /// an entry of `term`, in which the receiver knows a leader, or of a later one.
+    pub(crate) async fn open(
+        peers: Arc<Peers>,
+        address: &str,
+        at_least: LogIndex,
+        term: u64,
+    ) -> Result<Self, CopyError> {
+        let address = address.to_owned();
+        match call(&peers, &address, &BulkCall::Open { group: GROUP, at_least, term }, SLOW_CALL).await? {
+            BulkAnswer::Opened { token, at, meta, tables } => {
+                Ok(Self { peers, address, token, at, meta, tables })
+            }
+            other => Err(unexpected(&address, other)),
+        }
+    }
+
+    pub(crate) fn offers(&self, table: TableId) -> Option<&OfferedTable> {
+        self.tables.iter().find(|offered| offered.id == table)
+    }
+
+    /// Copies one table and checks it against the source's digest.
+    pub(crate) async fn fetch(
+        &self,
+        table: &OfferedTable,
+        mut builder: TableBuilder,
+        on_progress: &OnProgress<'_>,
+    ) -> Result<LoadedTable, CopyError> {
+        let mut progress =
+            Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
+        on_progress(progress);
+        let mut arrived = Some(self.chunk(table.id, None).await?);
+        while let Some((chunk, next)) = arrived {
+            progress.bytes += chunk.len() as u64;
+            let take = blocking(move || {
+                let records = builder.push(&chunk)?.records;
+                Ok((builder, records))
+            });
+            // The source reads the next chunk while this one is added to the table.
+            let (taken, following) = tokio::join!(take, self.chunk_after(table.id, next));
+            (builder, progress.records) = taken?;
+            arrived = following?;
+            on_progress(progress);
+        }
+        // The source reads all its records for the digest while this node builds the table.
+        let (built, digest) = tokio::join!(blocking(move || builder.build()), self.digest(table.id));
+        let built = built?;
+        let digest = if simulation::has(Mutation::CopyUnchecked) { built.digest() } else { digest? };
+        let checked = blocking(move || built.check(digest)).await;
+        if let Err(CopyError::Store(StoreError::CopyDiffers { .. })) = &checked {
+            simulation::mark!("copy refused for its digest");
+        }
+        if checked.is_ok() {
+            simulation::mark!("table copied");
+        }
+        checked
+    }
+
+    /// Copies every table that this node is to hold. Tables that the source has not loaded are loaded later.
+    pub(crate) async fn fetch_store(
+        &self,
+        store: &Arc<Store>,
+        on_progress: &(dyn Fn(&TableName, Progress) + Send + Sync),
+    ) -> Result<Staging, CopyError> {
+        let (opened, meta) = (Arc::clone(store), self.meta.clone());
+        let mut staging = blocking(move || opened.begin_install(&meta)).await?;
+        for held in staging.tables() {
+            let Some(offered) = self.offers(held.id) else { continue };
+            let on_progress = |progress| on_progress(&held.def.name, progress);
+            let loaded = self.fetch(offered, staging.builder(held.id)?, &on_progress).await?;
+            staging.add(loaded)?;
+        }
+        Ok(staging)
+    }
+
+    /// Fetches one chunk, and retries when the connection breaks: this is where an interrupted copy resumes.
+    async fn chunk(
+        &self,
+        table: TableId,
+        cursor: Option<Bytes>,
+    ) -> Result<(Bytes, Option<Bytes>), CopyError> {
+        let call = BulkCall::Chunk { token: self.token, table, cursor, bytes_max: CHUNK_BYTES };
+        match self::call(&self.peers, &self.address, &call, CHUNK_IDLE_TIMEOUT).await? {
+            BulkAnswer::Chunk { chunk, next } => Ok((chunk, next)),
+            other => Err(unexpected(&self.address, other)),
+        }
+    }
+
+    /// The chunk at the cursor, unless the one before was the last.
+    async fn chunk_after(
+        &self,
+        table: TableId,
+        cursor: Option<Bytes>,
+    ) -> Result<Option<(Bytes, Option<Bytes>)>, CopyError> {
+        match cursor {
+            Some(cursor) => self.chunk(table, Some(cursor)).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    async fn digest(&self, table: TableId) -> Result<TableDigest, CopyError> {
+        let call = BulkCall::Digest { token: self.token, table };
+        match self::call(&self.peers, &self.address, &call, SLOW_CALL).await? {
+            BulkAnswer::Digest(digest) => Ok(digest),
+            other => Err(unexpected(&self.address, other)),
+        }
+    }
+
+    /// Asks the source to release the view. If the request is lost, the source releases it after a timeout.
+    pub(crate) async fn close(self) {
+        let call = BulkCall::Close { token: self.token };
+        let timeout = Duration::from_secs(1);
+        let closing = once(&self.peers, &self.address, &call, timeout);
+        let _ = runtime::within(timeout, closing).await;
+    }
+}
+
+/// Calls the source until it answers, or has been unreachable for too long. A source whose process is gone has
+/// lost the view, so the call is not repeated.
+async fn call(
+    peers: &Peers,
+    address: &str,
+    call: &BulkCall,
+    timeout: Duration,
+) -> Result<BulkAnswer, CopyError> {
+    let give_up = runtime::now() + GIVE_UP_AFTER;
+    let attempt = || once(peers, address, call, timeout);
+    let answer = runtime::retry_until(give_up, runtime::ms(100), may_repeat, attempt).await;
+    answer.map_err(|source| CopyError::Source { address: address.to_owned(), source })
+}
+
+fn may_repeat(error: &PeerError) -> bool {
+    match error {
+        PeerError::Connect(error) => !error.says_process_is_gone(),
+        PeerError::Call(error) => !error.is_too_large(),
+        PeerError::Message(_) | PeerError::TimedOut(_) => true,
+    }
+}
+
+async fn once(
+    peers: &Peers,
+    address: &str,
+    call: &BulkCall,
+    timeout: Duration,
+) -> Result<BulkAnswer, PeerError> {
+    let connection = peers.connect(address, Lane::Bulk, None).await?;
+    let answer = connection.call_unless_idle(message::encode(call)?, Order::Any, timeout).await?;
+    message::decode(&answer)
+}
+
+fn unexpected(address: &str, answer: BulkAnswer) -> CopyError {
+    let address = address.to_owned();
+    match answer {
+        BulkAnswer::UnknownView => CopyError::ViewGone { address },
+        BulkAnswer::Failed(why) => CopyError::Failed { address, why },
+        other => CopyError::Failed { address, why: format!("it answered {other:?}") },
+    }
+}
+
+/// Runs work on the store on a thread for blocking work.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, tabularaft_store::StoreError> + Send + 'static,
+) -> Result<T, CopyError> {
+    match runtime::blocking(work).await {
+        Ok(done) => Ok(done?),
+        Err(error) => Err(CopyError::Failed { address: "this node".to_owned(), why: error.to_string() }),
+    }
+}

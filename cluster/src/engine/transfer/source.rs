@@ -1,0 +1,116 @@
+//! Serves one connection of the bulk lane.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tabularaft_schema::TableId;
+use tabularaft_store::{LogIndex, StoreError, TableView, View};
+
+use super::message::{BulkAnswer, BulkCall};
+use super::offered_table::OfferedTable;
+use crate::base::runtime;
+use crate::base::simulation;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::{self, GROUP};
+use crate::transport::{Reply, Session};
+
+/// How long a source waits until it has applied the index that a receiver asks for.
+const APPLY_WAIT_MS: u64 = 10_000;
+const CHUNK_BYTES_MAX: u32 = 1024 * 1024;
+
+/// Answers each request with the node's current replica.
+pub(crate) struct BulkSession {
+    replica: Box<dyn Fn() -> Option<Arc<Replica>> + Send>,
+}
+
+impl BulkSession {
+    pub(crate) fn open(replica: impl Fn() -> Option<Arc<Replica>> + Send + 'static) -> Self {
+        Self { replica: Box::new(replica) }
+    }
+}
+
+impl Session for BulkSession {
+    fn request(&mut self, payload: Bytes, reply: Reply) {
+        let replica = (self.replica)();
+        tokio::spawn(async move {
+            let answer = match (replica, message::decode(&payload)) {
+                (Some(replica), Ok(call)) => answer(replica, call).await,
+                (None, Ok(_)) => BulkAnswer::Failed("this node is restarting".to_owned()),
+                (_, Err(error)) => BulkAnswer::Failed(error.to_string()),
+            };
+            reply.send_encoded(&answer);
+        });
+    }
+}
+
+async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
+    match call {
+        BulkCall::Open { group, .. } | BulkCall::Snapshot { group, .. } if group != GROUP => {
+            BulkAnswer::Failed(format!("this node has no raft group {group}"))
+        }
+        BulkCall::Open { at_least, term, .. } => open(&replica, at_least, term).await,
+        BulkCall::Chunk { token, table, cursor, bytes_max } => {
+            let (view, node) = (replica.sources.get(token), replica.node());
+            let chunk = move |copy: &Arc<TableView>| {
+                let chunk = copy.chunk_after(cursor.as_deref(), bytes_max.min(CHUNK_BYTES_MAX) as usize)?;
+                let chunk = simulation::chunk_to_send(node, chunk);
+                Ok(BulkAnswer::Chunk { chunk: chunk.bytes, next: chunk.next.map(Bytes::from) })
+            };
+            reading(view, table, chunk).await
+        }
+        BulkCall::Digest { token, table } => {
+            let view = replica.sources.get(token);
+            reading(view, table, move |copy| replica.digests.of(copy).map(BulkAnswer::Digest)).await
+        }
+        BulkCall::Close { token } => {
+            replica.sources.close(token);
+            BulkAnswer::Closed
+        }
+        BulkCall::Snapshot { offer, .. } => match replica.raft() {
+            Some(raft) => BulkAnswer::Snapshot(Box::new(
+                raft.take_snapshot(&replica.store, &replica.peers, *offer).await,
+            )),
+            None => BulkAnswer::Failed("raft is not running on this node".to_owned()),
+        },
+    }
+}
+
+async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnswer {
+    if !replica.matches_quorum(term) {
+        return BulkAnswer::Failed(
+            "this node does not vote, and has had no recent contact with the leader: its data may differ from that of the voters"
+                .to_owned(),
+        );
+    }
+    let mut applied = replica.applied.clone();
+    let reached = applied.wait_for(|applied| *applied >= at_least.0);
+    if !matches!(runtime::within(runtime::ms(APPLY_WAIT_MS), reached).await, Some(Ok(_))) {
+        return BulkAnswer::Failed(format!("this node has not applied index {at_least} yet"));
+    }
+    let view = replica.store.view();
+    let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
+        return BulkAnswer::Failed(
+            "too many copies are made from this node at once; try again later".to_owned(),
+        );
+    };
+    BulkAnswer::Opened {
+        token,
+        at: view.applied_index(),
+        meta: view.snapshot_meta(),
+        tables: OfferedTable::of(&view),
+    }
+}
+
+/// Reads on a blocking thread: a chunk of a disc-only table comes from the disk, a digest reads every record.
+async fn reading(
+    view: Option<Arc<View>>,
+    table: TableId,
+    read: impl FnOnce(&Arc<TableView>) -> Result<BulkAnswer, StoreError> + Send + 'static,
+) -> BulkAnswer {
+    let Some(view) = view else { return BulkAnswer::UnknownView };
+    let answer = runtime::blocking(move || match view.table(table) {
+        Some(copy) => read(copy).unwrap_or_else(|error| BulkAnswer::Failed(error.to_string())),
+        None => BulkAnswer::Failed(format!("no copy of table {table:?} here")),
+    });
+    answer.await.unwrap_or_else(|error| BulkAnswer::Failed(error.to_string()))
+}

@@ -1,0 +1,116 @@
+//! Checking the guards of a request against what has been decided so far.
+
+use bytes::Bytes;
+use tabularaft_store::TableView;
+
+use super::guard::{Guard, Space};
+use super::pending_effects::PendingEffects;
+use super::recent_changes::RecentChanges;
+use super::record_version::{check_layout, is_record};
+use super::rejection::{Rejection, name, not_applicable};
+use crate::base::simulation::{self, Mutation};
+
+/// Checks a guard before any operation of its request has an effect.
+pub(super) fn check(
+    guard: &Guard,
+    pending: &PendingEffects,
+    recent: &mut RecentChanges,
+) -> Result<(), Rejection> {
+    if guard.is_read() && simulation::has(Mutation::ReadsUnchecked) {
+        return Ok(());
+    }
+    let version = |copy: &TableView, key: &Bytes| pending.version(copy, key).map(Option::unwrap_or_default);
+    match guard {
+        Guard::Version { table, key, version: expected } => {
+            let copy = pending.table(*table)?;
+            match version(copy, key)? {
+                found if found == *expected => Ok(()),
+                found => Err(Rejection::VersionDiffers { table: name(copy), expected: *expected, found }),
+            }
+        }
+        Guard::Unchanged { table, key, version: read } => {
+            let copy = pending.table(*table)?;
+            match version(copy, key)? {
+                found if found == *read => Ok(()),
+                found => Err(conflict(pending, copy, Some(key), true, found)),
+            }
+        }
+        Guard::Present { table, key } => {
+            let copy = pending.table(*table)?;
+            match version(copy, key)? {
+                0 => Err(Rejection::NoSuchRecord { table: name(copy) }),
+                _ => Ok(()),
+            }
+        }
+        Guard::Value { table, key, record } => {
+            let copy = pending.table(*table)?;
+            let found = pending.row(copy, key)?;
+            if is_record(pending, copy, found.as_ref(), record)? {
+                return Ok(());
+            }
+            let version = found.map_or(0, |row| row.version);
+            Err(Rejection::ValueDiffers { table: name(copy), version })
+        }
+        // A leader decides only after it has applied an entry of its own term.
+        Guard::Term(term) => match pending.state.view.applied().is_some_and(|at| at.term == *term) {
+            true => Ok(()),
+            false => Err(Rejection::Member(format!("the leader of term {term} has been replaced"))),
+        },
+        Guard::Writes { table, layout } => check_layout(pending.table(*table)?, layout),
+        Guard::Token(token) => super::system_ops::check_token(pending, token),
+        Guard::Empty { table } => match pending.table(*table)? {
+            copy if copy.is_empty() => Ok(()),
+            copy => {
+                Err(not_applicable(copy.def(), "it was to be empty, and records have been written to it"))
+            }
+        },
+        Guard::Content { table, key, record } => {
+            let copy = pending.table(*table)?;
+            let found = pending.row(copy, key)?;
+            if !is_reshaped(pending, copy) && found.as_ref().map(|row| &row.value) == record.as_ref() {
+                return Ok(());
+            }
+            Err(conflict(pending, copy, Some(key), true, found.map_or(0, |row| row.version)))
+        }
+        Guard::Range { table, space, low, high, at } => {
+            // Called in any case, since it starts tracking the index.
+            let is_known = match space {
+                Space::Primary => true,
+                Space::Index(index) => recent.followed.reaches_back(*table, index, *at, pending.next_version),
+            };
+            let copy = pending.table(*table)?;
+            if !is_known {
+                return Err(conflict(pending, copy, None, false, 0));
+            }
+            let Some(change) = recent.change_after(*at, *table, space, low, high) else { return Ok(()) };
+            let key = change.key.map(|entry| storage_key_at(copy, space, entry));
+            Err(conflict(pending, copy, key.as_ref(), false, change.version))
+        }
+    }
+}
+
+/// A deleted record has no version to wait for, so the conflict names the last version decided so far.
+fn conflict(
+    pending: &PendingEffects,
+    copy: &TableView,
+    key: Option<&Bytes>,
+    by_key: bool,
+    version: u64,
+) -> Rejection {
+    let version = if version == 0 { pending.next_version.saturating_sub(1) } else { version };
+    Rejection::Conflict { table: name(copy), key: key.map(|key| key.to_vec()), by_key, version }
+}
+
+/// The storage key of a changed entry: in an index it follows the value.
+fn storage_key_at(copy: &TableView, space: &Space, entry: Bytes) -> Bytes {
+    let Space::Index(name) = space else { return entry };
+    let value_type = copy.index(name).ok().and_then(|index| index.value_type());
+    let value_bytes =
+        value_type.and_then(|value_type| value_type.split_key(&entry)).map(|(value, _)| value.len());
+    entry.slice(value_bytes.unwrap_or(0)..)
+}
+
+/// Whether the table has another shape than the one by which the transaction has decoded its records.
+fn is_reshaped(pending: &PendingEffects, copy: &TableView) -> bool {
+    copy.layout().is_declared() && pending.written_version(copy.id()) != copy.def().shape.version
+}

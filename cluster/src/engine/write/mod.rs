@@ -1,0 +1,56 @@
+//! The write path: requests, the proposer that batches them, and the sequencer that decides them on the
+//! leader.
+//!
+//! ```text
+//! caller -> proposer (any node, batches) -> leader's sequencer -> Raft log -> apply -> publish view -> wake the caller
+//! ```
+
+mod decide;
+#[cfg(test)]
+mod decide_tests;
+mod decided_state;
+pub(crate) mod functions;
+mod guard;
+mod guard_check;
+pub(crate) mod hot;
+mod in_flight;
+mod index_changes;
+mod local;
+pub(crate) mod migrated_index;
+mod operations;
+mod overlay;
+mod pending_effects;
+mod proposer;
+mod quota;
+mod recent_changes;
+mod record_version;
+mod rejection;
+mod replies;
+mod request;
+mod reshape;
+mod send_attempts;
+mod sequencer;
+mod size;
+#[cfg(test)]
+mod size_tests;
+mod system_ops;
+pub(crate) mod transform_check;
+mod unique_claims;
+mod unique_index;
+mod update;
+
+pub(crate) use guard::{Guard, Space, bound_bytes};
+pub(crate) use hot::row_lock_client::{LockClient, lock_local};
+pub(crate) use hot::row_lock_service::LockAnswer;
+pub(crate) use hot::row_lock_table::{LockId, RecordKey};
+pub(crate) use local::{is_local, write_local};
+pub(crate) use pending_effects::Rules;
+pub(crate) use proposer::{Proposer, ProposerParts, Submitted};
+pub(crate) use rejection::not_applicable;
+pub use rejection::{DuplicateValue, Rejection, TableLimit};
+pub(crate) use request::{Committed, Op, Request, Rewritten, conditional_deletions};
+pub(crate) use sequencer::{Sequencer, Work};
+pub(crate) use size::{EFFECTS_BYTES_MAX, MIGRATED_BYTES_MAX};
+pub(crate) use unique_index::{DUPLICATES_LISTED_MAX, refuse_duplicates};
+pub use update::Delta;
+pub(crate) use update::{Combine, Update};

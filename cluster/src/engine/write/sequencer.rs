@@ -1,0 +1,428 @@
+//! The sequencer: the one task that decides all requests, in order, while this node leads.
+
+use std::collections::HashSet;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
+
+use tabularaft_schema::{Schema, Table};
+use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
+
+use super::decide::Decider;
+use super::hot::row_lock_service::{LockAnswer, LockService};
+use super::hot::row_lock_table::{LockId, RecordKey};
+use super::in_flight::{InFlight, Next};
+use super::pending_effects::Rules;
+use super::replies::{EntryIndex, PendingOutcome, PendingReply};
+use super::request::{Committed, Request};
+use super::send_attempts::Attempts;
+use super::size::ENTRY_BYTES;
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
+use crate::engine::rpc::message::{RequestOutcome, Sending, WriteBatch};
+
+/// Work for the sequencer. A caller that gets no answer asks the leader again.
+pub(crate) enum Work {
+    /// Decide a batch of requests.
+    Batch { batch: WriteBatch, reply: oneshot::Sender<Vec<RequestOutcome>> },
+    /// Lock these records.
+    Lock { keys: Vec<RecordKey>, reply: oneshot::Sender<LockAnswer> },
+    /// Release a lock.
+    Unlock(LockId),
+}
+
+/// Entries proposed and not yet applied. More of them make batches smaller, not writes faster.
+const ENTRIES_IN_FLIGHT: usize = 8;
+
+pub(crate) struct Sequencer {
+    pub(crate) raft: RaftHandle,
+    pub(crate) store: Arc<Store>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) work: mpsc::Receiver<Work>,
+    pub(crate) rules: Rules,
+    pub(crate) is_out_of_space: Arc<AtomicBool>,
+    /// Tasks that confirm that this node led, each with the replies that depend on it.
+    pub(crate) proofs: JoinSet<()>,
+}
+
+/// What the sequencer knows while it leads one term.
+struct Term {
+    term: u64,
+    attempts: Attempts,
+    /// The number of the newest batch that was proposed, accepted or not.
+    last_number: u64,
+}
+
+/// What the sequencer knows until an entry is lost. Then it waits for everything in flight, and starts a new
+/// session on a view that shows which of those entries were applied.
+struct Session<'a> {
+    of: &'a mut Term,
+    decider: Decider,
+    /// The number of the batch that the next one is based on.
+    follows: u64,
+    next_entry: u64,
+    in_flight: InFlight<Proposed>,
+    /// Requests of entries in flight, so that a retry of one is not decided a second time.
+    deciding: HashSet<RequestId>,
+    locks: LockService,
+}
+
+/// An entry in flight.
+struct Proposed {
+    entry: u64,
+    proposal: Proposal,
+    index: EntryIndex,
+    requests: Vec<RequestId>,
+    replies: Vec<PendingReply>,
+    /// Notified if the entry is applied; dropped if it is lost.
+    followers: Vec<oneshot::Sender<()>>,
+}
+
+/// The entry being filled.
+struct Open {
+    entry: u64,
+    index: EntryIndex,
+    /// What its decisions are based on, besides the overlay. Not older than the last retirement from the overlay,
+    /// so that no change is missing from both.
+    view: Arc<View>,
+    batch: Batch,
+    /// What its effects and outcomes take, at most.
+    bytes: usize,
+    replies: Vec<PendingReply>,
+}
+
+/// Nothing more can be decided in this session: an entry, the leadership or the replica is gone.
+struct SessionOver;
+
+impl Sequencer {
+    pub(crate) async fn run(mut self) {
+        loop {
+            let leadership = self.leadership.borrow_and_update().clone();
+            if let Leadership::Leading { term } = leadership {
+                self.lead(term).await;
+                // The sender of `leadership` may be gone while its last value still says that this node leads.
+                if self.leadership.is_closed() {
+                    return;
+                }
+                continue;
+            }
+            tokio::select! {
+                // Both arms are cancel-safe: a watch change and a channel receive lose nothing when dropped.
+                biased;
+                changed = self.leadership.changed() => if changed.is_err() { return },
+                // Dropped, since this node does not lead.
+                work = self.work.recv() => if work.is_none() { return },
+            }
+        }
+    }
+
+    async fn lead(&mut self, term: u64) {
+        let mut of = Term { term, attempts: Attempts::default(), last_number: 0 };
+        while self.leads(term) && !self.leadership.is_closed() && !self.work.is_closed() {
+            self.decide_until_lost(&mut of).await;
+        }
+    }
+
+    fn leads(&self, term: u64) -> bool {
+        matches!(*self.leadership.borrow(), Leadership::Leading { term: now } if now == term)
+    }
+
+    async fn decide_until_lost(&mut self, of: &mut Term) {
+        let term = of.term;
+        let mut state = Session::begin(of, &self.store.view(), self.rules);
+        while self.step(&mut state).await.is_ok() {}
+        self.drain(term, state.in_flight).await;
+    }
+
+    /// A leader also rejects proposals when it has had no contact with a quorum for a while. Earlier proposals are
+    /// then in its log but in no view, so nothing may be decided in this term before their outcomes are known.
+    async fn drain(&mut self, term: u64, mut in_flight: InFlight<Proposed>) {
+        let waits = !simulation::has(Mutation::LostEntryNotWaitedFor);
+        while waits && !in_flight.is_empty() && self.leads(term) {
+            tokio::select! {
+                // Both arms are cancel-safe: a watch change, and oneshots polled in place.
+                biased;
+                changed = self.leadership.changed() => if changed.is_err() { break },
+                (entry, outcome) = next_outcome(&mut in_flight, InFlight::pop_resolved) => Self::answer(entry, outcome),
+            }
+        }
+    }
+
+    async fn step(&mut self, state: &mut Session<'_>) -> Result<(), SessionOver> {
+        let room = state.in_flight.len() < ENTRIES_IN_FLIGHT;
+        tokio::select! {
+            // All arms are cancel-safe: a watch change, a oneshot polled in place, a timer, a channel receive.
+            biased;
+            changed = self.leadership.changed() => {
+                if changed.is_err() || !self.leads(state.of.term) { Err(SessionOver) } else { Ok(()) }
+            }
+            next = next_outcome(&mut state.in_flight, InFlight::next) => Self::finish(state, next),
+            () = runtime::sleep_until(state.locks.next_expiry()) => {
+                let view = self.store.view();
+                state.locks.expire(state.decider.state(&view));
+                Ok(())
+            }
+            work = self.work.recv(), if room => self.sequence(state, work.ok_or(SessionOver)?).await,
+        }
+    }
+
+    /// Decides the waiting work as far as it fits into one entry, and proposes it. A batch is always decided
+    /// completely, if need be in several entries.
+    async fn sequence(&mut self, state: &mut Session<'_>, first: Work) -> Result<(), SessionOver> {
+        let mut open = state.open(self.store.view());
+        let (entry, mut next) = (open.entry, Some(first));
+        while let Some(work) = next {
+            match work {
+                Work::Batch { batch, reply } => self.take(state, &mut open, batch, reply).await?,
+                Work::Lock { keys, reply } => state.locks.ask(keys, reply, state.decider.state(&open.view)),
+                Work::Unlock(lock) => state.locks.release(lock, state.decider.state(&open.view)),
+            }
+            let has_room = open.entry == entry && open.bytes < ENTRY_BYTES;
+            next = if has_room { self.work.try_recv().ok() } else { None };
+        }
+        self.propose(state, open).await
+    }
+
+    async fn take(
+        &mut self,
+        state: &mut Session<'_>,
+        open: &mut Open,
+        batch: WriteBatch,
+        reply: oneshot::Sender<Vec<RequestOutcome>>,
+    ) -> Result<(), SessionOver> {
+        if !self.is_newest(state, &batch) {
+            return Ok(());
+        }
+        let WriteBatch { incarnation, completed_below, requests, .. } = batch;
+        let mut outcomes = Vec::with_capacity(requests.len());
+        for Sending { sequence, request, .. } in requests {
+            let id = RequestId { incarnation, sequence };
+            if state.deciding.contains(&id) {
+                // An earlier attempt is in flight: the caller gets no reply, and asks again.
+                return Ok(());
+            }
+            if request.is_exclusive() {
+                self.apply_all(state, open).await?;
+            } else if open.bytes >= ENTRY_BYTES {
+                self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
+            }
+            let (exclusive, releases) = (request.is_exclusive(), request.releases);
+            outcomes.push(self.decide(state, open, id, completed_below, request));
+            if let Some(lock) = releases {
+                state.locks.release(lock, state.decider.state(&open.view));
+            }
+            if exclusive {
+                self.apply_all(state, open).await?;
+            }
+        }
+        open.replies.push(PendingReply { reply, outcomes });
+        Ok(())
+    }
+
+    /// Whether the batch was sent to the leader of this term, and none of its requests has been sent again since.
+    fn is_newest(&self, state: &mut Session<'_>, batch: &WriteBatch) -> bool {
+        if batch.term != state.of.term {
+            return false;
+        }
+        let WriteBatch { incarnation, completed_below, .. } = *batch;
+        let attempts = &mut state.of.attempts;
+        let is_newest = batch.requests.iter().all(|Sending { sequence, attempt, .. }| {
+            let id = RequestId { incarnation, sequence: *sequence };
+            attempts.is_newest(id, *attempt, completed_below)
+        });
+        attempts.tidy(|incarnation| {
+            let next = RequestId { incarnation: *incarnation, sequence: u64::MAX };
+            self.store.outcome(&next) != Seen::Forgotten
+        });
+        is_newest
+    }
+
+    fn decide(
+        &self,
+        state: &mut Session<'_>,
+        open: &mut Open,
+        id: RequestId,
+        completed_below: u64,
+        request: Request,
+    ) -> PendingOutcome {
+        let seen = match simulation::has(Mutation::RequestsForgotten) {
+            true => Seen::No,
+            false => self.store.outcome(&id),
+        };
+        match seen {
+            Seen::Done { index, results } => {
+                simulation::mark!("request that came twice");
+                return PendingOutcome::Final(RequestOutcome::Committed(Committed { index, results }));
+            }
+            Seen::Forgotten => return PendingOutcome::Final(RequestOutcome::Forgotten),
+            Seen::No => {}
+        }
+        let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
+        decider.is_out_of_space = self.is_out_of_space.load(Ordering::Relaxed);
+        let first_effect = effects.len();
+        match decider.decide(&open.view, open.entry, id.incarnation, &request, effects) {
+            // The guards of a request that only reads hold, which needs no entry.
+            Ok(results) if request.ops.is_empty() => {
+                PendingOutcome::Final(RequestOutcome::Committed(Committed { index: LogIndex(0), results }))
+            }
+            Ok(results) => {
+                state.deciding.insert(id);
+                let decided = Decided { request: id, completed_below, results: results.clone() };
+                let effects = open.batch.effects.iter().skip(first_effect).map(Effect::bytes_max);
+                open.bytes += match simulation::has(Mutation::EntriesClosedByRequests) {
+                    true => request.bytes(),
+                    false => effects.sum::<usize>() + decided.bytes_max(),
+                };
+                open.batch.decided.push(decided);
+                PendingOutcome::InEntry(open.index.clone(), results)
+            }
+            Err(rejection) => PendingOutcome::Final(RequestOutcome::Rejected(rejection)),
+        }
+    }
+
+    /// Proposes the open entry and waits until all in flight is applied, so that the next decision sees it.
+    async fn apply_all(&mut self, state: &mut Session<'_>, open: &mut Open) -> Result<(), SessionOver> {
+        self.open_next(state, open, 1).await?;
+        state.decider.overlay.forget_counts();
+        Ok(())
+    }
+
+    /// Proposes the open entry, and opens the next one once fewer than `in_flight_max` are in flight.
+    async fn open_next(
+        &mut self,
+        state: &mut Session<'_>,
+        open: &mut Open,
+        in_flight_max: usize,
+    ) -> Result<(), SessionOver> {
+        let entry = std::mem::replace(open, state.open(self.store.view()));
+        self.propose(state, entry).await?;
+        while state.in_flight.len() >= in_flight_max {
+            let next = next_outcome(&mut state.in_flight, InFlight::next).await;
+            Self::finish(state, next)?;
+        }
+        // The next decisions need a view that shows what was applied and dropped from the overlay meanwhile.
+        open.view = self.store.view();
+        Ok(())
+    }
+
+    async fn propose(&mut self, state: &mut Session<'_>, mut open: Open) -> Result<(), SessionOver> {
+        if open.batch.decided.is_empty() {
+            self.answer_without_entry(state, open.replies);
+            return Ok(());
+        }
+        let number = state.next_number();
+        open.batch.based_on = Some(Link { number, after: state.follows });
+        let requests = open.batch.decided.iter().map(|decided| decided.request).collect();
+        let bytes = open.batch.encode(needs_sync(open.view.schema(), &open.batch.effects));
+        simulation::wait_for_processor(self.raft.node()).await;
+        let proposal = self.raft.propose(bytes).await.map_err(|_| SessionOver)?;
+        let Open { entry, index, replies, .. } = open;
+        state.follows = number;
+        state.in_flight.push(Proposed { entry, index, proposal, requests, replies, followers: Vec::new() });
+        Ok(())
+    }
+
+    /// Replies without an entry, such as rejections, need two things: all that was in flight is applied, and this
+    /// node is confirmed as the leader of this term after it decided. An entry in flight does not confirm that: it
+    /// may have been committed before another leader was elected, and the decision made after.
+    fn answer_without_entry(&mut self, state: &mut Session<'_>, replies: Vec<PendingReply>) {
+        if replies.is_empty() {
+            return;
+        }
+        let (applied, is_applied) = oneshot::channel();
+        match state.in_flight.newest() {
+            Some(last) => last.followers.push(applied),
+            None => drop(applied.send(())),
+        }
+        let (raft, term) = (self.raft.clone(), state.of.term);
+        while self.proofs.try_join_next().is_some() {}
+        self.proofs.spawn(async move {
+            let led = raft.read_index().await.is_ok_and(|at| at.term == term);
+            let is_true = led && is_applied.await.is_ok();
+            if is_true {
+                replies.into_iter().for_each(PendingReply::send);
+            }
+        });
+    }
+
+    fn finish(state: &mut Session<'_>, next: Next<Proposed>) -> Result<(), SessionOver> {
+        let Next::Resolved(entry, outcome) = next else { return Err(SessionOver) };
+        state.decider.overlay.retire(entry.entry);
+        for request in &entry.requests {
+            state.deciding.remove(request);
+        }
+        Self::answer(entry, outcome);
+        match outcome {
+            ProposalOutcome::Applied(_) => Ok(()),
+            ProposalOutcome::Lost => Err(SessionOver),
+        }
+    }
+
+    fn answer(entry: Proposed, outcome: ProposalOutcome) {
+        let ProposalOutcome::Applied(index) = outcome else { return };
+        let _ = entry.index.set(index);
+        entry.replies.into_iter().for_each(PendingReply::send);
+        for follower in entry.followers {
+            let _ = follower.send(());
+        }
+    }
+}
+
+impl<'a> Session<'a> {
+    /// It lasts as long as the term may, so it keeps no view.
+    fn begin(of: &'a mut Term, view: &View, rules: Rules) -> Self {
+        Self {
+            follows: view.last_batch(of.term),
+            decider: Decider::new(view, view.last_version() + 1, rules),
+            next_entry: 0,
+            in_flight: InFlight::default(),
+            deciding: HashSet::new(),
+            locks: LockService::new(of.term),
+            of,
+        }
+    }
+
+    /// A number that no batch of this term has had.
+    fn next_number(&mut self) -> u64 {
+        self.of.last_number = self.of.last_number.max(self.follows) + 1;
+        self.of.last_number
+    }
+
+    fn open(&mut self, view: Arc<View>) -> Open {
+        let entry = self.next_entry;
+        self.next_entry += 1;
+        let batch = Batch { term: self.of.term, ..Batch::default() };
+        let (index, replies) = (EntryIndex::default(), Vec::new());
+        Open { entry, index, view, batch, bytes: 0, replies }
+    }
+}
+
+/// Whether the entry must survive a power loss of all nodes: it changes a table with a disc copy on any node, or
+/// the schema or the members of the cluster.
+fn needs_sync(schema: &Schema, effects: &[Effect]) -> bool {
+    effects.iter().any(|effect| match effect.table() {
+        Some(table) => schema.table_by_id(table).is_some_and(|table| has_disc_copy(table)),
+        None => !matches!(effect, Effect::Barrier { .. } | Effect::Clock { .. }),
+    })
+}
+
+fn has_disc_copy(table: &Table) -> bool {
+    table.def.copy.is_on_disk() || table.copies.values().flatten().any(|mode| mode.is_on_disk())
+}
+
+/// Resolves when `next` returns something, and polls the outcomes of entries in flight until then.
+async fn next_outcome<T>(
+    in_flight: &mut InFlight<Proposed>,
+    next: impl Fn(&mut InFlight<Proposed>) -> Option<T>,
+) -> T {
+    poll_fn(|context| {
+        in_flight.ask(context, |entry, context| pin!(entry.proposal.outcome()).poll(context));
+        next(in_flight).map_or(Poll::Pending, Poll::Ready)
+    })
+    .await
+}

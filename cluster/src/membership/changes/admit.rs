@@ -1,0 +1,90 @@
+//! The leader's side of a join.
+
+use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
+use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
+
+use super::leader_answer::{leading, write, write_in_term};
+use super::presence::{is_alive, reach};
+use super::vote_changes::take_vote;
+use crate::engine::raft::{Peer, RaftError};
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::Answer;
+use crate::engine::write::Op;
+
+/// How long a node that is added may take to catch up with the log.
+const CATCH_UP_MS: u64 = 120_000;
+/// How long the leader tries to reach a joiner.
+const REACH_MS: u64 = 3_000;
+
+/// Gives a joining node an id. It replaces a dead member of the same name, which has lost its data, or it would not
+/// join again. What an operator has set for that name is kept: its copy modes, its labels, and whether it may
+/// vote. The copy hooks of the joiner's program apply only to a new name.
+pub(crate) async fn admit(
+    replica: &Replica,
+    name: NodeName,
+    address: String,
+    may_vote: bool,
+    copies: Vec<(TableName, Option<CopyMode>)>,
+) -> Result<Answer, RaftError> {
+    if !replica.is_leading() {
+        return Err(RaftError::NotLeader);
+    }
+    if let Err(why) = reach(replica, &name, &address, REACH_MS).await {
+        return Ok(Answer::Failed(format!("the leader cannot reach {name} at {address}: {why}")));
+    }
+    let raft = leading(replica)?;
+    let _one_at_a_time = replica.membership.lock().await;
+    let former = replica.store.view().system().member_named(&name).map(|(id, member)| (id, member.clone()));
+    // One entry replaces the former id by the new one: a node that found neither would consider itself removed.
+    let mut ops = Vec::new();
+    let replaces = former.is_some();
+    if let Some((former, member)) = &former {
+        let former_address = &replica.peers.address_of(*former).unwrap_or_else(|| member.address.clone());
+        if is_alive(replica, *former, former_address).await {
+            return Ok(Answer::Failed(format!("the name {name} is taken by the node at {former_address}")));
+        }
+        let taken = take_vote(replica, raft, *former, false).await;
+        taken.map_err(|error| error.context(format!("the dead member {name} cannot be replaced")))?;
+        ops.push(Op::Member(MemberChange::Remove { node: *former, reason: RemovalReason::Replaced }));
+    }
+    let may_vote = may_vote && former.as_ref().is_none_or(|(_, member)| member.may_vote);
+    let node = replica.store.view().system().free_node_id();
+    ops.push(Op::Member(MemberChange::Admit { node, name: name.clone(), address, may_vote }));
+    if let Some((_, member)) = &former {
+        let labels = [
+            LabelOverride::Roles(member.roles_override.clone()),
+            LabelOverride::Zone(member.zone_override.clone()),
+        ];
+        ops.extend(labels.map(|label| Op::Member(MemberChange::Override { node, label })));
+    }
+    let mut at = write_in_term(replica, ops).await?;
+    if let Some((former, _)) = former
+        && let Err(error) = raft.drop_learner(former).await
+    {
+        tracing::debug!(%error, former, "the dead member stays in the Raft group for now");
+    }
+    for (table, mode) in copies.into_iter().filter(|_| !replaces) {
+        let change = match mode {
+            Some(mode) => SchemaChange::SetCopy { table, node: name.clone(), mode },
+            None => SchemaChange::DeleteCopy { table, node: name.clone() },
+        };
+        at = write(replica, vec![Op::Schema(change)]).await?;
+    }
+    Ok(Answer::Admitted { node, at, replaces })
+}
+
+/// Adds an admitted node, which has copied all tables, to the Raft group as a learner, and answers once it has the
+/// newest log. `vote_changes` gives it a vote later.
+pub(crate) async fn finish(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
+    let Some(member) = replica.store.view().system().members.get(&node).cloned() else {
+        return Ok(Answer::Failed(format!("node id {node} was not admitted, or was removed meanwhile")));
+    };
+    let one_at_a_time = replica.membership.lock().await;
+    raft.add_learner(node, Peer { name: member.name.clone(), address: member.address }).await?;
+    // Other nodes may join and leave while this one catches up.
+    drop(one_at_a_time);
+    let caught_up = raft.wait_for_log_on(node, CATCH_UP_MS).await;
+    caught_up.map_err(|error| error.context(format!("{} has not caught up with the log", member.name)))?;
+    Ok(Answer::Done)
+}

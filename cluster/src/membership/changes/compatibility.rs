@@ -1,0 +1,135 @@
+//! The first step of a join: checks whether a node may become a member. Neither side changes its data.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::{Fingerprint, Layout, TableDef};
+use tabularaft_store::View;
+
+use crate::data::ddl::declare;
+use crate::engine::error::Mismatch;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
+use crate::engine::rpc::message::Answer;
+use crate::membership::changes::join_checks::{FEATURE_LEVEL, reaches_level};
+use crate::membership::changes::presence::{is_alive, reach};
+use crate::node::shared::NodeShared;
+
+/// How long a joiner's address is tried.
+const REACH_MS: u64 = 5_000;
+/// Persistent: the beginning of the key of a record type.
+const RECORD_TYPE: &str = "record type of ";
+
+/// Checks a joiner against this node's cluster.
+pub(crate) async fn check_joiner(node: &NodeShared, replica: &Replica, request: &CheckRequest) -> Answer {
+    let reply = if node.config.is_singleton() {
+        CheckReply::Singleton
+    } else if node.storage.identity().is_some_and(|identity| identity.founding) {
+        CheckReply::NotReady("it is still founding its cluster".to_owned())
+    } else {
+        reply(replica, request).await
+    };
+    let (settings, rejected) =
+        (node.membership.join_checks.values(), node.membership.join_checks.rejected(&request.settings));
+    Answer::JoinCheck(Box::new(CheckAnswer { reply, settings, rejected }))
+}
+
+async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
+    let view = replica.store.view();
+    let system = view.system();
+    let Some(cluster) = system.cluster.as_ref() else {
+        return CheckReply::NotReady("it has not founded or joined a cluster yet".to_owned());
+    };
+    if request.name == replica.name && request.address == replica.advertise {
+        return CheckReply::Yourself;
+    }
+    let own_id = request.member_of.filter(|(id, _)| *id == cluster.id).map(|(_, node)| node);
+    // A node that was removed may not know it yet.
+    if !request.rejoins && own_id.is_some_and(|node| system.removal(node).is_none()) {
+        return CheckReply::AlreadyMember { members: system.members.len() };
+    }
+    let namesake = system.member_named(&request.name).filter(|(id, _)| Some(*id) != own_id);
+    // A joiner at this member's address without the member's id has lost that id, which may still be a voter's.
+    if let Some((lost, _)) = namesake.filter(|(_, member)| member.address == request.address) {
+        replica.crash_state.gone.lock().insert(lost);
+    }
+    let ours = Fingerprint::of_tables(view.schema().tables().map(|table| table.def.as_ref()));
+    let mut differences = mismatches(ours.pairs().collect(), &request.tables);
+    compare_record_types(&view, &request.tables, &mut differences);
+    let understood = request.settings.get(FEATURE_LEVEL);
+    if !reaches_level(understood.map(String::as_str), system.feature_level()) {
+        let theirs = Some(format!("{} (upgrade the joining node)", system.feature_level()));
+        differences.push(Mismatch { key: FEATURE_LEVEL.to_owned(), ours: understood.cloned(), theirs });
+    }
+    if !differences.is_empty() {
+        return CheckReply::Incompatible(differences);
+    }
+    if let Some((id, member)) = namesake
+        && let address = replica.peers.address_of(id).unwrap_or_else(|| member.address.clone())
+        && is_alive(replica, id, &address).await
+    {
+        return CheckReply::NameTaken { by: address };
+    }
+    if replica.is_shutting_down() && !request.rejoins && namesake.is_none() {
+        return CheckReply::NotReady("it is prepared for a shutdown; restart its nodes".to_owned());
+    }
+    let leader = if replica.proves_leadership().await {
+        Some((replica.node(), replica.advertise.clone()))
+    } else {
+        replica.leadership.borrow().leader()
+    };
+    let Some((_, leader)) = leader else {
+        return CheckReply::NotReady("it knows no leader with a majority at the moment".to_owned());
+    };
+    if let Err(why) = reach(replica, &request.name, &request.address, REACH_MS).await {
+        return CheckReply::Unreachable { why };
+    }
+    CheckReply::Welcome { cluster_id: cluster.id, leader }
+}
+
+/// A record type as a pair beside the fingerprint. Release 0.1.0 compares only the keys that it has itself.
+pub(super) fn record_type_pair(own: &Declaration) -> (String, String) {
+    (format!("{RECORD_TYPE}{}", own.def.name), serde_json::json!([own.def, own.layout]).to_string())
+}
+
+/// The joiner may have other records than a table, if the table can be expanded or migrated for them.
+fn compare_record_types(view: &View, joiner: &[(String, String)], differences: &mut Vec<Mismatch>) {
+    for (_, json) in joiner.iter().filter(|(key, _)| key.starts_with(RECORD_TYPE)) {
+        let Ok((def, layout)) = serde_json::from_str::<(TableDef, Arc<Layout>)>(json) else { continue };
+        let present = view.schema().table(def.name.as_str()).map(|table| view.schema().layout(table));
+        let of_table = format!("table {}: ", def.name);
+        match declare::missing(view, &def, Some(&layout)) {
+            Err(why) if !present.is_some_and(|present| present.awaits_migration(&layout)) => {
+                let ours = Some(format!("version {}", layout.version()));
+                differences.push(Mismatch { key: format!("{of_table}record type"), ours, theirs: Some(why) });
+            }
+            _ => differences.retain(|difference| {
+                let property = difference.key.strip_prefix(&of_table).unwrap_or_default();
+                !["field ", "index ", "key", "record version"].iter().any(|name| property.starts_with(name))
+            }),
+        }
+    }
+}
+
+/// The tables that both sides know and define differently, from the joiner's point of view.
+fn mismatches(cluster: BTreeMap<&str, &str>, joiner: &[(String, String)]) -> Vec<Mismatch> {
+    let differing = joiner.iter().filter_map(|(key, value)| {
+        let theirs = cluster.get(key.as_str()).filter(|theirs| **theirs != value)?;
+        Some(Mismatch { key: key.clone(), ours: Some(value.clone()), theirs: Some(theirs.to_string()) })
+    });
+    differing.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_that_differs_is_named_with_both_values_and_one_that_only_one_side_has_is_not() {
+        let joiner =
+            [("a", "1"), ("b", "3"), ("d", "1")].map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let found = mismatches(BTreeMap::from([("a", "1"), ("b", "2"), ("c", "1")]), &joiner);
+        assert_eq!(found, [Mismatch { key: "b".into(), ours: Some("3".into()), theirs: Some("2".into()) }]);
+    }
+}

@@ -1,0 +1,147 @@
+//! How a node rejoins after a crash of its machine.
+//!
+//! A crash of the machine may lose entries of ram tables that the node acknowledged before they were on disk. If
+//! the node then voted as before, it could help to elect a leader that lacks them:
+//!
+//! ```text
+//! unsafe: n1, n2 hold entry 7 (n3 not yet) -> n1's machine crashes, forgets 7 -> n1 votes for n3 -> 7 is lost
+//! safe:   ... -> n1 does not vote, rejoins under a new id -> only n2 can be elected -> 7 is there
+//! ```
+//!
+//! The nodes start again together only if no majority without such a loss is left (`crash_rejoin_decision`), and
+//! only once all voters are present: the most up-to-date log has everything that was synced, and everything that
+//! any other log has. So nodes with shorter logs vote, but do not campaign until there has been a leader.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::time::Instant;
+
+use tabularaft_schema::{NodeId, TableId};
+use tabularaft_store::Position;
+
+use super::crash_rejoin_decision::{Heard, Verdict, as_voter, verdict};
+use super::not_member::rejoin_later;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::{Answer, Call, Electorate, Presence};
+use crate::node::shared::NodeShared;
+
+const ASK_EVERY_MS: u64 = 300;
+const ANSWER_MS: u64 = 1_000;
+/// How long a rejoining node waits for other nodes to begin copying the tables that they lack.
+const COPY_BEGINS_MS: u64 = 5_000;
+
+/// Asks the other voters until it is clear how this node may rejoin.
+pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
+    let mut copying = Copying::default();
+    loop {
+        let (Some(node), Some(now)) = (node.upgrade(), replica.upgrade()) else { return };
+        let heard = ask(&now).await;
+        match verdict(now.node(), &heard) {
+            Verdict::StartTogether { others_last } => {
+                node.storage.clear_crash();
+                start_together(node, &now, others_last).await;
+                return;
+            }
+            // The rejoin discards the ram tables of this replica, so nodes that have just started copy them first.
+            Verdict::Rejoin(peer) if copying.is_awaited(&now, &peer).await => {}
+            Verdict::Rejoin(peer) => {
+                // The rejoin stops this replica and with it this task, so it runs in a task of its own. It may be
+                // rejected before it has changed anything, so this task continues until it is stopped.
+                rejoin_later(&node, peer);
+            }
+            Verdict::Wait => {}
+        }
+        drop((node, now));
+        runtime::sleep(runtime::ms(ASK_EVERY_MS)).await;
+    }
+}
+
+/// Tracks what other nodes have yet to copy from this one before it rejoins.
+#[derive(Default)]
+struct Copying {
+    /// If no copy has begun by this time, the node rejoins without waiting for one.
+    begins_by: Option<Instant>,
+}
+
+impl Copying {
+    /// Whether the leader is still loading a table that this node holds, perhaps as the only one.
+    async fn is_awaited(&mut self, replica: &Replica, leader: &str) -> bool {
+        let begins_by = *self.begins_by.get_or_insert_with(|| runtime::now() + runtime::ms(COPY_BEGINS_MS));
+        if runtime::now() >= begins_by && !replica.sources.are_in_use() {
+            return false;
+        }
+        let described = replica.peers.call_within(leader, &Call::Describe, ANSWER_MS).await;
+        let Ok(Answer::Describe(described)) = described else { return false };
+        let view = replica.store.view();
+        let is_here = |table: TableId| view.table(table).is_some_and(|copy| copy.is_ready());
+        described.tables.iter().any(|table| table.loading && is_here(table.id))
+    }
+}
+
+async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_last: Option<Position>) {
+    let own_last = replica.last_position();
+    let is_most_up_to_date = own_last >= others_last;
+    tracing::info!(
+        is_most_up_to_date,
+        "all voters are present after a crash of the machines, they start again together"
+    );
+    let started = node.start_raft(replica, is_most_up_to_date).await;
+    // An election may take long: this task must not keep a node alive that is no longer used.
+    drop(node);
+    if let Err(error) = started {
+        tracing::error!(%error, "raft did not start");
+        return;
+    }
+    replica.announce();
+    // A leader named on disk proves nothing. An applied entry beyond this node's own log comes from a new leader.
+    let mut applied = replica.applied.clone();
+    let led = applied.wait_for(|applied| *applied > own_last.map_or(0, |last| last.index)).await;
+    if led.is_ok()
+        && let Some(raft) = replica.raft()
+    {
+        raft.campaigns(true);
+    }
+}
+
+/// Asks the voters that this node knows, then those that their answers name: other nodes may have become voters, or
+/// the leader, since this node's last contact with the cluster.
+async fn ask(replica: &Replica) -> Heard {
+    let mut heard = Heard { electorates: vec![replica.electorate()], ..Heard::default() };
+    let mut to_ask =
+        replica.crash_state.remembered.get().map(|remembered| remembered.voters.clone()).unwrap_or_default();
+    let mut asked = BTreeSet::from([replica.node()]);
+    loop {
+        to_ask.retain(|id, _| asked.insert(*id));
+        if to_ask.is_empty() {
+            break;
+        }
+        let asking = to_ask.into_iter().map(|(id, address)| account(replica, id, address));
+        let accounts = futures::future::join_all(asking).await;
+        to_ask = BTreeMap::new();
+        for (id, address, presence) in accounts.into_iter().flatten() {
+            let electorate = presence.electorate.clone();
+            to_ask.extend(presence.leader.clone());
+            to_ask.extend(electorate.sets.iter().flatten().map(|(id, address)| (*id, address.clone())));
+            if !presence.crashed {
+                heard.sound.push(electorate.clone());
+            }
+            heard.present.insert(id, (address, as_voter(id, presence)));
+            heard.electorates.push(electorate);
+        }
+    }
+    // A voter that has lost its data may have asked any member for a new id, also one without a vote.
+    let others = replica.peers.addresses().into_iter().filter(|known| !asked.contains(&known.node));
+    let asking = others.map(|known| account(replica, known.node, known.address));
+    let accounts = futures::future::join_all(asking).await.into_iter().flatten();
+    let gone = accounts.map(|(_, _, presence)| presence.electorate.gone);
+    heard.electorates.extend(gone.map(|gone| Electorate { gone, ..Electorate::default() }));
+    heard
+}
+
+/// What the node at this address reports about itself. `None` if it knows no voters: it is still starting.
+async fn account(replica: &Replica, id: NodeId, address: String) -> Option<(NodeId, String, Presence)> {
+    let address = replica.peers.address_of(id).unwrap_or(address);
+    let presence = replica.peers.presence_at(&address, ANSWER_MS).await?;
+    (!presence.electorate.sets.is_empty()).then_some((id, address, presence))
+}

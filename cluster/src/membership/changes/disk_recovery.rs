@@ -1,0 +1,84 @@
+//! Handles a disk that fails or is full: the node leaves Raft, reports why, and restarts from what is on disk as
+//! soon as it can write there.
+//!
+//! After a failed sync the page cache may hold data that the disk lacks, and the next sync may succeed without
+//! writing it:
+//!
+//! ```text
+//! unsafe: sync fails -> sync again, it succeeds -> acknowledge -> the power fails -> the entry was never written
+//! safe:   sync fails -> nothing is acknowledged any more -> read the disk again, as after a crash of the machine
+//! ```
+//!
+//! So such a node rejoins like one whose machine crashed (see `membership::crash_rejoin`). A write that failed for
+//! lack of space has lost nothing that was acknowledged, and the node resumes where it was.
+
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::replica::disk_failure::{DiskFailure, failed};
+use crate::membership::changes::incarnation::start_replica;
+use crate::node::shared::NodeShared;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// The pause between two attempts to write, which grows from the first value to the second.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// Watches the storage of a replica. Recovery runs in a task of its own, because it stops the replica, and this
+/// task with it.
+pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
+    if let Some(disk_failure) = failed(&replica).await {
+        tokio::spawn(recover(node, replica, disk_failure));
+    }
+}
+
+async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: DiskFailure) {
+    if node.upgrade().is_none_or(|node| node.storage.is_diskless()) {
+        return;
+    }
+    if let Some(replica) = replica.upgrade() {
+        // A leader transfers its leadership if it can. The paused replica still serves local reads, and reports
+        // the failure.
+        replica.pause().await;
+    }
+    tracing::error!(why = disk_failure.why, "this node is excluded from Raft until it can write again");
+    let mut pause = PAUSE_MIN;
+    loop {
+        runtime::sleep(pause).await;
+        pause = (pause * 2).min(PAUSE_MAX);
+        let Some(node) = node.upgrade() else { return };
+        match start_over(&node, &replica, &disk_failure).await {
+            Ok(()) => return,
+            Err(error) => tracing::warn!(%error, "this node still cannot write"),
+        }
+    }
+}
+
+/// Begins another incarnation if the disk takes writes again. Does nothing if the node was stopped meanwhile,
+/// or is another incarnation by now.
+async fn start_over(
+    node: &Arc<NodeShared>,
+    failed: &Weak<Replica>,
+    disk_failure: &DiskFailure,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    let _cycle = node.cycle.lock().await;
+    let replaced =
+        node.replica().is_some_and(|replica| !std::ptr::eq(Arc::as_ptr(&replica), failed.as_ptr()));
+    if replaced || node.is_stopping() {
+        return Ok(());
+    }
+    let (own, may_have_forgotten) = (Arc::clone(node), disk_failure.may_have_forgotten);
+    runtime::blocking(move || {
+        own.storage.try_writing()?;
+        if may_have_forgotten { own.storage.note_possible_loss() } else { Ok(()) }
+    })
+    .await??;
+    if node.replica().is_some() {
+        node.stop_replica().await;
+    }
+    let own = Arc::clone(node);
+    runtime::blocking(move || own.storage.drop_caches()).await??;
+    start_replica(node, None).await?;
+    tracing::info!("this node can write again and has rejoined");
+    Ok(())
+}

@@ -1,0 +1,187 @@
+//! Begins an incarnation of a node: the only place where a replica is created.
+//!
+//! ```text
+//!                    start, start again    join
+//! open_replica       what there was        a new id, and a copy of all tables
+//! Raft starts        once that is safe     as a learner, which may still go back to what it was
+//! start_member_tasks then                  once the join is decided
+//! ```
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures::future::BoxFuture;
+use tabularaft_schema::NodeId;
+use tabularaft_store::{MemberChange, feature_level};
+
+use crate::base::runtime;
+use crate::data::ddl::boot_tables;
+use crate::engine::error::StartError;
+use crate::engine::raft::Peer;
+use crate::engine::replica::{Opened, Replica};
+use crate::engine::rpc::client::Peers;
+use crate::engine::write::Op;
+use crate::membership::changes::{crash_rejoin, incarnation_check};
+use crate::node::lifecycle::Lifecycle;
+use crate::node::running::on_disk;
+use crate::node::shared::NodeShared;
+use crate::node::wiring::When;
+
+/// The id of the node that founds a cluster.
+const FIRST_NODE: NodeId = 1;
+
+/// Makes a replica of what was opened, without starting Raft.
+pub(crate) fn open_replica(node: &Arc<NodeShared>, opened: Opened) -> Arc<Replica> {
+    let identity = node.storage.identity();
+    let cluster_id = identity.as_ref().map(|identity| identity.cluster_id);
+    let introduction = node.introduction(opened.incarnation, cluster_id);
+    // A removed node does not use its former id, under which another node may run.
+    let is_member = identity.is_none_or(|identity| identity.removed.is_none());
+    let introduction = if is_member { introduction } else { introduction.anonymous() };
+    let peers = Peers::new(node.transport.clone(), introduction, Some(Arc::clone(&opened.store)));
+    Replica::open(node.name.clone(), node.config.clone(), opened, Arc::new(peers))
+}
+
+/// Begins an incarnation on the data of the last one, and participates in Raft as soon as that is safe. A
+/// diskless node continues with the data of its `former` replica.
+pub(crate) fn start_replica<'a>(
+    node: &'a Arc<NodeShared>,
+    former: Option<&'a Replica>,
+) -> BoxFuture<'a, Result<Arc<Replica>, StartError>> {
+    Box::pin(async move {
+        let opened = match former {
+            Some(former) => node.storage.continue_in_memory(former)?,
+            None => on_disk(node, |node| node.storage.begin_incarnation()).await?,
+        };
+        let machine_crashed = opened.machine_crashed;
+        let replica = open_replica(node, opened);
+        let identity = node.storage.identity();
+        if let Some(term) = identity.as_ref().and_then(|identity| identity.outdated) {
+            let voted = crate::engine::raft::vote_only_after(&replica.log, replica.node(), term).await;
+            voted.map_err(|error| StartError::Raft(error.to_string()))?;
+        }
+        // The replay comes first, so that the members in the log are known before any of them is asked.
+        replica.replay().await?;
+        if let Some(removal) = identity.and_then(|identity| identity.removed) {
+            tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
+            replica.note_removal(removal.reason);
+        }
+        node.replica.store(Some(Arc::clone(&replica)));
+        if replica.removal().is_some() {
+            return Ok(replica);
+        }
+        if machine_crashed {
+            replica.crash_state.note_crash();
+        }
+        if !incarnation_check::passes_at_start(node, &replica).await {
+            // The node does not announce itself until a member has confirmed its incarnation.
+            (node.wiring.spawn_tasks)(node, &replica, &[When::HeldBack]);
+            return Ok(replica);
+        }
+        if machine_crashed {
+            tracing::warn!(
+                "this machine crashed or its disk failed: acknowledged entries may be lost, so this node does not vote yet"
+            );
+            replica.spawn(crash_rejoin::resolve(Arc::downgrade(node), Arc::downgrade(&replica)));
+        } else {
+            node.start_raft(&replica, true).await?;
+            replica.announce();
+        }
+        start_member_tasks(node, &replica);
+        node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
+        Ok(replica)
+    })
+}
+
+/// Stops the replica and starts another one on the same data.
+pub(crate) async fn run_again(node: &Arc<NodeShared>) -> bool {
+    let former = node.suspend_replica().await;
+    let start = || -> BoxFuture<'_, _> {
+        Box::pin(async {
+            // A failed attempt may have left a replica.
+            if node.replica().is_some() {
+                node.suspend_replica().await;
+            }
+            start_replica(node, former.as_deref()).await.map(drop)
+        })
+    };
+    node.persist("starting the node again", start).await
+}
+
+/// Starts the background tasks of a replica that serves as a member.
+pub(crate) fn start_member_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>) {
+    // The replica holds the retained tables itself by now.
+    node.storage.retain(None);
+    node.membership.formation.has_served.store(true, Ordering::Relaxed);
+    (node.wiring.spawn_tasks)(node, replica, &[When::Member]);
+}
+
+/// Founds a cluster of one, with the tables of the modules' boot hooks. An interrupted founding is completed:
+/// each step may be repeated.
+///
+/// `left_at` is the feature level of the cluster that the node has just left. It keeps that level, so that the
+/// release which ran there can still open its data.
+pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result<(), StartError> {
+    let level = left_at.unwrap_or(node.transport.feature_level);
+    let cluster_id = node.storage.begin_founding(FIRST_NODE, node.advertise(), left_at.is_some(), level)?;
+    let replica = start_replica(node, None).await?;
+    let failed =
+        |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
+    let Some(raft) = replica.raft() else { return Err(failed(&"raft did not start")) };
+    if replica.last_position().is_none() {
+        let peer = Peer { name: node.name.clone(), address: node.advertise() };
+        raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
+    }
+    let level = node.storage.feature_level();
+    let raise = MemberChange::RaiseLevel { level, understood_by: Vec::new() };
+    let founding = [
+        MemberChange::Bootstrap {
+            cluster_id,
+            cluster_name: node.config.cluster_name.clone(),
+            formed_at_unix_ms: runtime::unix_ms(),
+        },
+        MemberChange::Admit {
+            node: FIRST_NODE,
+            name: node.name.clone(),
+            address: node.advertise(),
+            may_vote: true,
+        },
+    ];
+    for change in (level > feature_level::FIRST).then_some(raise).into_iter().chain(founding) {
+        node.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
+    }
+    node.storage.end_founding()?;
+    boot_tables::create_tables(node).await
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::engine::config::node::NodeConfig;
+    use crate::engine::rpc::member_outcome::RemoveOptions;
+    use crate::node::handle::Node;
+    use crate::transport::Links;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_diskless_node_that_runs_again_detects_its_removal_without_a_notification() {
+        let links = Links::new();
+        let builder = |name: &str| Node::builder(name).diskless().listen("127.0.0.1:0").links(links.clone());
+        let leader = builder("n1@localhost").start().await.unwrap();
+        let learner = builder("n2@localhost").config(NodeConfig { voter: false, ..NodeConfig::default() });
+        let learner = learner.join(leader.listen_address().to_string()).start().await.unwrap();
+        assert!(run_again(&learner.inner).await);
+        learner.wait_for_tables(&[], Duration::from_secs(30)).await.unwrap();
+
+        // Neither the log entry of the removal nor the leader's notification arrives.
+        links.register(learner.listen_address().to_string(), learner.name().clone());
+        links.refuse(leader.name(), learner.name());
+        let mut events = learner.lifecycle();
+        leader.remove(learner.name(), RemoveOptions { live: true, force: false }).await.unwrap();
+        let removed = async { while !matches!(events.recv().await.unwrap(), Lifecycle::Removed { .. }) {} };
+        runtime::within(Duration::from_secs(30), removed).await.expect("the node detects its removal");
+        learner.shutdown().await;
+        leader.shutdown().await;
+    }
+}

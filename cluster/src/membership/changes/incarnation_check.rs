@@ -1,0 +1,154 @@
+//! Checks whether this node may use the identity in its data directory, which may be an older copy that was
+//! restored, or a copy of another node's.
+//!
+//! Each start draws a nonce (see `Incarnation`) and announces it in the log. Before a node participates in Raft, it
+//! asks the members what they know of it, and it keeps asking until the log has its incarnation:
+//!
+//! ```text
+//! a member knows                                          so this node
+//! a node at work under the same id                        runs on a copy of that one's data, and is refused by name
+//! a later start, or another one with the same count       was put back: it rejoins, as after a crash of its machine
+//! more acknowledged entries than its log has              the same
+//! ```
+//!
+//! A node that no member answers starts nevertheless: it needs a majority to do anything, or is the only node.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+
+use tabularaft_store::{Incarnation, Member, Position};
+
+use super::address_exchange;
+use super::removal_watch::{RoundRobin, other_members};
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::replica::Replica;
+use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::message::{Answer, Call, IncarnationStatus};
+use crate::membership::changes::not_member::accept_later;
+use crate::node::shared::NodeShared;
+use crate::transport::{Lane, Order};
+
+const ASK_EVERY_MS: u64 = 300;
+/// How long a start waits for unreachable members. If a process is gone, its connection is refused at once.
+const START_MS: u64 = 500;
+const ANSWER_MS: u64 = 1_500;
+/// How long a member tries to reach another running incarnation. Less than [`START_MS`] and [`ANSWER_MS`], for
+/// which the asking node waits.
+const LOOK_MS: u64 = 400;
+
+/// What this node knows of the incarnation that asks. `last` is the end of its log, if that log should be complete.
+pub(crate) async fn check(
+    replica: &Replica,
+    asking: Incarnation,
+    last: Option<Position>,
+) -> IncarnationStatus {
+    let own = replica.incarnation;
+    if asking.node == own.node {
+        return match asking == own {
+            true => IncarnationStatus::Current,
+            false => IncarnationStatus::Duplicate { at: replica.advertise.clone() },
+        };
+    }
+    let member = replica.store.view().system().members.get(&asking.node).cloned();
+    let Some(Member { start: newest, address, .. }) = member else { return IncarnationStatus::Current };
+    if newest != asking.start && is_another_at_work(replica, asking, &address).await {
+        return IncarnationStatus::Duplicate { at: address };
+    }
+    let acknowledged = replica.raft().and_then(|raft| raft.acknowledged_by(asking.node));
+    if asking.is_current(newest) && last.is_none_or(|last| Some(last) >= acknowledged) {
+        return IncarnationStatus::Current;
+    }
+    IncarnationStatus::Outdated { newest, term: replica.term() }
+}
+
+/// Whether another incarnation of the node answers at the address that the log has for the node.
+async fn is_another_at_work(replica: &Replica, asking: Incarnation, address: &str) -> bool {
+    let asked = async {
+        let connection = replica.peers.connect(address, Lane::Calls, Some(asking.node)).await.ok()?;
+        let call = Call::Describe.encode().ok()?;
+        connection.start(call, Order::Any).await.ok()?.await.ok()?;
+        Some(connection.peer().incarnation != asking)
+    };
+    runtime::until(runtime::now() + runtime::ms(LOOK_MS), asked).await.flatten().unwrap_or(false)
+}
+
+/// Asks all members at once, before the node participates in Raft. Returns whether it may.
+pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> bool {
+    if simulation::has(Mutation::CopiesTrusted) {
+        return true;
+    }
+    let mut places: BTreeSet<String> = other_members(replica).into_iter().collect();
+    // The log may name more members than the checkpoint. This node's former address counts too: a copy of its data
+    // may have been started there.
+    places.extend(
+        replica.crash_state.remembered.get().into_iter().flat_map(|known| known.voters.values().cloned()),
+    );
+    places.extend(replica.store.view().system().members.get(&replica.node()).map(|own| own.address.clone()));
+    places.remove(&replica.advertise);
+    // Connections without the node id: if another node runs under it, no peer may look for that node here. They
+    // carry the cluster id: a node that has left answers for another cluster, in which the same id may be its own.
+    let peers = replica.peers.anonymous(replica.peers.cluster_id());
+    let asked = places.iter().map(|address| ask(&peers, replica, address, START_MS));
+    let answers = futures::future::join_all(asked).await;
+    peers.close().await;
+    match answers.into_iter().flatten().max() {
+        None | Some(IncarnationStatus::Current) => true,
+        Some(found) => {
+            accept_later(node, Arc::downgrade(replica), found);
+            false
+        }
+    }
+}
+
+/// Asks one member after the other until the log has this incarnation and there is a leader with a majority. A node
+/// that did not pass the check at its start is excluded from Raft until it has accepted a member's answer.
+pub(crate) struct IncarnationCheck {
+    node: Weak<NodeShared>,
+    is_held_back: bool,
+    asked_next: RoundRobin,
+}
+
+impl IncarnationCheck {
+    pub(crate) fn of_member(node: Weak<NodeShared>) -> Self {
+        Self { node, is_held_back: false, asked_next: RoundRobin::default() }
+    }
+
+    pub(crate) fn of_held_back(node: Weak<NodeShared>) -> Self {
+        Self { is_held_back: true, ..Self::of_member(node) }
+    }
+}
+
+impl Reconcile for IncarnationCheck {
+    const PAUSE_MS: u64 = ASK_EVERY_MS;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        if let Some((term, node)) =
+            replica.raft().and_then(|raft| raft.outdated_in()).zip(self.node.upgrade())
+        {
+            let outdated = IncarnationStatus::Outdated { newest: replica.incarnation.start, term };
+            accept_later(&node, Arc::downgrade(replica), outdated);
+        } else if !address_exchange::is_connected(replica)
+            && !simulation::has(Mutation::CopiesTrusted)
+            && let Some(address) = self.asked_next.next_of(other_members(replica))
+        {
+            let found = ask(&replica.peers, replica, &address, ANSWER_MS).await;
+            let found = found.filter(|found| self.is_held_back || *found != IncarnationStatus::Current);
+            if let (Some(found), Some(node)) = (found, self.node.upgrade()) {
+                accept_later(&node, Arc::downgrade(replica), found);
+            }
+        }
+        address_exchange::next_look(replica)
+    }
+}
+
+async fn ask(peers: &Peers, replica: &Replica, address: &str, within_ms: u64) -> Option<IncarnationStatus> {
+    // While Raft runs, the log changes, and `raft::restored_log` checks it.
+    let last = replica.complete_until().filter(|_| replica.raft().is_none());
+    let call = Call::CheckIncarnation { incarnation: replica.incarnation, last };
+    match peers.call_within(address, &call, within_ms).await {
+        Ok(Answer::Incarnation(status)) => Some(status),
+        _ => None,
+    }
+}

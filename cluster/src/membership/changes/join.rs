@@ -1,0 +1,355 @@
+//! The joiner's side of the reboot cycle.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tabularaft_schema::{CopyMode, NodeId, TableName};
+use tabularaft_store::{LogIndex, RemovalReason, Retired};
+
+use super::export_tables::{self, LocalData};
+use super::former_state::Former;
+use super::join_request::{Welcome, check};
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::data::ddl::boot_tables;
+use crate::engine::error::JoinError;
+use crate::engine::replica::{Replica, disk_failure};
+use crate::engine::rpc::leader::LeaderClient;
+use crate::engine::rpc::member_outcome::{Joined, RemoveOptions};
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::transfer::OpenedCopy;
+use crate::membership::changes::incarnation::open_replica;
+use crate::membership::changes::incarnation::start_member_tasks;
+use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::Reason;
+use crate::node::running::on_disk;
+use crate::node::shared::NodeShared;
+use crate::node::shutdown_hooks::HookFailed;
+
+/// How long the admission may take; another node may become the leader meanwhile.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long catching up with the log and the promotion may take.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a new member waits for each of the last two steps, which continue without it.
+const LAST_STEPS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a failed join waits until its new id is removed.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
+
+const ADMISSION_STEP: &str = "being admitted";
+
+/// A join that has passed the check.
+struct Joining {
+    peer: String,
+    welcome: Welcome,
+    copies: BTreeMap<TableName, Option<CopyMode>>,
+    reason: Reason,
+    /// Whether local records must be exported first.
+    exports: bool,
+}
+
+impl Joining {
+    /// The members that may know the leader.
+    fn members(&self) -> [String; 2] {
+        [self.welcome.leader.clone(), self.peer.clone()]
+    }
+}
+
+/// Joins the cluster of `peer`.
+pub(crate) fn join<'a>(
+    node: &'a Arc<NodeShared>,
+    peer: &'a str,
+    local_data: LocalData,
+    reason: Reason,
+) -> BoxFuture<'a, Result<Joined, JoinError>> {
+    let own = node.storage.identity().filter(|_| reason == Reason::Rejoin);
+    join_cluster(node, peer, own.map(|identity| identity.cluster_id), local_data, reason)
+}
+
+/// As [`join`], but only if `peer` is still in the `expected` cluster: it may have left since it was chosen.
+pub(crate) fn join_cluster<'a>(
+    node: &'a Arc<NodeShared>,
+    peer: &'a str,
+    expected: Option<u128>,
+    local_data: LocalData,
+    reason: Reason,
+) -> BoxFuture<'a, Result<Joined, JoinError>> {
+    Box::pin(async move {
+        let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(JoinError::Busy) };
+        if node.is_stopping() {
+            return Err(JoinError::Stopped);
+        }
+        if node.config.is_singleton() {
+            return Err(JoinError::Singleton(node.name.to_string()));
+        }
+        node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
+        let copies = declared_copies(node)?;
+        let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
+        if expected.is_some_and(|expected| expected != welcome.cluster_id) {
+            return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
+        }
+        // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
+        let holdings = if reason == Reason::Rejoin { Vec::new() } else { local_holdings(node) };
+        if local_data == LocalData::Refuse && !holdings.is_empty() {
+            return Err(JoinError::WouldDiscardData { tables: holdings });
+        }
+        let exports = local_data == LocalData::Export && !holdings.is_empty();
+        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports };
+        let node = Arc::clone(node);
+        let change: BoxFuture<'static, _> = Box::pin(async move {
+            let joined = run_join(&node, joining).await;
+            drop(cycle);
+            joined
+        });
+        tokio::spawn(change).await.unwrap_or(Err(JoinError::Stopped))
+    })
+}
+
+/// Runs a join from the prepare hooks on, and completes it even if the caller no longer waits for it.
+async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, JoinError> {
+    let reason = joining.reason;
+    node.lifecycle.prepare(reason).await.map_err(|HookFailed { hook, why }| JoinError::Hook { hook, why })?;
+    let exported = if joining.exports { export_all(node).await } else { Ok(Vec::new()) };
+    let exported = match exported {
+        Ok(exported) => exported,
+        Err(error) => {
+            node.lifecycle.rebooted(reason).await;
+            return Err(error);
+        }
+    };
+    let former = Former::stop(node).await;
+    if reason == Reason::Rejoin {
+        former.release_memory();
+    }
+    let taken = async {
+        let retired = former.retire(node, reason).await;
+        let retired = retired.map_err(|error| rolled_back("moving local data away", &error))?;
+        node.lifecycle.emit(Lifecycle::Retired);
+        let replica = join_as_learner(node, &joining, retired.as_ref()).await?;
+        Ok((retired, replica))
+    };
+    let taken: Result<_, JoinError> = taken.await;
+    match taken {
+        Ok((retired, replica)) => {
+            tokio::select! {
+                // Both may be dropped: the leader completes the remaining steps.
+                biased;
+                () = announce_and_ask_for_vote(node, &replica, &joining) => {}
+                () = node.stopping() => {}
+            }
+            if simulation::has(Mutation::PromotedBeforeAnnounced) {
+                let _ = commit_join(node, retired.as_ref()).await;
+            }
+            node.membership.formation.note_membership_change();
+            // The hooks have run without an error when the peer was asked.
+            if let Some(wanted) = boot_tables::wanted(node).ok().filter(|wanted| !wanted.is_empty()) {
+                boot_tables::update_tables(node, wanted, true).await;
+            }
+            node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
+            node.lifecycle.rebooted(reason).await;
+            Ok(Joined::Joined { exported })
+        }
+        Err(failed) => {
+            let why = failed.to_string();
+            tracing::error!(why, "the join failed, the local data is restored");
+            node.lifecycle.emit(Lifecycle::RolledBack { why });
+            former.resume(node).await;
+            if node.replica().is_some() {
+                node.lifecycle.rebooted(reason).await;
+            }
+            Err(failed)
+        }
+    }
+}
+
+/// What the modules' copy hooks say about this node.
+fn declared_copies(node: &NodeShared) -> Result<BTreeMap<TableName, Option<CopyMode>>, JoinError> {
+    let copies = tabularaft_schema::copy_modules()
+        .map_err(|error| JoinError::Hook { hook: "copy".to_owned(), why: error.to_string() })?;
+    let skipped = copies.iter().find(|(_, mode)| mode.is_none());
+    if let (Some((table, _)), true) = (skipped, node.config.voter) {
+        let why =
+            format!("a voter holds every table, and the hook skips {table}; set voter = false for this node");
+        return Err(JoinError::Hook { hook: "copy".to_owned(), why });
+    }
+    Ok(copies)
+}
+
+/// The tables with records that a join would discard.
+fn local_holdings(node: &NodeShared) -> Vec<(TableName, u64)> {
+    node.replica().map(|replica| export_tables::holdings(&replica.store.view())).unwrap_or_default()
+}
+
+async fn export_all(node: &NodeShared) -> Result<Vec<PathBuf>, JoinError> {
+    let Some(replica) = node.replica() else { return Ok(Vec::new()) };
+    let Some(dir) = node.storage.exports_dir() else {
+        return Err(JoinError::Export {
+            path: PathBuf::from("exports"),
+            why: "this node has no data directory to export to; dump the tables with `store-admin dump`, and join \
+                  with `discard`"
+                .to_owned(),
+        });
+    };
+    let files = runtime::blocking(move || export_tables::write(&replica.store.view(), &dir))
+        .await
+        .unwrap_or_else(|error| Err((PathBuf::new(), error.to_string())))
+        .map_err(|(path, why)| JoinError::Export { path, why })?;
+    node.lifecycle.emit(Lifecycle::Exported(files.clone()));
+    Ok(files)
+}
+
+fn rolled_back(step: &'static str, why: &dyn std::fmt::Display) -> JoinError {
+    JoinError::RolledBack { step, why: why.to_string() }
+}
+
+/// Admission, copy, start, and the decision to continue as this member. After an error the caller restores the
+/// former state.
+///
+/// The node gets no vote before the decision: a joiner that dies earlier restarts with its former identity, and a
+/// vote of the new id would be lost.
+async fn join_as_learner(
+    node: &Arc<NodeShared>,
+    joining: &Joining,
+    retired: Option<&Retired>,
+) -> Result<Arc<Replica>, JoinError> {
+    let answer = ask_for_admission(node, joining).await?;
+    let Answer::Admitted { node: id, at, replaces } = answer else {
+        return Err(rolled_back(ADMISSION_STEP, &format!("the leader answered {answer:?}")));
+    };
+    node.lifecycle.emit(Lifecycle::Admitted { node: id });
+    let entered = async {
+        let replica = copied(node, joining, id, at).await?;
+        node.replica.store(Some(Arc::clone(&replica)));
+        node.start_raft(&replica, true).await.map_err(|error| rolled_back("starting raft", &error))?;
+        node.lifecycle.emit(Lifecycle::CatchingUp);
+        be_added(node, &replica, joining).await?;
+        if !simulation::has(Mutation::PromotedBeforeAnnounced) {
+            commit_join(node, retired).await?;
+        }
+        Ok(replica)
+    };
+    let entered = entered.await;
+    // A member that replaced another one of the same name is kept, so that the settings for the name survive: the
+    // next attempt replaces it.
+    if entered.is_err() && !replaces {
+        withdraw(node, joining, id).await;
+    }
+    let replica = entered?;
+    start_member_tasks(node, &replica);
+    Ok(replica)
+}
+
+async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) -> Result<(), JoinError> {
+    let step = "being added to the raft group";
+    let added = async {
+        let finish = Call::JoinFinish { node: replica.node() };
+        // The members that it began with may have left or moved since.
+        let members = [joining.members().to_vec(), super::removal_watch::other_members(replica)].concat();
+        let added = replica.leader().call(&finish, &members, FINISH_TIMEOUT).await;
+        added.map(drop).map_err(|why| rolled_back(step, &why))
+    };
+    let watched = Arc::downgrade(replica);
+    tokio::select! {
+        // All arms may be dropped: the leader may still carry out a dropped call, as if its answer were lost.
+        biased;
+        added = unless_stopping(node, step, added) => added,
+        // A replica whose log or store has failed will not catch up.
+        Some(failure) = disk_failure::failed(&watched) => Err(rolled_back(step, &failure.why)),
+    }
+}
+
+/// From now on the node is this member for good: its former data is never restored.
+async fn commit_join(node: &Arc<NodeShared>, retired: Option<&Retired>) -> Result<(), JoinError> {
+    let retired = retired.cloned();
+    let decided = on_disk(node, move |node| node.storage.discard(retired.as_ref())).await;
+    decided.map_err(|error| rolled_back("discarding local data", &error))
+}
+
+/// Announces the member and asks for its vote. If no leader gives it now, the leader does so later.
+async fn announce_and_ask_for_vote(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) {
+    replica.announce();
+    replica.announced(LAST_STEPS_TIMEOUT).await;
+    let vote = Call::JoinVote { node: replica.node() };
+    if let Err(why) = replica.leader().call(&vote, &joining.members(), LAST_STEPS_TIMEOUT).await {
+        tracing::info!(%why, name = %node.name, "this node has no vote yet");
+    }
+}
+
+/// Removes the id that a failed join was given. If that fails too, the next join of the same name replaces the id.
+async fn withdraw(node: &NodeShared, joining: &Joining, id: NodeId) {
+    let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
+    let call = Call::Remove {
+        node: id,
+        options: RemoveOptions { live: true, force: false },
+        reason: RemovalReason::JoinFailed,
+    };
+    if let Err(why) = leader.call(&call, &joining.members(), WITHDRAWAL_TIMEOUT).await {
+        tracing::info!(%why, node = id, "the id that the cluster gave this node is not removed yet");
+    }
+    leader.peers.close().await;
+}
+
+/// Waits for other nodes, until this one is stopped.
+async fn unless_stopping<T>(
+    node: &NodeShared,
+    step: &'static str,
+    waits: impl Future<Output = Result<T, JoinError>>,
+) -> Result<T, JoinError> {
+    tokio::select! {
+        // Both may be dropped: a node that is stopping does not need the result.
+        biased;
+        outcome = waits => outcome,
+        () = node.stopping() => Err(rolled_back(step, &"the node was stopped meanwhile")),
+    }
+}
+
+async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<Answer, JoinError> {
+    let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
+    let copies = joining.copies.clone().into_iter().collect();
+    let (name, address, may_vote) = (node.name.clone(), node.advertise(), node.config.voter);
+    let call = Call::JoinAdmit { name, address, may_vote, copies };
+    let admission = async {
+        let answer = leader.call(&call, &joining.members(), ADMISSION_TIMEOUT).await;
+        answer.map_err(|why| rolled_back(ADMISSION_STEP, &why))
+    };
+    let admission = unless_stopping(node, ADMISSION_STEP, admission).await;
+    leader.peers.close().await;
+    admission
+}
+
+/// Writes the new identity, and copies all tables as of one log index.
+async fn copied(
+    node: &Arc<NodeShared>,
+    joining: &Joining,
+    id: NodeId,
+    at: LogIndex,
+) -> Result<Arc<Replica>, JoinError> {
+    let (peer, cluster_id) = (joining.peer.as_str(), joining.welcome.cluster_id);
+    let step = "copying the tables";
+    let failed = |why: &dyn std::fmt::Display| rolled_back(step, why);
+    let opened = on_disk(node, move |node| {
+        node.storage.assign_identity(node.storage.new_identity(cluster_id, id, node.advertise()))?;
+        node.storage.begin_incarnation()
+    });
+    let replica = open_replica(node, opened.await.map_err(|error| failed(&error))?);
+    let fetch = async {
+        let copy = OpenedCopy::open(Arc::clone(&replica.peers), peer, at, 0)
+            .await
+            .map_err(|error| failed(&error))?;
+        let on_progress = |table: &TableName, progress| {
+            node.lifecycle.emit(Lifecycle::Copying { table: table.clone(), progress });
+        };
+        let staging = copy.fetch_store(&replica.store, &on_progress).await;
+        copy.close().await;
+        staging.map_err(|error| failed(&error))
+    };
+    let staging = unless_stopping(node, step, fetch).await?;
+    let store = Arc::clone(&replica.store);
+    runtime::blocking(move || store.install(staging))
+        .await
+        .map_err(|error| failed(&error))?
+        .map_err(|error| failed(&error))?;
+    Ok(replica)
+}

@@ -1,0 +1,47 @@
+//! How a leader writes a change of the members, and what it answers to the node that has asked for it.
+
+use tabularaft_store::LogIndex;
+
+use crate::base::runtime;
+use crate::engine::raft::{RaftError, RaftHandle};
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::Answer;
+use crate::engine::write::{Op, Request};
+
+const WRITE_MS: u64 = 10_000;
+
+/// Maps [`RaftError::NotLeader`] to a redirect, and any other error to a failure.
+pub(crate) fn answer_of(replica: &Replica, outcome: Result<Answer, RaftError>) -> Answer {
+    outcome.unwrap_or_else(|error| match error {
+        RaftError::NotLeader => not_leader(replica),
+        other => Answer::Failed(other.to_string()),
+    })
+}
+
+/// This node's Raft, if it leads.
+pub(super) fn leading(replica: &Replica) -> Result<&RaftHandle, RaftError> {
+    replica.raft().filter(|_| replica.is_leading()).ok_or(RaftError::NotLeader)
+}
+
+/// Writes all operations in one entry of this leader. They are based on the voters as it knows them.
+pub(super) async fn write_in_term(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
+    let leadership = replica.leadership.borrow().clone();
+    match replica.write_as_leader(Request::transaction(Vec::new(), ops, None)).await {
+        Ok(done) => Ok(done.index),
+        Err(_) if !leadership.is_leading() || *replica.leadership.borrow() != leadership => {
+            Err(RaftError::NotLeader)
+        }
+        Err(error) => Err(RaftError::Failed(error.to_string())),
+    }
+}
+
+/// Writes all operations in one entry, under whichever leader.
+pub(super) async fn write(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
+    let deadline = runtime::now() + runtime::ms(WRITE_MS);
+    let done = replica.write(Request::transaction(Vec::new(), ops, None), deadline).await;
+    done.map(|done| done.index).map_err(|error| RaftError::Failed(error.to_string()))
+}
+
+pub(crate) fn not_leader(replica: &Replica) -> Answer {
+    Answer::NotLeader { leader: replica.leadership.borrow().leader() }
+}

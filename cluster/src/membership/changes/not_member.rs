@@ -1,0 +1,131 @@
+//! What a node does when the members do not accept its identity: it was removed, its data is an older copy, or it
+//! is the second node on the same data.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tabularaft_store::LogIndex;
+use tokio::sync::MutexGuard;
+
+use crate::base::runtime;
+use crate::base::simulation;
+use crate::engine::error::JoinError;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::IncarnationStatus;
+use crate::membership::changes::{self, LocalData};
+use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::Reason;
+use crate::node::shared::NodeShared;
+
+/// How long such a node waits for another change of its membership to end. Then it gives up until notified again.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
+/// Pause between two checks whether that change has ended.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// Pause between two attempts to rejoin. It doubles with each attempt that stopped the node and failed.
+const REJOIN_PAUSE: Duration = Duration::from_secs(1);
+const REJOIN_DOUBLINGS_MAX: u32 = 5;
+
+/// Rejoins the cluster under a new id, in a task of its own, as [`NodeShared::become_removed_later`].
+/// An attempt takes the node out of service for a moment, so there is a pause between two.
+pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
+    let now = runtime::now();
+    let mut rejoins = node.membership.rejoins.lock();
+    let pause = REJOIN_PAUSE * 2_u32.pow(rejoins.failures.min(REJOIN_DOUBLINGS_MAX));
+    if rejoins.last.is_some_and(|last| now.saturating_duration_since(last) < pause) {
+        return;
+    }
+    rejoins.last = Some(now);
+    drop(rejoins);
+    let node = Arc::clone(node);
+    let change: BoxFuture<'static, ()> = Box::pin(async move {
+        let joined = changes::join(&node, &peer, LocalData::Discard, Reason::Rejoin).await;
+        let mut rejoins = node.membership.rejoins.lock();
+        match joined {
+            Ok(_) => {
+                rejoins.failures = 0;
+                crate::base::simulation::mark!("member that came back after a crash");
+            }
+            // The caller repeats the attempt, also while one is under way.
+            Err(JoinError::Busy) => {}
+            Err(error) => {
+                if matches!(error, JoinError::RolledBack { .. }) {
+                    rejoins.failures = rejoins.failures.saturating_add(1);
+                }
+                tracing::error!(%error, "rejoining after the machine's crash failed, it is tried again");
+            }
+        }
+    });
+    tokio::spawn(change);
+}
+
+/// The cluster has removed the node of this replica. The node keeps its data, and does not vote. This runs in a
+/// task of its own: the change ends the replica that learned of the removal, and the tasks of that replica.
+pub(crate) fn become_removed_later(node: &Arc<NodeShared>, notified: Weak<Replica>, at: LogIndex) {
+    let node = Arc::clone(node);
+    let change: BoxFuture<'static, ()> = Box::pin(async move {
+        let Some(_cycle) = lock_membership(&node, &notified).await else { return };
+        node.storage.mark_removed(format!("removed from the cluster at log index {at}"));
+        node.lifecycle.emit(Lifecycle::Removed { at });
+        node.membership.formation.note_membership_change();
+        (node.wiring.run_again)(&node).await;
+    });
+    tokio::spawn(change);
+}
+
+/// As [`NodeShared::become_removed_later`], for what a member reports about this incarnation.
+pub(crate) fn accept_later(node: &Arc<NodeShared>, notified: Weak<Replica>, status: IncarnationStatus) {
+    let node = Arc::clone(node);
+    let change: BoxFuture<'static, ()> = Box::pin(async move { accept(&node, notified, status).await });
+    tokio::spawn(change);
+}
+
+async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: IncarnationStatus) {
+    let Some(_cycle) = lock_membership(node, &notified).await else { return };
+    match status {
+        // The reason against this incarnation no longer exists.
+        IncarnationStatus::Current => {}
+        IncarnationStatus::Outdated { newest, term } => {
+            tracing::error!(
+                name = %node.name,
+                "the data directory of this node was restored from an older copy: the cluster has more of its \
+                 acknowledgements than the directory, so the node does not vote, and copies its tables again"
+            );
+            simulation::mark!("data directory that was found to be put back");
+            node.storage.note_outdated(newest, term);
+        }
+        IncarnationStatus::Duplicate { at } => {
+            simulation::mark!("second node on the same data that was refused");
+            let reason = format!(
+                "refused, because {} already runs at {at}, on the data that this data directory is a copy of: stop that \
+                 one first, or give this node another name and an empty data directory",
+                node.name
+            );
+            tracing::error!(reason, "this node does not vote");
+            node.storage.mark_removed(reason);
+            node.lifecycle.emit(Lifecycle::Duplicate { at });
+        }
+    }
+    (node.wiring.run_again)(node).await;
+}
+
+/// Blocks other changes of this node's membership. `None`: the node does not run the notified replica any more,
+/// it knows already that it is no member, or another change takes too long.
+async fn lock_membership<'n>(node: &'n NodeShared, notified: &Weak<Replica>) -> Option<MutexGuard<'n, ()>> {
+    // An application that keeps trying to join must not prevent the node from learning why it cannot, so this
+    // waits. It polls instead of queueing, so as not to delay changes once the node runs another replica.
+    let give_up = runtime::now() + GIVE_UP_AFTER;
+    let cycle = loop {
+        if !node.is_run_by(notified) || runtime::now() >= give_up {
+            return None;
+        }
+        match node.cycle.try_lock() {
+            Ok(cycle) => break cycle,
+            Err(_) => runtime::sleep(PAUSE).await,
+        }
+    };
+    // A node that has left has another replica by now, perhaps under the same id in a cluster of its own.
+    let is_member = node.storage.identity().is_some_and(|identity| identity.removed.is_none());
+    (is_member && node.is_run_by(notified)).then_some(cycle)
+}

@@ -1,0 +1,91 @@
+//! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
+
+use tabularaft_schema::{NodeId, NodeName};
+
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::join_check::NotReached;
+use crate::engine::rpc::message::{self, Answer, Call, Presence};
+use crate::transport::{ConnectError, Lane, Order};
+
+/// Pause between two attempts.
+const PAUSE_MS: u64 = 100;
+/// How long a node may take to show that it runs.
+const PROBE_MS: u64 = 1_000;
+/// How long a node is dialed before it counts as dead. Longer than the pool's pause after a failed attempt.
+const RETRIES_MS: u64 = 1_200;
+
+/// Dials the address that a joiner advertises until the node of this name answers there. A name that does not
+/// resolve yet is looked up again until the time is over.
+///
+/// # Errors
+///
+/// Why it was not reached.
+pub(super) async fn reach(
+    replica: &Replica,
+    name: &NodeName,
+    address: &str,
+    within_ms: u64,
+) -> Result<(), NotReached> {
+    // The joiner may have a cluster of its own, which rejects members of other clusters.
+    let peers = replica.peers.anonymous(None);
+    let deadline = runtime::now() + runtime::ms(within_ms);
+    let mut why = NotReached::Other(format!("no answer within {within_ms} ms"));
+    let reached = async {
+        loop {
+            match peers.connect(address, Lane::Calls, None).await {
+                Ok(connection) => match &connection.peer().name {
+                    Some(found) if found == name => return Ok(()),
+                    Some(found) => return Err(NotReached::Other(format!("the node there is {found}"))),
+                    None => why = NotReached::Other("the node there does not say its name".to_owned()),
+                },
+                Err(ConnectError::BackingOff { .. }) => {}
+                Err(error @ ConnectError::Resolve { .. }) => why = NotReached::Unresolved(error.to_string()),
+                Err(error) => why = NotReached::Other(error.to_string()),
+            }
+            runtime::sleep(runtime::ms(PAUSE_MS)).await;
+        }
+    };
+    let reached = runtime::until(deadline, reached).await;
+    peers.close().await;
+    reached.unwrap_or(Err(why))
+}
+
+/// Answers [`Call::Reach`].
+pub(crate) async fn answer_reach(replica: &Replica, name: &NodeName, address: &str) -> Answer {
+    match reach(replica, name, address, 3 * PROBE_MS).await {
+        Ok(()) => Answer::Done,
+        Err(why) => Answer::Failed(format!("{} does not reach {name} at {address}: {why}", replica.name)),
+    }
+}
+
+/// Whether the node answers a call. A connection alone proves nothing: it stays open for a while after a power
+/// loss.
+pub(super) async fn is_alive(replica: &Replica, node: NodeId, address: &str) -> bool {
+    asked_for_presence(replica, node, address).await.is_some()
+}
+
+/// As [`is_alive`], but dials for a while: after a failed attempt the pool refuses further ones for a moment,
+/// and a node that has just restarted must not count as dead.
+pub(super) async fn is_alive_after_retries(replica: &Replica, node: NodeId, address: &str) -> bool {
+    let deadline = runtime::now() + runtime::ms(RETRIES_MS);
+    let connected = replica.peers.connect_until(address, Lane::Calls, Some(node), deadline).await;
+    connected.is_ok() && is_alive(replica, node, address).await
+}
+
+/// What the node with this id reports about itself, if it answers at this address.
+pub(crate) async fn presence_of(replica: &Replica, node: NodeId, address: &str) -> Option<Presence> {
+    match asked_for_presence(replica, node, address).await? {
+        Answer::Presence(presence) => Some(presence).filter(|presence| presence.node == node),
+        _ => None,
+    }
+}
+
+async fn asked_for_presence(replica: &Replica, node: NodeId, address: &str) -> Option<Answer> {
+    let asked = async {
+        let connection = replica.peers.connect(address, Lane::Calls, Some(node)).await?;
+        let answer = connection.start(Call::Presence.encode()?, Order::Any).await?.await?;
+        message::decode::<Answer>(&answer)
+    };
+    runtime::until(runtime::now() + runtime::ms(PROBE_MS), asked).await?.ok()
+}

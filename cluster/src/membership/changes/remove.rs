@@ -1,0 +1,164 @@
+//! The leader's side of a removal.
+//!
+//! A removal has three steps. The cluster can continue after each of them, whichever node dies:
+//!
+//! ```text
+//! vote -> learner | Remove entry: the id is fenced | notified -> out of the Raft group
+//! \__ a member __/ \________________ the next leader completes it ___________________/
+//! ```
+//!
+//! *The vote first*: a node that learns of its removal stops at once, and without it there might be no majority to
+//! take its vote. *The Raft group last*: a fenced id in the group shows that its removal is incomplete. In the
+//! opposite order, a member that is not in the group could as well be one that joins.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{NodeId, SchemaChange};
+use tabularaft_store::{Member, MemberChange, RemovalReason};
+
+use super::leader_answer::{leading, write_in_term};
+use super::presence::is_alive_after_retries;
+use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
+use crate::engine::raft::{RaftError, RaftHandle};
+use crate::engine::replica::Replica;
+use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::rpc::member_outcome::RemoveOptions;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::write::Op;
+
+/// How long the leader tries to notify a node of its removal.
+const NOTIFY_MS: u64 = 1_000;
+
+/// Removes a member, dead or alive, and fences its id.
+pub(crate) async fn remove(
+    replica: &Replica,
+    node: NodeId,
+    options: RemoveOptions,
+    reason: RemovalReason,
+) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
+    let view = replica.store.view();
+    let member = view.system().members.get(&node).cloned();
+    // The caller may have asked an earlier leader, which removed the node and died before it answered.
+    let was_member = view.system().removal(node).is_some();
+    drop(view);
+    if let Some(member) = member.as_ref().filter(|_| !options.live) {
+        // The log has the address of its start; it may have moved since.
+        let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
+        if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
+            return Ok(Answer::Failed(format!(
+                "{0} runs: `store-admin cluster leave` at {0} takes it out in good order; \
+                 to remove it all the same, use --live",
+                member.name
+            )));
+        }
+    }
+    if member.is_none() && !was_member {
+        return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
+    }
+    if node == replica.node() {
+        return transfer_leadership(replica, raft, false).await;
+    }
+    let _one_at_a_time = replica.membership.lock().await;
+    if !replica.is_leading() {
+        return Err(RaftError::NotLeader);
+    }
+    // Under the lock: a member may have left while this request waited for it.
+    if reason == RemovalReason::Autoclean && is_needed_for_minimum(replica, node) {
+        let why = "fewer than autoclean_voters_min members that may vote would be left";
+        return Ok(Answer::Failed(why.to_owned()));
+    }
+    let name = member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
+    let stays = |error: RaftError| error.context(format!("{name} stays a member"));
+    fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
+    dismiss(replica, raft, node, member.map(|member| member.address)).await.map_err(stays)?;
+    Ok(Answer::Done)
+}
+
+fn is_needed_for_minimum(replica: &Replica, node: NodeId) -> bool {
+    let view = replica.store.view();
+    let (members, counts) = (&view.system().members, |member: &Member| member.may_vote && member.start > 0);
+    members.get(&node).is_some_and(counts)
+        && members.values().filter(|member| counts(member)).count()
+            <= replica.config.membership.autoclean_voters_min as usize
+}
+
+/// The first two steps, as far as they are not done: the node loses its vote and its membership, and stays in the
+/// Raft group until [`dismiss`]. The caller holds [`Replica::membership`].
+async fn fence(
+    replica: &Replica,
+    raft: &RaftHandle,
+    node: NodeId,
+    force: bool,
+    reason: RemovalReason,
+) -> Result<(), RaftError> {
+    take_vote(replica, raft, node, force).await?;
+    let Some(member) = replica.store.view().system().members.get(&node).cloned() else { return Ok(()) };
+    let ops = vec![
+        Op::Member(MemberChange::Remove { node, reason }),
+        Op::Schema(SchemaChange::ForgetNode(member.name)),
+    ];
+    write_in_term(replica, ops).await.map(drop)
+}
+
+/// The last step, for a fenced node: notifies it, and removes it from the Raft group.
+async fn dismiss(
+    replica: &Replica,
+    raft: &RaftHandle,
+    node: NodeId,
+    address: Option<String>,
+) -> Result<(), RaftError> {
+    let newest = replica.peers.address_of(node).or(address);
+    if let Some(address) = newest.or_else(|| raft.address_of(node)) {
+        notify_removed(replica, node, &address).await;
+    }
+    raft.drop_learner(node).await
+}
+
+/// Best effort: a node that is not notified learns of its removal when its next connection is refused.
+async fn notify_removed(replica: &Replica, node: NodeId, address: &str) {
+    let call = Call::Removed { node, at: replica.store.view().applied_index() };
+    let notified = replica.peers.call_within(address, &call, NOTIFY_MS).await;
+    if let Err(error) = notified {
+        tracing::debug!(%error, "a removed node was not notified");
+    }
+}
+
+/// While this node leads: completes membership changes that an earlier leader began, and gives votes.
+pub(crate) struct MemberChanges;
+
+impl Reconcile for MemberChanges {
+    const PAUSE_MS: u64 = 500;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let Some(raft) = replica.raft().filter(|_| replica.leads_a_majority()) else { return Next::Soon };
+        if replica.is_shutting_down() {
+            return Next::OnChange;
+        }
+        // If the lock is held, a change is under way, and its caller completes it.
+        let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Next::Soon };
+        match complete_now(replica, raft).await {
+            Ok(()) if is_at_best(replica, raft) => Next::OnChange,
+            Ok(()) => Next::Soon,
+            Err(error) => {
+                tracing::debug!(%error, "a change of the members is not completed yet");
+                Next::Soon
+            }
+        }
+    }
+}
+
+async fn complete_now(replica: &Replica, raft: &RaftHandle) -> Result<(), RaftError> {
+    let view = replica.store.view();
+    let membership = raft.membership();
+    let in_group = membership.voters.iter().chain(&membership.learners).copied();
+    let fenced: Vec<NodeId> = in_group.filter(|node| view.system().removal(*node).is_some()).collect();
+    drop(view);
+    for node in fenced.into_iter().filter(|node| *node != replica.node()) {
+        tracing::info!(node, "completes a removal that a leader before this one has begun");
+        take_vote(replica, raft, node, false).await?;
+        dismiss(replica, raft, node, None).await?;
+        crate::base::simulation::mark!("removal completed by the next leader");
+    }
+    adjust(replica, raft).await
+}

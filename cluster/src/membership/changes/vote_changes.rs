@@ -1,0 +1,354 @@
+//! The leader's changes of voters. Each is checked before it is proposed, after a change that an earlier leader
+//! began has been completed or undone.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
+
+use super::leader_answer::{leading, not_leader, write};
+use super::presence::presence_of;
+use super::voters::{Candidate, steps, wanted};
+use crate::base::runtime;
+use crate::engine::raft::{RaftError, RaftHandle};
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::Answer;
+use crate::engine::write::Op;
+
+/// How long a leader waits to apply the announcement of a node that asks for a vote.
+const ANNOUNCEMENT_MS: u64 = 1_000;
+/// How long a leader that has handed over waits to learn of the new leader.
+const HANDED_OVER_MS: u64 = 2_000;
+
+/// Gives votes to the members that should have them, and takes them from the others. The caller holds
+/// [`Replica::membership`].
+pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), RaftError> {
+    if is_at_best(replica, raft) {
+        return Ok(());
+    }
+    let able = able(replica, raft).await.fit;
+    complete(replica, raft, &able).await?;
+    let voters_max = voters_max(replica, raft).await;
+    let wanted = wanted(&candidates(replica, raft, None, |node| able.contains(&node)), voters_max);
+    propose(replica, raft, wanted, &able).await
+}
+
+/// Whether the voters are those that should vote if all members answer. If so, only a change of members matters.
+pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
+    let membership = raft.membership();
+    let all_able = |node: NodeId| replica.store.view().system().members.get(&node).is_some_and(is_announced);
+    let at_best = wanted(&candidates(replica, raft, None, all_able), replica.config.voters_max as usize);
+    at_best == membership.voters && !membership.is_changing
+}
+
+/// Takes the vote of a node other than this leader. If a learner is fit to replace it, the same change makes that
+/// learner a voter. With `force`, the other voters that do not answer lose their votes too, if necessary. The
+/// caller holds [`Replica::membership`].
+pub(super) async fn take_vote(
+    replica: &Replica,
+    raft: &RaftHandle,
+    node: NodeId,
+    force: bool,
+) -> Result<(), RaftError> {
+    let membership = raft.membership();
+    if !membership.voters.contains(&node) && !membership.is_changing {
+        return Ok(());
+    }
+    let able = able(replica, raft).await;
+    let agreeing = able.agreeing(able.stopping.contains(&node));
+    complete(replica, raft, &agreeing).await?;
+    let voters = raft.membership().voters;
+    if !voters.contains(&node) {
+        return Ok(());
+    }
+    let mut others = candidates(replica, raft, Some(node), |other| able.fit.contains(&other));
+    let voters_max = voters_max(replica, raft).await;
+    if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
+        others.retain(|other| other.is_able);
+    }
+    propose(replica, raft, wanted(&others, voters_max), &agreeing).await
+}
+
+/// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
+/// asks the next leader. `stops`: this node is about to stop.
+pub(super) async fn transfer_leadership(
+    replica: &Replica,
+    raft: &RaftHandle,
+    stops: bool,
+) -> Result<Answer, RaftError> {
+    let one_at_a_time = replica.membership.lock().await;
+    let able = able(replica, raft).await;
+    let agreeing = able.agreeing(stops);
+    complete(replica, raft, &agreeing).await?;
+    let voters = raft.membership().voters;
+    let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
+    let wanted = wanted(&others, voters_max(replica, raft).await);
+    possible_steps(replica, &voters, &wanted, &agreeing)?;
+    let mut successors = &(&voters & &wanted) & &able.fit;
+    if successors.is_empty() {
+        successors = &wanted & &able.fit;
+        if successors.is_empty() {
+            return Err(RaftError::Failed("all other voters stop too".to_owned()));
+        }
+        propose(replica, raft, &voters | &successors, &agreeing).await?;
+    }
+    if let Some(next) = raft.most_up_to_date(&successors)
+        && let Err(error) = raft.hand_over_to(next).await
+    {
+        tracing::warn!(%error, "leadership was not handed over");
+    }
+    drop(one_at_a_time);
+    let mut leadership = replica.leadership.clone();
+    let replaced = leadership.wait_for(|leadership| leadership.leader().is_some());
+    let _ = runtime::within(runtime::ms(HANDED_OVER_MS), replaced).await;
+    Ok(not_leader(replica))
+}
+
+/// Takes the vote of a node that is about to stop. The node gets no new one: first it reports that it is stopping,
+/// then it does not answer.
+pub(crate) async fn take_vote_of_stopping(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
+    if node == replica.node() {
+        return transfer_leadership(replica, raft, true).await;
+    }
+    let _one_at_a_time = replica.membership.lock().await;
+    take_vote(replica, raft, node, false).await?;
+    Ok(Answer::Done)
+}
+
+/// Takes the vote of a node that leaves, and marks it as leaving, so that it gets no new one. `stops`: this leader is
+/// about to stop.
+pub(crate) async fn begin_leave(
+    replica: &Replica,
+    of: Incarnation,
+    stops: bool,
+) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
+    if of.node == replica.node() {
+        return transfer_leadership(replica, raft, stops).await;
+    }
+    let _one_at_a_time = replica.membership.lock().await;
+    let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
+    take_vote(replica, raft, of.node, false).await.map_err(|error| error.context(stays()))?;
+    // An incarnation that is down, or not announced yet, leaves without this status.
+    if let Err(error) =
+        replica.change_members(vec![MemberChange::Status { of, status: MemberStatus::Leaving }]).await
+    {
+        tracing::debug!(%error, "a member is not marked as leaving");
+    }
+    Ok(Answer::Done)
+}
+
+/// Gives one of the `stable` learners the vote of an `absent` voter, or of one in a crowded zone, by one joint change.
+pub(crate) async fn replace_voter(
+    replica: &Replica,
+    raft: &RaftHandle,
+    absent: &BTreeSet<NodeId>,
+    stable: &BTreeSet<NodeId>,
+) -> Result<(), RaftError> {
+    let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Ok(()) };
+    let (system, group) = (Arc::clone(replica.store.view().system()), raft.membership());
+    let is_willing = |member: &Member| member.may_vote && member.status.is_active() && !member.draining;
+    let mut learners = &group.learners & stable;
+    learners.retain(|node| system.members.get(node).is_some_and(is_willing));
+    let zone = |node| system.members.get(&node).and_then(Member::zone);
+    let replaced =
+        |learners: &_| super::voters::with_replacement(&group.voters, replica.node(), absent, learners, zone);
+    if group.is_changing || replaced(&learners).is_none() {
+        return Ok(());
+    }
+    let able = able(replica, raft).await.fit;
+    let Some(voters) = replaced(&(&learners & &able)) else { return Ok(()) };
+    propose(replica, raft, voters, &able).await
+}
+
+/// Sets whether a member may vote, for an operator.
+pub(crate) async fn set_may_vote(
+    replica: &Replica,
+    node: NodeId,
+    may_vote: bool,
+) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
+    if node == replica.node() && !may_vote {
+        return transfer_leadership(replica, raft, false).await;
+    }
+    let _one_at_a_time = replica.membership.lock().await;
+    if !replica.store.view().system().members.contains_key(&node) {
+        return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
+    }
+    // The vote is taken before the setting is written, so that an impossible change is refused and not recorded.
+    if !may_vote {
+        take_vote(replica, raft, node, false).await?;
+    }
+    write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
+    let adjusted = adjust(replica, raft).await;
+    adjusted.map_err(|error| error.context("it may vote from now on, and does not yet".to_owned()))?;
+    Ok(Answer::Done)
+}
+
+/// Gives a vote, if one is due, to a node that has become a member for good.
+pub(crate) async fn consider(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
+    let raft = leading(replica)?;
+    // The node may have applied its announcement before this leader has.
+    let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_announced);
+    replica.wait_until(runtime::ms(ANNOUNCEMENT_MS), is_known).await;
+    let _one_at_a_time = replica.membership.lock().await;
+    adjust(replica, raft)
+        .await
+        .map_err(|error| error.context(format!("node id {node} is not a voter yet")))?;
+    Ok(Answer::Done)
+}
+
+/// A change of voters takes two entries if a majority of the old voters and one of the new voters need not overlap.
+/// If an earlier leader wrote only the first entry, this writes the second, or undoes the first if the new voters
+/// have no majority.
+async fn complete(replica: &Replica, raft: &RaftHandle, able: &BTreeSet<NodeId>) -> Result<(), RaftError> {
+    if !raft.membership().is_changing {
+        return Ok(());
+    }
+    let sets = raft.voter_sets();
+    let has_majority = |set: &&BTreeSet<NodeId>| {
+        set.intersection(able).count() > set.len() / 2 && set.contains(&replica.node())
+    };
+    let sets: Vec<BTreeSet<NodeId>> = sets.iter().map(|set| set.keys().copied().collect()).collect();
+    match sets.iter().rev().find(has_majority) {
+        Some(voters) => agreed(replica, raft, raft.set_voters(voters.clone()).await, able),
+        None => Err(lacking(replica, &(&raft.membership().voters - able))),
+    }
+}
+
+async fn propose(
+    replica: &Replica,
+    raft: &RaftHandle,
+    voters: BTreeSet<NodeId>,
+    able: &BTreeSet<NodeId>,
+) -> Result<(), RaftError> {
+    let from = raft.membership().voters;
+    if from == voters {
+        return Ok(());
+    }
+    for to in possible_steps(replica, &from, &voters, able)? {
+        agreed(replica, raft, raft.set_voters(to.clone()).await, able)?;
+        tracing::info!(?from, ?to, "the voters have changed");
+        crate::base::simulation::mark!("change of voters");
+    }
+    Ok(())
+}
+
+fn possible_steps(
+    replica: &Replica,
+    old: &BTreeSet<NodeId>,
+    new: &BTreeSet<NodeId>,
+    able: &BTreeSet<NodeId>,
+) -> Result<Vec<BTreeSet<NodeId>>, RaftError> {
+    if new.is_empty() {
+        let why = "no other node could vote: it is the last voter, and no learner is fit to replace it";
+        return Err(RaftError::Failed(why.to_owned()));
+    }
+    steps(old, new, able).map_err(|missing| lacking(replica, &missing))
+}
+
+/// The outcome of a change. An error names the voters that the change waits for.
+fn agreed(
+    replica: &Replica,
+    raft: &RaftHandle,
+    outcome: Result<(), RaftError>,
+    able: &BTreeSet<NodeId>,
+) -> Result<(), RaftError> {
+    let Err(RaftError::InProgress) = outcome else { return outcome };
+    let missing = &raft.membership().voters - able;
+    Err(RaftError::Failed(format!(
+        "an earlier change of the voters waits for a majority; not there: {}; start it again with its data",
+        names(replica, &missing)
+    )))
+}
+
+fn lacking(replica: &Replica, missing: &BTreeSet<NodeId>) -> RaftError {
+    RaftError::Failed(format!(
+        "the voters that answer would be no majority; missing: {}; start it first, \
+         or take it out with `store-admin cluster remove NAME --force`",
+        names(replica, missing)
+    ))
+}
+
+fn names(replica: &Replica, nodes: &BTreeSet<NodeId>) -> String {
+    let view = replica.store.view();
+    let name = |node: &NodeId| {
+        let member = view.system().members.get(node);
+        member.map_or_else(|| format!("node id {node}"), |member| NodeName::to_string(&member.name))
+    };
+    let names: Vec<String> = nodes.iter().map(name).collect();
+    if names.is_empty() { "no node".to_owned() } else { names.join(", ") }
+}
+
+async fn voters_max(replica: &Replica, raft: &RaftHandle) -> usize {
+    crate::membership::roster::settings_drift::voters_max(replica, raft.membership().voters.len()).await
+}
+
+/// All members in the Raft group except `going`.
+fn candidates(
+    replica: &Replica,
+    raft: &RaftHandle,
+    going: Option<NodeId>,
+    is_able: impl Fn(NodeId) -> bool,
+) -> Vec<Candidate> {
+    let (view, membership) = (replica.store.view(), raft.membership());
+    let stay = view.system().members.iter().filter(|(node, _)| Some(**node) != going);
+    let candidate = |(node, member): (&NodeId, &Member)| Candidate {
+        node: *node,
+        // The leader hands over before it loses its vote.
+        may_vote: (member.may_vote && !member.status.is_leaving()) || *node == replica.node(),
+        votes: membership.voters.contains(node),
+        is_able: is_able(*node),
+        leads: *node == replica.node(),
+    };
+    stay.filter(|(node, _)| membership.has(**node)).map(candidate).collect()
+}
+
+/// A joiner is a member for good once it has announced itself: before that it may return to its former state, and
+/// its vote would be lost.
+fn is_announced(member: &Member) -> bool {
+    member.start > 0
+        || crate::base::simulation::has(crate::base::simulation::Mutation::PromotedBeforeAnnounced)
+}
+
+/// The members that answer.
+#[derive(Default)]
+struct Able {
+    /// The voters that stay, and the learners that are fit to vote.
+    fit: BTreeSet<NodeId>,
+    /// The voters that are about to stop.
+    stopping: BTreeSet<NodeId>,
+}
+
+impl Able {
+    /// Those that a change of voters can count on. Voters that stop together count on each other: each runs until its
+    /// vote is taken, and if they counted each other as missing, all would keep their votes.
+    fn agreeing(&self, is_for_stop: bool) -> BTreeSet<NodeId> {
+        if is_for_stop { &self.fit | &self.stopping } else { self.fit.clone() }
+    }
+}
+
+async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
+    let (system, membership) = (Arc::clone(replica.store.view().system()), raft.membership());
+    let asked = system.members.iter().filter(|(node, member)| {
+        let is_learner = membership.learners.contains(node);
+        membership.voters.contains(node) || (is_learner && member.may_vote && is_announced(member))
+    });
+    let asked = asked.map(|(node, member)| async {
+        let votes = membership.voters.contains(node);
+        let stops = *node != replica.node()
+            && presence_of(replica, *node, &member.address)
+                .await
+                .filter(|its| !its.crash_recovering)?
+                .stopping;
+        (votes || (!stops && raft.has_newest_log(*node).await)).then_some((*node, stops))
+    });
+    let mut able = Able::default();
+    for (node, stops) in futures::future::join_all(asked).await.into_iter().flatten() {
+        let set = if stops { &mut able.stopping } else { &mut able.fit };
+        set.insert(node);
+    }
+    able
+}

@@ -1,0 +1,194 @@
+//! Which side of a partition continues, and when that is decided. A pure core.
+//!
+//! Nodes that reach each other only through a third one are on the same side: a broken link downs nobody.
+
+use std::time::{Duration, Instant};
+
+use tabularaft_schema::NodeName;
+
+use crate::engine::config::downing::{DowningConfig, DowningStrategy};
+
+/// A member, as one node sees it.
+#[derive(Debug, Clone)]
+pub(super) struct Participant {
+    pub(super) name: NodeName,
+    pub(super) votes: bool,
+    /// Whether its services may run. A member that is down counts only as a voter.
+    pub(super) is_active: bool,
+    /// Whether it has the role of the settings.
+    pub(super) has_role: bool,
+    pub(super) is_reachable: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Decision {
+    Keep,
+    Down,
+    AskLease { is_majority: bool },
+}
+
+/// Decides for the side of the reachable members. `members` are ordered by age, oldest first.
+pub(super) fn decide(strategy: &DowningStrategy, members: &[Participant]) -> Decision {
+    let those = |counts: fn(&Participant) -> bool| {
+        let counted = members.iter().filter(|member| counts(member));
+        Some(counted.map(|member| member.is_reachable).collect::<Vec<_>>()).filter(|those| !those.is_empty())
+    };
+    let with_role = those(|member| member.is_active && member.has_role);
+    let counted = with_role.clone().or_else(|| those(|member| member.is_active)).unwrap_or_default();
+    let is_majority =
+        is_larger(with_role.or_else(|| those(|member| member.votes)).as_ref().unwrap_or(&counted));
+    let (here, there) = sides(&counted);
+    let keeps = match strategy {
+        _ if members.iter().all(|member| member.is_reachable || !member.is_active) => true,
+        DowningStrategy::KeepMajority => is_majority,
+        DowningStrategy::StaticQuorum { size } => here >= *size as usize && is_larger(&counted),
+        DowningStrategy::KeepOldest { down_if_alone } => {
+            let is_oldest_here = counted.first() == Some(&true);
+            let (with_oldest, others) = if is_oldest_here { (here, there) } else { (there, here) };
+            is_oldest_here != (*down_if_alone && with_oldest == 1 && others >= 2)
+        }
+        DowningStrategy::KeepReferee { name } => members
+            .iter()
+            .find(|member| member.is_active && member.name == *name)
+            .map_or(is_majority, |referee| referee.is_reachable),
+        DowningStrategy::LeaseMajority => return Decision::AskLease { is_majority },
+        DowningStrategy::DownAll => false,
+    };
+    if keeps { Decision::Keep } else { Decision::Down }
+}
+
+fn sides(reachable: &[bool]) -> (usize, usize) {
+    let here = reachable.iter().filter(|is_reachable| **is_reachable).count();
+    (here, reachable.len() - here)
+}
+
+fn is_larger(reachable: &[bool]) -> bool {
+    let (here, there) = sides(reachable);
+    here > there || (here == there && reachable.first() == Some(&true))
+}
+
+/// Tracks for how long the unreachable members have been the same.
+#[derive(Default)]
+pub(super) struct Stability {
+    unreachable: Vec<NodeName>,
+    /// When they began to change, and when they last did.
+    changes: Option<(Instant, Instant)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Partition {
+    None,
+    Changing,
+    /// For so long after `stable_after_ms`.
+    Stable(Duration),
+    ChangingTooLong,
+}
+
+impl Stability {
+    pub(super) fn observe(
+        &mut self,
+        config: &DowningConfig,
+        now: Instant,
+        unreachable: Vec<NodeName>,
+    ) -> Partition {
+        if unreachable.is_empty() {
+            *self = Self::default();
+            return Partition::None;
+        }
+        let stable_after = Duration::from_millis(config.stable_after_ms);
+        let (first, last) = self.changes.get_or_insert((now, now));
+        if unreachable != self.unreachable {
+            if now - *last >= stable_after {
+                *first = now;
+            }
+            (self.unreachable, *last) = (unreachable, now);
+        }
+        let is_too_long = |ms| now - *first >= stable_after + Duration::from_millis(ms);
+        match (now - *last).checked_sub(stable_after) {
+            Some(since) => Partition::Stable(since),
+            None if config.down_all_when_unstable_ms.is_some_and(is_too_long) => Partition::ChangingTooLong,
+            None => Partition::Changing,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use DowningStrategy::*;
+
+    fn name(number: usize) -> NodeName {
+        format!("n{number}@h").parse().unwrap()
+    }
+
+    /// A letter for each member: a voter, a voter that is down, a learner, one with the role. Capitals are reachable.
+    fn keeps(strategy: &DowningStrategy, members: &str) -> bool {
+        let member = |(at, letter): (usize, char)| Participant {
+            name: name(at),
+            votes: "vVdD".contains(letter),
+            is_active: !"dD".contains(letter),
+            has_role: "rR".contains(letter),
+            is_reachable: letter.is_uppercase(),
+        };
+        decide(strategy, &members.char_indices().map(member).collect::<Vec<_>>()) == Decision::Keep
+    }
+
+    /// SB-1
+    #[test]
+    fn exactly_one_side_of_every_partition_in_two_continues() {
+        let oldest = |down_if_alone| KeepOldest { down_if_alone };
+        for strategy in [
+            KeepMajority,
+            oldest(true),
+            oldest(false),
+            KeepReferee { name: name(3) },
+            StaticQuorum { size: 1 },
+        ] {
+            for members in ["vv", "vvv", "lvvv", "vvvv", "vvvrr", "vvvvvll", "vvvvvvv"] {
+                for side in 1..(1_u32 << members.len()) - 1 {
+                    let seen_by = |side: u32| {
+                        let letter = |(at, letter): (usize, char)| {
+                            if side >> at & 1 == 1 { letter.to_ascii_uppercase() } else { letter }
+                        };
+                        keeps(&strategy, &members.char_indices().map(letter).collect::<String>())
+                    };
+                    assert_ne!(seen_by(side), seen_by(!side), "{strategy} {members} {side:b}");
+                }
+            }
+        }
+    }
+
+    /// SB-2, SB-3, SB-4
+    #[test]
+    fn each_strategy_keeps_the_side_that_it_names() {
+        for (strategy, kept, downed) in [
+            (KeepMajority, "vVVlll Vv vvvR vVD Vdd", "VvvLLL vV VVVr Vvd"),
+            (StaticQuorum { size: 3 }, "vvVLL VV", "VVv VVVllll"),
+            (KeepOldest { down_if_alone: false }, "Vvvvv vRr", "vVVVV"),
+            (KeepOldest { down_if_alone: true }, "VVvvv vVV Vv", "Vvv vvVVV"),
+            (KeepReferee { name: name(3) }, "vvvL vVV", "VVVl"),
+            (DownAll, "VVV", "VVv Vvv"),
+        ] {
+            assert!(kept.split(' ').all(|members| keeps(&strategy, members)), "{strategy}");
+            assert!(!downed.split(' ').any(|members| keeps(&strategy, members)), "{strategy}");
+        }
+    }
+
+    /// SB-0
+    #[test]
+    fn a_partition_is_decided_once_it_is_stable_and_an_unstable_one_downs_all_only_if_chosen() {
+        for (down_all_when_unstable_ms, late) in
+            [(None, Partition::Changing), (Some(15_000), Partition::ChangingTooLong)]
+        {
+            let config = DowningConfig { down_all_when_unstable_ms, ..DowningConfig::default() };
+            let (mut stability, start) = (Stability::default(), crate::base::runtime::now());
+            let mut at = |s, dead| {
+                stability.observe(&config, start + Duration::from_secs(s), (0..dead).map(name).collect())
+            };
+            assert_eq!([at(0, 1), at(19, 2), at(34, 1)], [Partition::Changing; 3]);
+            assert_eq!(at(35, 1), late);
+            assert_eq!(at(54, 1), Partition::Stable(Duration::ZERO));
+            assert_eq!([at(99, 2), at(100, 0)], [Partition::Changing, Partition::None]);
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! Downing: whether the application's services on this node continue during a partition. Raft alone decides about data.
+
+mod decision;
+pub(crate) mod resolver;

@@ -1,0 +1,206 @@
+//! The methods of a node that prepare its stop.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
+
+use super::safety;
+use crate::base::runtime;
+use crate::engine::error::MembershipError;
+use crate::membership::roster::{details, leadership};
+use crate::node::handle::Node;
+use crate::node::reason::{Reason, StopCause};
+use crate::node::shared::NodeShared;
+use crate::node::shutdown_hooks::HookFailed;
+
+const CHECK_PAUSE: Duration = Duration::from_millis(100);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long the members may take to sync their logs.
+const PREPARE_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Node {
+    /// Takes this node out of the application's work: marks it as draining for all members, runs the first three
+    /// [phases](crate::ShutdownPhase) of its shutdown hooks and its prepare hooks, and hands over its leadership.
+    /// Its store keeps serving and voting. The drain lasts until [`Node::undrain`] or the end of the process.
+    ///
+    /// Returns the hooks that failed.
+    ///
+    /// # Errors
+    ///
+    /// [`MembershipError::NotDone`] without a quorum. The node is drained then too, and the members learn of it later.
+    ///
+    /// # Cancel safety
+    ///
+    /// Once polled, it completes in the background.
+    pub async fn drain(&self) -> Result<Vec<HookFailed>, MembershipError> {
+        set_draining(Arc::clone(&self.inner), true).await
+    }
+
+    /// Ends a drain, and runs the reboot hooks.
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::drain`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Once polled, it completes in the background.
+    pub async fn undrain(&self) -> Result<(), MembershipError> {
+        set_draining(Arc::clone(&self.inner), false).await.map(drop)
+    }
+
+    /// Waits until the other voters are a quorum without this node. Those count that answer, have the newest log on
+    /// disk and all tables, and have not drained before this node. So drain first: then two nodes never count on each other.
+    /// A node that gives up its vote when it stops needs a majority of the voters that remain. The only member of a
+    /// cluster may always stop.
+    ///
+    /// # Errors
+    ///
+    /// [`MembershipError::NotSafeToStop`] after `timeout`, with the voters that it waits for.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn await_safe_to_stop(&self, timeout: Duration) -> Result<(), MembershipError> {
+        await_safe_to_stop(&self.inner, timeout).await.map_err(MembershipError::NotSafeToStop)
+    }
+
+    /// Prepares the stop of the whole cluster. Until it restarts, each member admits, downs and replaces no node.
+    ///
+    /// # Durability
+    ///
+    /// Each member syncs every entry from now on, so the machines may lose power in any order. Afterwards any
+    /// majority of the voters serves at once, with empty ram tables.
+    ///
+    /// # Errors
+    ///
+    /// [`MembershipError::Refused`] if a member does not answer, is weakly up or leaving, or votes without a disk
+    /// beside members that have one. [`MembershipError::NotDone`] names the members that are not ready after 10 s.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, all members prepare or none.
+    pub async fn prepare_shutdown(&self) -> Result<(), MembershipError> {
+        let replica = self.inner.member_replica()?;
+        let system = Arc::clone(replica.store.view().system());
+        safety::check_all(&self.inner, &replica).await.map_err(MembershipError::Refused)?;
+        let mut changes = Vec::new();
+        for (&node, Member { name, start, status, .. }) in &system.members {
+            if *status == MemberStatus::WeaklyUp || status.is_leaving() {
+                return Err(MembershipError::Refused(format!(
+                    "{name} is not up; wait for it, or stop it first"
+                )));
+            }
+            if *status == MemberStatus::Up {
+                let of = Incarnation { node, start: *start };
+                changes.push(MemberChange::Status { of, status: MemberStatus::PreparingForShutdown });
+            }
+        }
+        if !changes.is_empty() {
+            replica.change_members(changes).await?;
+        }
+        if replica.wait_until(PREPARE_TIMEOUT, |view| unprepared(view).is_empty()).await {
+            return Ok(());
+        }
+        let names = unprepared(&replica.store.view());
+        Err(MembershipError::NotDone(format!(
+            "not ready for the shutdown: {names}; the others stay prepared until they restart"
+        )))
+    }
+
+    /// Waits for SIGTERM or SIGINT, and shuts the node down; or waits until it has stopped for another reason.
+    ///
+    /// # Errors
+    ///
+    /// If the signal handlers cannot be installed. Once installed, they stay for the rest of the process.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Node::shutdown`], once a signal has come.
+    pub async fn run_until_signal(&self) -> std::io::Result<StopCause> {
+        use tokio::signal::unix::{SignalKind, signal};
+        let (mut terminate, mut interrupt) =
+            (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+        tokio::select! {
+            // Each arm only waits.
+            biased;
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+            _ = self.when_stopped() => {}
+        }
+        self.shutdown().await;
+        Ok(self.when_stopped().await)
+    }
+
+    /// Waits until the node has stopped, and says why. A node stops by itself only if its settings say so.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn when_stopped(&self) -> StopCause {
+        let mut stopped = self.inner.stopped.subscribe();
+        let cause = stopped.wait_for(Option::is_some).await.ok().and_then(|cause| cause.clone());
+        cause.expect("this handle keeps the sender alive")
+    }
+}
+
+fn unprepared(view: &View) -> String {
+    let is_unprepared =
+        |member: &&Member| member.status.is_active() && member.status != MemberStatus::ReadyForShutdown;
+    crate::base::text::joined(
+        view.system().members.values().filter(is_unprepared).map(|member| &member.name),
+        ", ",
+    )
+}
+
+fn await_safe_to_stop(node: &NodeShared, timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
+    let deadline = runtime::after(timeout);
+    Box::pin(runtime::retry_until(deadline, CHECK_PAUSE, |_| true, || safety::check(node)))
+}
+
+fn set_draining(
+    node: Arc<NodeShared>,
+    draining: bool,
+) -> BoxFuture<'static, Result<Vec<HookFailed>, MembershipError>> {
+    let change = tokio::spawn(async move {
+        let cycle = node.cycle.lock().await;
+        if node.is_stopping() {
+            return Err(MembershipError::Refused("this node is stopping".to_owned()));
+        }
+        if let Some(replica) = node.replica().filter(|_| !node.lifecycle.is_draining()) {
+            *replica.drained_at.lock() = None;
+        }
+        if node.lifecycle.set_draining(draining) && !draining {
+            node.lifecycle.rebooted(Reason::Drain).await;
+        }
+        // The members should stop sending work first. But neither the hooks nor the lock wait long for a quorum.
+        let reported = runtime::within(REPORT_TIMEOUT, report_draining(&node)).await;
+        let failed = if draining { node.lifecycle.stop_services(Reason::Drain).await } else { Vec::new() };
+        drop(cycle);
+        // The last nodes of a cluster that shuts down have no quorum, and need none.
+        if node.replica().is_some_and(|replica| replica.is_shutting_down()) {
+            return Ok(failed);
+        }
+        if !matches!(reported, Some(Ok(()))) {
+            report_draining(&node).await?;
+        }
+        if let Some(replica) = node.replica().filter(|replica| draining && replica.is_leading())
+            && let Err(error) = leadership::request(&replica, None).await
+        {
+            tracing::warn!(%error, "this node drains, and still leads");
+        }
+        Ok(failed)
+    });
+    Box::pin(async { change.await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string()))) })
+}
+
+async fn report_draining(node: &NodeShared) -> Result<(), MembershipError> {
+    let Some(replica) = node.replica().filter(|replica| replica.removal().is_none()) else { return Ok(()) };
+    replica.announced(node.config.write_timeout()).await;
+    let draining = node.lifecycle.is_draining();
+    replica.change_members(vec![MemberChange::Draining { of: replica.incarnation, draining }]).await?;
+    details::drain_order(node, &replica);
+    Ok(())
+}

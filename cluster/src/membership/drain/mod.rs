@@ -1,0 +1,4 @@
+//! Draining a node, and whether a node may stop now.
+
+mod api;
+mod safety;

@@ -1,0 +1,134 @@
+//! Whether the cluster keeps its quorum and its tables without this node.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use tabularaft_schema::NodeId;
+use tabularaft_store::{LogIndex, Member, MemberStatus};
+
+use crate::base::runtime;
+use crate::engine::raft::RaftHandle;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::membership::changes::presence::presence_of;
+use crate::membership::roster::details::{self, Reported, drain_order};
+use crate::node::shared::NodeShared;
+
+const ANSWER_MS: u64 = 1_000;
+const SYNC_PAUSE_MS: u64 = 50;
+
+/// # Errors
+///
+/// What the node waits for.
+pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
+    let is_member = node.storage.identity().is_some_and(|identity| identity.removed.is_none());
+    let Some(replica) = node.replica().filter(|_| is_member) else {
+        return if is_member { Err("this node is restarting".to_owned()) } else { Ok(()) };
+    };
+    let system = Arc::clone(replica.store.view().system());
+    let mut active = system.members.values().filter(|member| member.status.is_active());
+    if system.members.len() <= 1 && replica.raft().is_some_and(RaftHandle::is_alone) {
+        return Ok(());
+    }
+    if replica.is_shutting_down() && active.all(|member| member.status == MemberStatus::ReadyForShutdown) {
+        return Ok(());
+    }
+    // After a linearizable read, of two nodes that were drained together at least one sees the other's drain.
+    let index = replica.catch_up().await.ok_or("this node has no contact with a quorum")?;
+    let system = Arc::clone(replica.store.view().system());
+    let own_order = (drain_order(node, &replica).unwrap_or(u64::MAX), replica.node());
+    let gives_up_vote = node.storage.is_diskless() || node.config.membership.leave_on_shutdown;
+    for voters in replica.electorate().sets {
+        let others: Vec<_> = system
+            .members
+            .iter()
+            .filter(|(id, _)| **id != replica.node() && voters.contains_key(id))
+            .collect();
+        let asked: Vec<_> =
+            others.iter().map(|(id, member)| why_unfit(&replica, **id, member, index, own_order)).collect();
+        let unfit: Vec<String> = futures::future::join_all(asked).await.into_iter().flatten().collect();
+        let voters_then = if gives_up_vote { others.len() } else { voters.len() };
+        let (have, need) = (others.len() - unfit.len(), voters_then / 2 + 1);
+        if have < need {
+            let why = match others.len() < need {
+                true => "add nodes, take its vote with `store-admin cluster demote`, or stop all after `store-admin cluster prepare-shutdown`".to_owned(),
+                false => unfit.join(", "),
+            };
+            return Err(format!("without this node {have} of the {need} voters needed are left: {why}"));
+        }
+    }
+    Ok(())
+}
+
+/// Whether all active members can prepare for a shutdown, and the voters can return from it.
+pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFuture<'a, Result<(), String>> {
+    Box::pin(async move {
+        let (system, voters) = (Arc::clone(replica.store.view().system()), replica.electorate().sets);
+        let (mut diskless_voter, mut has_disk) = (None, false);
+        for (id, Member { name, address, .. }) in
+            system.members.iter().filter(|(_, member)| member.status.is_active())
+        {
+            let is_diskless = match *id == replica.node() {
+                true => Some(node.storage.is_diskless()),
+                false => replica.peers.presence_at(address, 5 * ANSWER_MS).await.map(|its| its.diskless),
+            };
+            let Some(is_diskless) = is_diskless else {
+                return Err(format!(
+                    "{name} does not answer; start it, or take it out with `cluster remove`"
+                ));
+            };
+            has_disk |= !is_diskless;
+            if is_diskless && voters.iter().any(|set| set.contains_key(id)) {
+                diskless_voter = Some(name);
+            }
+        }
+        match diskless_voter.filter(|_| has_disk) {
+            Some(name) => {
+                Err(format!("{name} has no disk, so its vote would not return; stop or demote it first"))
+            }
+            None => Ok(()),
+        }
+    })
+}
+
+/// Why the quorum cannot count on this voter.
+async fn why_unfit(
+    replica: &Replica,
+    id: NodeId,
+    member: &Member,
+    index: LogIndex,
+    own_order: (u64, NodeId),
+) -> Option<String> {
+    let presence = presence_of(replica, id, &member.address).await;
+    let why = match presence {
+        None => "does not answer",
+        Some(presence) if !presence.can_vote() => "cannot vote",
+        Some(presence) if presence.last.is_none_or(|last| last.index < index.0) => "is behind",
+        Some(_) => match once_synced(replica, id, member, index).await {
+            Err(()) => "waits for an fsync",
+            Ok(its) if member.draining && its.drained_at.is_none_or(|at| (at, id) < own_order) => "drains",
+            Ok(_) => match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
+                Ok(Answer::Describe(held)) if held.tables.iter().all(|table| !table.loading) => return None,
+                _ => "loads tables",
+            },
+        },
+    };
+    Some(format!("{} {why}", member.name))
+}
+
+/// The member's report, as soon as its disk has the log up to `index`. A busy disk is given some time.
+async fn once_synced(
+    replica: &Replica,
+    id: NodeId,
+    member: &Member,
+    index: LogIndex,
+) -> Result<Reported, ()> {
+    let ask = || async {
+        let member = KnownMember { id, name: member.name.clone(), address: member.address.clone() };
+        let its = details::of_other(replica, member, ANSWER_MS).await;
+        if its.first_pending.is_some_and(|pending| pending <= index.0) { Err(()) } else { Ok(its) }
+    };
+    runtime::retry_until(runtime::after(runtime::ms(ANSWER_MS)), runtime::ms(SYNC_PAUSE_MS), |()| true, ask)
+        .await
+}

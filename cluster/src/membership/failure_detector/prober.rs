@@ -1,0 +1,171 @@
+//! Sends and answers the probes between members. Both directions carry the matrix.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use tabularaft_schema::NodeId;
+use tabularaft_store::{Member, SystemState};
+
+use super::detector::Detector;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::matrix::{self, Matrix, SUBJECTS};
+use crate::engine::rpc::message::{Answer, Call, decode};
+use crate::node::shared::NodeShared;
+use crate::transport::{Lane, Order};
+
+/// News is sent before the next periodic probe, after this delay, so that one probe carries several changes.
+const NEWS_DELAY: Duration = Duration::from_millis(20);
+/// Probes that may wait for their answers, for each subject.
+const PROBES_PER_SUBJECT_MAX: usize = 16;
+
+/// What a probe returns: the subject, whether the probe was periodic, and the answer.
+type Probed = (NodeId, bool, Option<Matrix>);
+
+struct Prober {
+    detector: Detector,
+    in_flight: FuturesUnordered<BoxFuture<'static, Probed>>,
+    waiting: BTreeMap<NodeId, usize>,
+    periodic_at: Instant,
+    news_at: Option<Instant>,
+    /// The members from which the subjects were chosen.
+    system: Arc<SystemState>,
+}
+
+/// Answers a probe.
+pub(crate) fn answer(replica: &Replica, theirs: Matrix) -> Answer {
+    merge(replica, theirs);
+    Answer::Probe(replica.matrix.borrow().clone())
+}
+
+fn merge(replica: &Replica, theirs: Matrix) {
+    let view = replica.store.view();
+    let is_other_member = |node| node != replica.node() && view.system().members.contains_key(&node);
+    replica.matrix.send_if_modified(|matrix| matrix.merge(theirs, is_other_member));
+}
+
+pub(crate) async fn run(node: Weak<NodeShared>, replica: Weak<Replica>) {
+    let Some((mut prober, mut matrix)) =
+        replica.upgrade().map(|now| (Prober::new(&now), now.matrix.subscribe()))
+    else {
+        return;
+    };
+    loop {
+        let due = [prober.news_at, prober.detector.next_deadline()]
+            .into_iter()
+            .flatten()
+            .fold(prober.periodic_at, Ord::min);
+        let (probed, has_news) = tokio::select! {
+            // All arms are cancel-safe. Answers come first: those that waited while this process was stopped count.
+            biased;
+            Some(probed) = prober.in_flight.next() => (Some(probed), false),
+            Ok(()) = matrix.changed() => (None, true),
+            () = runtime::sleep_until(Some(due)) => (None, false),
+        };
+        let (Some(node), Some(replica)) = (node.upgrade(), replica.upgrade()) else { return };
+        match probed {
+            Some(probed) => prober.note_answer(&replica, probed),
+            None if has_news => {
+                // In a small cluster each observer has sent its report to all.
+                if prober.system.members.len() > SUBJECTS + 1 {
+                    prober.send_news_soon();
+                }
+                node.membership.reachability.publish(
+                    replica.node(),
+                    &matrix.borrow(),
+                    replica.store.view().system(),
+                );
+                node.membership.downing_wake.notify_one();
+            }
+            None => prober.tick(&replica, due),
+        }
+        if replica
+            .matrix
+            .send_if_modified(|matrix| matrix.report(replica.incarnation, prober.detector.links()))
+        {
+            prober.send_news_soon();
+        }
+    }
+}
+
+impl Prober {
+    fn new(replica: &Replica) -> Self {
+        Self {
+            detector: Detector::new(replica.config.failure_detector.clone()),
+            in_flight: FuturesUnordered::new(),
+            waiting: BTreeMap::new(),
+            periodic_at: runtime::now(),
+            news_at: None,
+            system: Arc::clone(replica.store.view().system()),
+        }
+    }
+
+    fn send_news_soon(&mut self) {
+        self.news_at.get_or_insert(runtime::now() + NEWS_DELAY);
+    }
+
+    fn note_answer(&mut self, replica: &Replica, (node, is_periodic, answer): Probed) {
+        self.waiting.entry(node).and_modify(|waiting| *waiting -= 1);
+        self.waiting.retain(|_, waiting| *waiting > 0);
+        if let Some(theirs) = answer {
+            self.detector.answered(runtime::now(), node, is_periodic);
+            merge(replica, theirs);
+        }
+    }
+
+    fn tick(&mut self, replica: &Replica, due: Instant) {
+        let (now, config) = (runtime::now(), &replica.config.failure_detector);
+        self.detector.judge(due, now);
+        let is_periodic = now >= self.periodic_at;
+        if is_periodic {
+            self.periodic_at = now + runtime::ms(config.interval_ms);
+        } else if self.news_at.is_none_or(|at| now < at) {
+            return;
+        }
+        self.news_at = None;
+        let subjects = self.choose_subjects(replica);
+        let Ok(call) = Call::Probe(replica.matrix.borrow().clone()).encode() else { return };
+        for (node, distance) in subjects {
+            let waiting = self.waiting.entry(node).or_default();
+            if *waiting < PROBES_PER_SUBJECT_MAX {
+                *waiting += 1;
+                let timeout = runtime::ms(config.interval_ms + config.acceptable_pause_ms) + distance;
+                let answer = runtime::within(timeout, probe(Arc::clone(&replica.peers), node, call.clone()));
+                self.in_flight.push(Box::pin(async move { (node, is_periodic, answer.await.flatten()) }));
+            }
+        }
+    }
+
+    /// The members to watch from now on, with their distances.
+    fn choose_subjects(&mut self, replica: &Replica) -> BTreeMap<NodeId, Duration> {
+        let system = Arc::clone(replica.store.view().system());
+        if !Arc::ptr_eq(&system, &self.system) {
+            replica
+                .matrix
+                .send_modify(|matrix| matrix.reports.retain(|node, _| system.removal(*node).is_none()));
+        }
+        let started = system.members.iter().filter(|(_, member)| member.start > 0).map(|(node, _)| *node);
+        let links = self.detector.links();
+        let subjects = matrix::subjects(replica.node(), started, |node| links.get(&node) == Some(&false));
+        let zone = |node| system.members.get(&node).and_then(Member::zone);
+        let distance = |node| replica.config.failure_detector.distance(zone(replica.node()), zone(node));
+        let subjects = subjects.into_iter().map(|node| (node, distance(node))).collect();
+        self.detector.watch(runtime::now(), &subjects);
+        self.system = system;
+        subjects
+    }
+}
+
+async fn probe(peers: Arc<Peers>, node: NodeId, call: Bytes) -> Option<Matrix> {
+    let connection = peers.connect(&peers.address_of(node)?, Lane::Probes, Some(node)).await.ok()?;
+    match decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?) {
+        Ok(Answer::Probe(matrix)) => Some(matrix),
+        _ => None,
+    }
+}

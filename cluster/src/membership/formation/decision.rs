@@ -1,0 +1,156 @@
+//! Whether a node joins, forms or waits. A pure core; decision 0031 says why it never forms a second cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tabularaft_discovery::Form;
+use tabularaft_schema::NodeName;
+
+use crate::engine::rpc::probe::{NodeProbe, ProbedState};
+
+/// What the probe of one address found, or why it found no node of ours.
+pub(super) type Contact = Result<NodeProbe, String>;
+
+/// What a node without a cluster knows after one round of probes.
+pub(super) struct Round {
+    pub(super) own: NodeProbe,
+    /// What the discovery returned, in its order.
+    pub(super) listed: Vec<String>,
+    pub(super) contacts: BTreeMap<String, Contact>,
+}
+
+/// What a node without a cluster has learned from probes in both directions.
+#[derive(Default)]
+pub(super) struct Known {
+    /// All nodes that it has ever learned of, with their addresses.
+    pub(super) nodes: BTreeMap<NodeName, String>,
+    /// A candidate with a lower name that it has met since its present round began.
+    pub(super) lower_candidate: Option<NodeName>,
+    /// Whether its last round found it listed first.
+    pub(super) is_first_seed: bool,
+    pub(super) has_met_cluster: bool,
+}
+
+impl Round {
+    pub(super) fn is_first_seed(&self) -> bool {
+        self.listed.first().is_some_and(|first| self.is_own(first))
+    }
+
+    /// The other nodes that answered, with the addresses at which they did.
+    pub(super) fn others(&self) -> impl Iterator<Item = (&String, &NodeProbe)> {
+        let answered =
+            self.contacts.iter().filter_map(|(address, contact)| Some((address, contact.as_ref().ok()?)));
+        answered.filter(|(_, probe)| probe.instance != self.own.instance)
+    }
+
+    /// The members of the oldest cluster, oldest first, each with the id of that cluster.
+    pub(super) fn members_to_join(&self) -> Vec<(u128, &String)> {
+        let members = self.others().filter_map(|(address, probe)| match probe.state {
+            ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation } => {
+                Some(((formed_at_unix_ms, cluster_id), incarnation.node, address))
+            }
+            _ => None,
+        });
+        let members: BTreeSet<_> = members.collect();
+        let oldest = members.first().map(|(cluster, ..)| *cluster);
+        members
+            .into_iter()
+            .filter(|(cluster, ..)| Some(*cluster) == oldest)
+            .map(|((_, id), _, address)| (id, address))
+            .collect()
+    }
+
+    /// Whether this node forms the cluster now.
+    ///
+    /// # Errors
+    ///
+    /// What it waits for.
+    pub(super) fn may_form(&self, form: Form, known: &Known) -> Result<(), String> {
+        let mut unformed = BTreeSet::new();
+        for (address, NodeProbe { name, state, .. }) in self.others() {
+            match state {
+                _ if *name == self.own.name => {
+                    return Err(format!("the node at {address} is named {name} too; rename one"));
+                }
+                ProbedState::NoCluster { .. } => drop(unformed.insert(name)),
+                ProbedState::Singleton => {}
+                _ => return Err(format!("{name} is or was in a cluster, and cannot be joined now")),
+            }
+        }
+        match form {
+            Form::Alone => return Ok(()),
+            Form::Never => return Err("no cluster was found, and this node has form = never".to_owned()),
+            Form::FirstSeed => self.check_seeds(self.is_first_seed(), "the first seed")?,
+            Form::Ordinal => {
+                self.check_seeds(ordinal(&self.own.name) == Some(0), "the node with ordinal 0")?
+            }
+            Form::Expect(count) => {
+                if unformed.len() + 1 < count as usize {
+                    return Err(format!(
+                        "{} of the {count} expected nodes have answered",
+                        unformed.len() + 1
+                    ));
+                }
+            }
+        }
+        if let Some(lower) = &known.lower_candidate {
+            return Err(format!("{lower} forms the cluster"));
+        }
+        if self.own.state != (ProbedState::NoCluster { is_candidate: true }) {
+            return Err("no cluster was found, and this node is no candidate to form one".to_owned());
+        }
+        match known.nodes.iter().find(|(name, _)| !unformed.contains(name)) {
+            Some((name, address)) => {
+                Err(format!("{name} at {address} has not answered, and may be in a cluster"))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn check_seeds(&self, is_first: bool, first: &str) -> Result<(), String> {
+        if !is_first {
+            return Err(format!("no cluster was found, and only {first} forms one"));
+        }
+        if !self.listed.iter().any(|address| self.is_own(address)) {
+            return Err("the discovery does not list this node yet".to_owned());
+        }
+        let has_no_cluster = |address| {
+            matches!(
+                self.contacts.get(address),
+                Some(Ok(NodeProbe { state: ProbedState::NoCluster { .. }, .. }))
+            )
+        };
+        match self.listed.iter().find(|address| !self.is_own(address) && !has_no_cluster(*address)) {
+            Some(address) => Err(format!("{address} has not answered that it is in no cluster")),
+            None => Ok(()),
+        }
+    }
+
+    fn is_own(&self, address: &str) -> bool {
+        matches!(self.contacts.get(address), Some(Ok(probe)) if probe.instance == self.own.instance)
+    }
+}
+
+/// The number at the end of the node's name (`broker-0@10.0.0.7`), or else of its host's first label
+/// (`broker@pod-0.brokers`).
+pub(super) fn ordinal(name: &NodeName) -> Option<u64> {
+    let at_end = |text: &str| text.rsplit(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok();
+    let host = Some(name.host()).filter(|host| host.parse::<std::net::IpAddr>().is_err());
+    at_end(name.name()).or_else(|| at_end(host?.split('.').next()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ordinal_comes_from_the_name_or_the_host_and_never_from_an_ip_address() {
+        for (name, expected) in [
+            ("b-0@10.0.0.7", Some(0)),
+            ("b10@pod-0", Some(10)),
+            ("b@pod-0.b2", Some(0)),
+            ("b@10.0.0.0", None),
+        ] {
+            assert_eq!(ordinal(&name.parse().unwrap()), expected, "{name}");
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Sends and answers the probes with which nodes look for a cluster.
+
+use std::collections::BTreeSet;
+
+use tabularaft_discovery::Form;
+
+use super::decision::{Contact, Known, Round, ordinal};
+use super::state::KNOWN_MAX;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::Peers;
+use crate::engine::rpc::learned_addresses::NodeAddress;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::rpc::probe::{NodeProbe, ProbedState};
+use crate::node::shared::NodeShared;
+use crate::transport::check_address;
+
+const ANSWER_MS: u64 = 2_000;
+/// How many of the listed addresses one round probes. Of a longer list it takes a random part.
+const LISTED_MAX: usize = 64;
+
+/// Answers a probe.
+///
+/// The prober is noted first, and the state read after that. A founder does the opposite: it changes its state, and
+/// then looks at the noted nodes. So of two nodes that are about to form, at least one notices the other.
+pub(crate) fn answer(node: &NodeShared, theirs: &NodeProbe) -> Answer {
+    let is_news = note(node, theirs) || matches!(theirs.state, ProbedState::Member { .. });
+    if is_news && node.storage.identity().is_none() {
+        node.membership.formation.wake.notify_one();
+    }
+    Answer::FindCluster(Box::new(describe(node)))
+}
+
+/// Probes the listed addresses, and those of all known nodes.
+pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
+    let unique: BTreeSet<&String> = listed.iter().collect();
+    let first = runtime::random_u64() as usize % unique.len().max(1);
+    let mut addresses: BTreeSet<String> =
+        unique.iter().cycle().skip(first).take(LISTED_MAX).map(|address| shortened(address)).collect();
+    addresses.extend(node.hint.clone());
+    addresses.extend(node.membership.formation.known.lock().nodes.values().cloned());
+    node.membership.formation.status.send_modify(|status| status.probes += addresses.len() as u64);
+    node.membership.formation.known.lock().lower_candidate = None;
+    let (own, peers) = (describe(node), node.peers_without_id(None));
+    let probes: Vec<_> = addresses.iter().map(|address| contact(&peers, &own, address)).collect();
+    let contacts = futures::future::join_all(probes).await;
+    let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).collect() };
+    node.membership.formation.known.lock().is_first_seed = round.is_first_seed();
+    for (_, theirs) in round.others() {
+        note(node, theirs);
+    }
+    let shown =
+        round.contacts.iter().map(|(address, contact)| (address.clone(), summary(&round.own, contact)));
+    node.membership.formation.status.send_modify(|status| status.contacts = shown.collect());
+    round
+}
+
+/// No address is this long, and garbage is shown in the status.
+fn shortened(address: &str) -> String {
+    address.escape_default().take(300).collect()
+}
+
+async fn contact(peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
+    check_address(address)?;
+    // Behind a NAT a node may not reach its own address.
+    if address == own.address {
+        return Ok(own.clone());
+    }
+    match peers.call_within(address, &Call::FindCluster(Box::new(own.clone())), ANSWER_MS).await {
+        Ok(Answer::FindCluster(theirs)) => Ok(*theirs),
+        Ok(_) => Err("it does not understand the probe; is it of another version?".to_owned()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+fn summary(own: &NodeProbe, contact: &Contact) -> String {
+    match contact {
+        Err(why) => why.clone(),
+        Ok(theirs) if theirs.instance == own.instance => "this node".to_owned(),
+        Ok(NodeProbe { name, state, peers, feature_level, .. }) => match state {
+            ProbedState::NoCluster { .. } => format!("{name}, in no cluster"),
+            ProbedState::Unavailable => format!("{name}, which joins, restarts or has left"),
+            ProbedState::Singleton => format!("{name}, a singleton"),
+            ProbedState::Member { cluster_id, .. } => format!(
+                "{name}, one of {} in cluster {cluster_id:032x}, feature level {feature_level}",
+                peers.len()
+            ),
+        },
+    }
+}
+
+fn describe(node: &NodeShared) -> NodeProbe {
+    let state = state(node);
+    let peers = match (&state, node.replica()) {
+        (ProbedState::Member { .. }, Some(replica)) => {
+            replica.peers.members().into_iter().map(|member| (member.name, member.address)).collect()
+        }
+        _ => node.membership.formation.known.lock().nodes.clone(),
+    };
+    let (name, address, instance) = (node.name.clone(), node.advertise(), node.membership.formation.instance);
+    NodeProbe { name, address, instance, feature_level: node.transport.feature_level.into(), state, peers }
+}
+
+fn state(node: &NodeShared) -> ProbedState {
+    if node.config.is_singleton() {
+        return ProbedState::Singleton;
+    }
+    if let Some(replica) = node.replica().filter(|_| !node.has_left())
+        && let Some(cluster) = &replica.store.view().system().cluster
+    {
+        let (cluster_id, formed_at_unix_ms) = (cluster.id, cluster.formed_at_unix_ms);
+        return ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation: replica.incarnation };
+    }
+    // A join and a founding hold the lock until the node has its identity.
+    if node.storage.is_new() && node.cycle.try_lock().is_ok() && node.storage.is_new() {
+        let may_form = match node.membership.formation.form {
+            Form::Never => false,
+            Form::FirstSeed => node.membership.formation.known.lock().is_first_seed,
+            Form::Ordinal => ordinal(&node.name) == Some(0),
+            Form::Alone | Form::Expect(_) => true,
+        };
+        return ProbedState::NoCluster { is_candidate: may_form && node.config.voter };
+    }
+    ProbedState::Unavailable
+}
+
+/// Learns from another node's description. Returns whether it named a node that was not known.
+fn note(node: &NodeShared, theirs: &NodeProbe) -> bool {
+    if let Some(replica) = node.replica() {
+        note_as_member(node, &replica, theirs);
+        return false;
+    }
+    let Known { nodes: known, lower_candidate, has_met_cluster, .. } =
+        &mut *node.membership.formation.known.lock();
+    *has_met_cluster |= matches!(theirs.state, ProbedState::Member { .. });
+    if theirs.state == (ProbedState::NoCluster { is_candidate: true })
+        && theirs.name < node.name
+        && lower_candidate.as_ref().is_none_or(|lower| theirs.name < *lower)
+    {
+        *lower_candidate = Some(theirs.name.clone());
+    }
+    let before = known.len();
+    if theirs.state != ProbedState::Singleton {
+        // A node knows its own address best.
+        known.remove(&theirs.name);
+        for (name, address) in [(&theirs.name, &theirs.address)].into_iter().chain(&theirs.peers) {
+            if *name != node.name && known.len() < KNOWN_MAX {
+                known.entry(name.clone()).or_insert_with(|| shortened(address));
+            }
+        }
+    }
+    known.len() > before
+}
+
+fn note_as_member(node: &NodeShared, replica: &Replica, theirs: &NodeProbe) {
+    let NodeProbe { name, address, state, .. } = theirs;
+    let mut others = node.membership.formation.other_clusters.lock();
+    let was_known = others.remove(name).is_some();
+    let (&ProbedState::Member { cluster_id, incarnation, .. }, Some(ours)) =
+        (state, replica.peers.cluster_id())
+    else {
+        return;
+    };
+    if cluster_id == ours {
+        replica.peers.learn(&NodeAddress {
+            node: incarnation.node,
+            start: incarnation.start,
+            address: address.clone(),
+        });
+    } else if !node.has_left() && others.len() < KNOWN_MAX {
+        let warning = format!(
+            "the cluster was formed twice: this node is in {ours:032x}, {name} at {address} in {cluster_id:032x}; they never \
+             merge: back up one of them, and start its nodes again with empty data directories"
+        );
+        if !was_known {
+            tracing::error!(warning, "there is another cluster of this name");
+        }
+        others.insert(
+            name.clone(),
+            (warning, runtime::now() + runtime::ms(node.config.discovery.refresh_ms) * 3),
+        );
+    }
+}

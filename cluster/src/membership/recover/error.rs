@@ -1,0 +1,77 @@
+//! Why a recovery did not happen.
+
+use std::path::PathBuf;
+
+use tabularaft_schema::NodeName;
+use tabularaft_store::{DataDirError, IdentityError};
+
+use crate::base::text::joined;
+use crate::engine::error::StartError;
+
+/// Why a recovery did not happen. The data is as it was unless the variant says otherwise.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RecoverError {
+    /// The directory cannot be used, for example because the node runs.
+    #[error(transparent)]
+    DataDir(#[from] DataDirError),
+    /// The identity file cannot be read or written.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The node's log or checkpoint cannot be opened.
+    #[error("the data of this node cannot be used: {0}")]
+    Open(#[from] StartError),
+    /// There is no node in this directory.
+    #[error("{} holds no node: name the data directory of one that was a member", path.display())]
+    NoNode {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The name of the damaged node is not known.
+    #[error("{} does not say whose data this is: give the node's name with --name", path.display())]
+    NoName {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The node was removed from its cluster, so the cluster cannot be recovered from its data.
+    #[error("this node was {reason}: the cluster cannot be recovered from it")]
+    Removed {
+        /// When and why.
+        reason: String,
+    },
+    /// The node whose data is used must be among those that are kept.
+    #[error("the data is that of {node}, which --keep does not name: run this on a node that is kept")]
+    NotKept {
+        /// Whose data it is.
+        node: NodeName,
+    },
+    /// There is no such member.
+    #[error("{name} is not a member of the cluster; its members are {}", joined(.members, ", "))]
+    NoSuchMember {
+        /// The name.
+        name: NodeName,
+        /// All members.
+        members: Vec<NodeName>,
+    },
+    /// The kept nodes have a majority, so the cluster needs no recovery.
+    #[error(
+        "the {kept} kept of {voters} voters are a majority: start them, and remove the others with `store-admin cluster remove`"
+    )]
+    HasMajority {
+        /// Voters that are kept.
+        kept: usize,
+        /// All voters.
+        voters: usize,
+    },
+    /// The log could not be read, or written: what is written is durable, so the recovery may be tried again.
+    #[error("the log of this node cannot be used: {0}")]
+    Log(std::io::Error),
+    /// The recovery is done, but its last step failed.
+    #[error("the cluster is recovered with this node, but {what} failed: {why}")]
+    AfterTheFact {
+        /// Which step.
+        what: &'static str,
+        /// Why.
+        why: String,
+    },
+}

@@ -1,0 +1,158 @@
+//! What the leader does without being asked: it marks dead members as down, replaces and removes them, spreads the
+//! voters over zones, and hands over to a preferred node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use tabularaft_schema::NodeId;
+use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, RemovalReason};
+
+use super::leadership;
+use crate::base::runtime;
+use crate::base::simulation;
+use crate::engine::config::node::NodeConfig;
+use crate::engine::raft::RaftHandle;
+use crate::engine::replica::Replica;
+use crate::engine::replica::liveness::Liveness;
+use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::rpc::member_outcome::RemoveOptions;
+use crate::engine::rpc::message::Answer;
+use crate::engine::write::{Op, Request};
+use crate::membership::changes;
+use crate::membership::changes::leader_answer::answer_of;
+use crate::membership::downing::resolver::possible_winners;
+use crate::node::shared::NodeShared;
+
+/// A new leader does not hand over for so long: the one before may have handed over to it in order to leave.
+const TENURE_MIN: Duration = Duration::from_secs(2);
+
+pub(crate) struct Autopilot {
+    leads_since: Instant,
+    node: Weak<NodeShared>,
+    liveness: Liveness,
+    /// Since when each node has answered without a gap.
+    answers_since: BTreeMap<NodeId, Instant>,
+    /// Since when each node that copies its tables has not answered.
+    joiners: BTreeMap<NodeId, Instant>,
+}
+
+impl Autopilot {
+    pub(crate) fn new(node: Weak<NodeShared>) -> Self {
+        Self {
+            node,
+            leads_since: runtime::now(),
+            liveness: Liveness::default(),
+            answers_since: BTreeMap::new(),
+            joiners: BTreeMap::new(),
+        }
+    }
+
+    /// The nodes that have not answered this leader for so long.
+    fn silent(&mut self, raft: &RaftHandle, ms: u64) -> BTreeSet<NodeId> {
+        self.liveness.observe(runtime::now(), raft.status().term, &raft.last_contacts(), runtime::ms(ms))
+    }
+
+    /// Removes the nodes that died while they joined. Neither Raft nor the failure detector watches them.
+    async fn clean_joiners(&mut self, replica: &Replica, after: Duration) {
+        let (system, before) = (Arc::clone(replica.store.view().system()), std::mem::take(&mut self.joiners));
+        for (&node, Member { name, address, .. }) in
+            system.members.iter().filter(|(_, member)| member.start == 0)
+        {
+            let mut since = before.get(&node).copied().unwrap_or_else(runtime::now);
+            if runtime::now() - since >= after {
+                if let Answer::Failed(_) = changes::presence::answer_reach(replica, name, address).await {
+                    autoclean(replica, node).await;
+                }
+                since = runtime::now();
+            }
+            self.joiners.insert(node, since);
+        }
+    }
+
+    fn stable(&mut self, raft: &RaftHandle, config: &NodeConfig) -> BTreeSet<NodeId> {
+        let now = runtime::now();
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < runtime::ms(config.election_ms);
+        let answering = raft.last_contacts().into_iter().filter(|(_, at)| at.is_some_and(is_recent));
+        self.answers_since =
+            answering.map(|(node, _)| (node, *self.answers_since.get(&node).unwrap_or(&now))).collect();
+        let needed = runtime::ms(config.membership.stabilization_ms);
+        self.answers_since
+            .iter()
+            .filter(|(_, since)| now - **since >= needed)
+            .map(|(node, _)| *node)
+            .collect()
+    }
+}
+
+impl Reconcile for Autopilot {
+    const PAUSE_MS: u64 = 1_000;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let Some((node, raft)) = self.node.upgrade().zip(replica.raft()) else { return Next::OnChange };
+        let is_alone = replica.store.view().system().members.len() <= 1;
+        if is_alone || replica.is_shutting_down() || !replica.leads_a_majority() {
+            self.liveness.not_leading();
+            return if is_alone { Next::OnChange } else { Next::Soon };
+        }
+        let config = &replica.config;
+        // The downing strategy decides first: a leader on the losing side must not give up the winners.
+        let unreachable = &node.membership.reachability.unreachable() - &possible_winners(&node, replica);
+        drop(node);
+        let stable = self.stable(raft, config);
+        let absent = self.silent(raft, config.membership.replace_voter_after_ms);
+        mark_down(replica, &self.silent(raft, config.down_after_ms()) & &unreachable).await;
+        if let Err(error) = changes::replace_voter(replica, raft, &absent, &stable).await {
+            tracing::debug!(%error, "a voter is not replaced yet");
+        }
+        if let Some(ms) = config.membership.autoclean_ms {
+            for dead in &self.silent(raft, ms) & &unreachable {
+                autoclean(replica, dead).await;
+            }
+            self.clean_joiners(replica, runtime::ms(ms)).await;
+        }
+        let rank = |member: &Member| leadership::rank(&config.membership, member);
+        let own = replica.own_member(&replica.store.view()).map(rank);
+        if let Some(own @ (is_eligible, ..)) = own
+            && runtime::now() - self.leads_since >= TENURE_MIN
+        {
+            let is_better =
+                |node, member: &Member| !is_eligible || (stable.contains(&node) && rank(member) > own);
+            leadership::hand_over(replica, is_better).await;
+        }
+        Next::Soon
+    }
+}
+
+async fn mark_down(replica: &Replica, dead: BTreeSet<NodeId>) {
+    let system = Arc::clone(replica.store.view().system());
+    for node in dead {
+        let status = MemberStatus::Down;
+        let Some(member) = system.members.get(&node).filter(|member| member.status != status) else {
+            continue;
+        };
+        let of = Incarnation { node, start: member.start };
+        if replica
+            .write_as_leader(Request::one(Op::Member(MemberChange::Status { of, status })))
+            .await
+            .is_ok()
+        {
+            tracing::warn!(member = %member.name, "an unreachable member is marked as down");
+            simulation::mark!("member that the leader marked as down");
+        }
+    }
+}
+
+/// The removal is an operator's without `--force`: it is refused unless a majority of the remaining voters answers.
+async fn autoclean(replica: &Replica, node: NodeId) {
+    let system = Arc::clone(replica.store.view().system());
+    let Some(member) = system.members.get(&node) else { return };
+    let removed = changes::remove(replica, node, RemoveOptions::default(), RemovalReason::Autoclean).await;
+    match answer_of(replica, removed) {
+        Answer::Done => {
+            tracing::warn!(member = %member.name, "autoclean has removed a dead member");
+            simulation::mark!("member that autoclean removed");
+        }
+        answer => tracing::debug!(member = %member.name, ?answer, "autoclean leaves a dead member"),
+    }
+}

@@ -1,0 +1,109 @@
+//! What each member reports about itself beyond its description.
+
+use std::collections::BTreeMap;
+
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use tabularaft_store::{Incarnation, feature_level};
+use tokio::runtime::Handle;
+
+use crate::engine::replica::Replica;
+use crate::engine::replica::log_purge::is_nearly_full;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::membership::roster::status_details::NodeDetails;
+use crate::node::shared::NodeShared;
+
+/// The only release that does not understand [`Call::Details`].
+const FIRST_RELEASE: &str = "0.1.0";
+
+/// A member's answer. It travels as JSON: add fields, never change one.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Reported {
+    /// What the status shows.
+    #[serde(flatten)]
+    pub(crate) details: NodeDetails,
+    /// The incarnation that has answered; `None` if none has, or if it does not say so.
+    #[serde(skip)]
+    pub(crate) of: Option<Incarnation>,
+    /// The values of its join checks.
+    pub(crate) settings: Option<BTreeMap<String, String>>,
+    /// See [`drain_order`].
+    pub(crate) drained_at: Option<u64>,
+    /// The index of the first entry that waits for its disk.
+    pub(crate) first_pending: Option<u64>,
+    #[serde(default)]
+    pub(crate) is_nearly_full: bool,
+}
+
+impl Reported {
+    fn only(details: NodeDetails) -> Self {
+        Self {
+            details,
+            of: None,
+            settings: None,
+            drained_at: None,
+            first_pending: None,
+            is_nearly_full: false,
+        }
+    }
+}
+
+fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
+    let details = NodeDetails {
+        name: node.name.clone(),
+        version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+        feature_level_max: Some(node.transport.feature_level.into()),
+        oldest_view: replica.and_then(|replica| replica.held_views.oldest(&replica.store)),
+        fsync_pending_ms: replica.and_then(Replica::disk_hung_for).map(|waited| waited.as_millis() as u64),
+        tasks: Handle::try_current().ok().map(|runtime| runtime.metrics().num_alive_tasks() as u64),
+    };
+    Reported {
+        details,
+        of: replica.map(|replica| replica.incarnation),
+        settings: Some(node.membership.join_checks.values()),
+        drained_at: replica.and_then(|replica| drain_order(node, replica)),
+        first_pending: replica.and_then(|replica| replica.log.first_pending()),
+        is_nearly_full: replica.is_some_and(is_nearly_full),
+    }
+}
+
+/// This node's position among those that drain: a log index at which its drain is applied. It stays the same until the
+/// drain ends. Of two nodes the one with the higher index knows of the other's drain, and waits for it.
+pub(crate) fn drain_order(node: &NodeShared, replica: &Replica) -> Option<u64> {
+    let (view, mut drained_at) = (replica.store.view(), replica.drained_at.lock());
+    let is_logged = node.lifecycle.is_draining() && replica.own_member(&view)?.draining;
+    is_logged.then(|| *drained_at.get_or_insert(view.applied_index().0))
+}
+
+pub(crate) fn answer(node: &NodeShared, replica: Option<&Replica>) -> Answer {
+    let own = own(node, replica);
+    Answer::Details { of: own.of, json: serde_json::to_string(&own).expect("details are plain values") }
+}
+
+/// Asks every member, and waits at most `within_ms` for each.
+pub(crate) async fn of_all(node: &NodeShared, replica: &Replica, within_ms: u64) -> Vec<Reported> {
+    let ask = |member: KnownMember| async move {
+        match member.id == replica.node() {
+            true => own(node, Some(replica)),
+            false => of_other(replica, member, within_ms).await,
+        }
+    };
+    join_all(replica.peers.members().into_iter().map(ask)).await
+}
+
+pub(crate) async fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -> Reported {
+    let unknown = NodeDetails::unknown(member.name);
+    match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
+        // Another node may run at the member's address.
+        Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => Reported {
+            of: Some(of),
+            ..serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown))
+        },
+        Ok(Answer::Failed(_)) => {
+            let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());
+            Reported::only(NodeDetails { version: Some(version), feature_level_max: Some(level), ..unknown })
+        }
+        _ => Reported::only(unknown),
+    }
+}

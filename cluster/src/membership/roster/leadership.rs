@@ -1,0 +1,84 @@
+//! Hands the leadership to another voter.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use tabularaft_schema::NodeId;
+use tabularaft_store::Member;
+
+use crate::engine::config::membership::MembershipConfig;
+use crate::engine::error::MembershipError;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::membership::changes::leader_answer::not_leader;
+use crate::membership::changes::presence::presence_of;
+use crate::membership::changes::removal_watch::other_members;
+
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Returns once `to` leads; without it, once there was an election.
+pub(crate) fn request(replica: &Replica, to: Option<NodeId>) -> BoxFuture<'_, Result<(), MembershipError>> {
+    Box::pin(async move {
+        replica
+            .catch_up()
+            .await
+            .ok_or_else(|| MembershipError::Refused("this node has no contact with a quorum".to_owned()))?;
+        let call = Call::TransferLeader { term: replica.term(), to };
+        replica.leader().call(&call, &other_members(replica), TRANSFER_TIMEOUT).await?;
+        Ok(())
+    })
+}
+
+/// The leader's side of [`request`]. The caller repeats it at the next leader, which confirms it. Only the
+/// leader of `term` hands over, or two requests could pass the leadership back and forth.
+pub(crate) async fn answer(replica: &Replica, term: u64, to: Option<NodeId>) -> Answer {
+    if !replica.is_leading() {
+        return not_leader(replica);
+    }
+    let is_later = replica.term() > term;
+    if to.map_or(is_later, |to| to == replica.node()) {
+        return Answer::Done;
+    }
+    if is_later {
+        return Answer::Failed(format!("{} was elected meanwhile; try again", replica.name));
+    }
+    if hand_over(replica, |node, _| to.is_none_or(|to| to == node)).await {
+        return not_leader(replica);
+    }
+    let who = if to.is_some() { "that node cannot" } else { "no other node can" };
+    Answer::Failed(format!(
+        "{who} lead: a leader is a voter that runs, has the newest log and does not drain; see `store-admin cluster status`"
+    ))
+}
+
+/// How well a member suits as the leader; more is better.
+pub(super) fn rank(config: &MembershipConfig, member: &Member) -> (bool, bool, bool) {
+    let is_in_zone = config.leader_zone.is_some() && member.zone() == config.leader_zone.as_deref();
+    let has_role = config.leader_role.as_ref().is_some_and(|role| member.roles().contains(role));
+    (is_eligible(member), is_in_zone, has_role)
+}
+
+fn is_eligible(member: &Member) -> bool {
+    member.status.is_active() && !member.draining
+}
+
+/// Hands over to the best of the wanted voters. False: none of them can lead.
+pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Member) -> bool) -> bool {
+    let Some(raft) = replica.raft() else { return false };
+    let (system, voters) = (Arc::clone(replica.store.view().system()), raft.membership().voters);
+    let mut others: Vec<_> = system.members.iter().filter(|(node, _)| **node != replica.node()).collect();
+    others.retain(|(node, member)| voters.contains(node) && is_eligible(member) && is_wanted(**node, member));
+    others.sort_by_key(|(node, member)| {
+        (rank(&replica.config.membership, member), raft.acknowledged_by(**node))
+    });
+    while let Some((&node, member)) = others.pop() {
+        let presence = presence_of(replica, node, &member.address).await;
+        if presence.is_some_and(|presence| presence.can_vote()) && raft.has_newest_log(node).await {
+            let _no_change_of_voters = replica.membership.lock().await;
+            replica.hand_over_to(raft, node).await;
+            return true;
+        }
+    }
+    false
+}

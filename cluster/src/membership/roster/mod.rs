@@ -1,0 +1,13 @@
+//! The members as the log records them: their status and labels, subscriptions, and the tasks that change them.
+
+mod api;
+pub(crate) mod autopilot;
+pub(crate) mod details;
+pub(crate) mod full_volumes;
+pub(crate) mod hung_disk;
+pub(crate) mod leadership;
+pub(crate) mod own_status;
+pub(crate) mod settings_drift;
+pub(crate) mod status_details;
+pub(crate) mod subscription;
+pub(crate) mod upgrade;

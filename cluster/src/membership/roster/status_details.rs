@@ -1,0 +1,58 @@
+//! The part of the status that [`ClusterStatus`](crate::admin::ClusterStatus) has no fields for.
+//!
+//! Programs can write that struct out, so it cannot grow. These types can: they travel as JSON, a field that an older
+//! node lacks has its default, and `store-admin cluster status --json` merges them into the same document.
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::NodeName;
+
+use crate::engine::replica::held_views::HeldView;
+
+/// More about the cluster, as seen by the node that answered.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct StatusDetails {
+    /// The feature level of the cluster; `None` if the node is in no cluster.
+    pub feature_level: Option<u32>,
+    /// The members. A node of release 0.1.0 reports only itself.
+    pub nodes: Vec<NodeDetails>,
+}
+
+/// More about one member. A field is `None` if the member has not answered.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NodeDetails {
+    /// Its name.
+    pub name: NodeName,
+    /// The version of Tabularaft that it runs.
+    pub version: Option<String>,
+    /// The newest feature level that it understands.
+    pub feature_level_max: Option<u32>,
+    /// The oldest view that it holds, if that is older than 5 s.
+    pub oldest_view: Option<HeldView>,
+    /// For how long an fsync of its log has not returned, if its disk counts as hung.
+    pub fsync_pending_ms: Option<u64>,
+    /// How many tasks are alive on its runtime, those of the application included.
+    pub tasks: Option<u64>,
+}
+
+impl StatusDetails {
+    /// The details of the member with this name.
+    pub fn node(&self, name: &NodeName) -> Option<&NodeDetails> {
+        self.nodes.iter().find(|node| node.name == *name)
+    }
+}
+
+impl NodeDetails {
+    pub(crate) fn unknown(name: NodeName) -> Self {
+        Self {
+            name,
+            version: None,
+            feature_level_max: None,
+            oldest_view: None,
+            fsync_pending_ms: None,
+            tasks: None,
+        }
+    }
+}

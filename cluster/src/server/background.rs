@@ -1,0 +1,120 @@
+//! All background tasks of an incarnation, and when each of them runs.
+//!
+//! Not here: the tasks that belong to a part of the replica and hold its queue, such as the sequencer's. Discovery
+//! and downing outlive the incarnations, and the builder starts them.
+
+use std::sync::{Arc, Weak};
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use tracing::Instrument as _;
+
+use crate::coordination::locks::expiry::{LockSweep, SessionExpiry};
+use crate::data::ddl::declare::Ranges;
+use crate::data::indexes::IndexCompletion;
+use crate::engine::raft;
+use crate::engine::replica::commit_index::CommitIndex;
+use crate::engine::replica::copy_loader::CopyLoader;
+use crate::engine::replica::log_purge::LogPurge;
+use crate::engine::replica::migration::Migrations;
+use crate::engine::replica::owner_cleanup::OwnerCleanup;
+use crate::engine::replica::reconcile::run;
+use crate::engine::replica::ttl::Expiry;
+use crate::engine::replica::view_ages::ViewAges;
+use crate::engine::replica::{Replica, failover};
+use crate::membership::changes::address_exchange::AddressExchange;
+use crate::membership::changes::admissions::Admissions;
+use crate::membership::changes::deleted_records::DeletedRecords;
+use crate::membership::changes::disk_recovery;
+use crate::membership::changes::diverged_copy;
+use crate::membership::changes::incarnation::run_again;
+use crate::membership::changes::incarnation_check::IncarnationCheck;
+use crate::membership::changes::removal_watch::RemovalWatch;
+use crate::membership::changes::remove::MemberChanges;
+use crate::membership::roster::autopilot::Autopilot;
+use crate::membership::roster::full_volumes::FullVolumes;
+use crate::membership::roster::hung_disk::HungDisk;
+use crate::membership::roster::own_status::OwnStatus;
+use crate::membership::roster::settings_drift;
+use crate::membership::roster::upgrade::LevelOnDisk;
+use crate::node::shared::NodeShared;
+use crate::node::wiring::{When, Wiring};
+use crate::server::stop;
+
+type Node = Weak<NodeShared>;
+type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
+
+const TASKS: [(&str, When, Run); 29] = [
+    ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
+    ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
+    ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
+    ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
+    ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
+    ("failover", When::Raft, |_, replica| failover::run(replica).boxed()),
+    ("copies", When::Raft, |_, replica| run(CopyLoader::default(), replica)),
+    ("expiry", When::Raft, |_, replica| run(Expiry::default(), replica)),
+    ("lock sessions", When::Raft, |node, replica| run(SessionExpiry::new(node), replica)),
+    ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
+    ("owned records", When::Leading, |_, replica| run(OwnerCleanup::default(), replica)),
+    ("member changes", When::Leading, |_, replica| run(MemberChanges, replica)),
+    ("index completion", When::Leading, |_, replica| run(IndexCompletion::default(), replica)),
+    ("migrations", When::Leading, |_, replica| run(Migrations, replica)),
+    ("admissions", When::Raft, |node, replica| run(Admissions::new(node), replica)),
+    ("feature level", When::Raft, |node, replica| run(LevelOnDisk(node), replica)),
+    ("removal", When::Member, |node, replica| run(RemovalWatch::new(node), replica)),
+    ("incarnation check", When::Member, |node, replica| run(IncarnationCheck::of_member(node), replica)),
+    ("incarnation check", When::HeldBack, |node, replica| run(IncarnationCheck::of_held_back(node), replica)),
+    ("diverged copy", When::Member, |node, replica| diverged_copy::watch(node, replica).boxed()),
+    ("deleted records", When::Member, |node, replica| run(DeletedRecords::new(node), replica)),
+    ("addresses", When::Member, |node, replica| run(AddressExchange(node), replica)),
+    ("failure detector", When::Member, |node, replica| {
+        crate::membership::failure_detector::prober::run(node, replica).boxed()
+    }),
+    ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
+    ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
+    ("ranges", When::Member, |node, replica| run(Ranges::new(node), replica)),
+    ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
+    ("full volumes", When::Leading, |node, replica| run(FullVolumes(node), replica)),
+    ("disk failure", When::Member, |node, replica| disk_recovery::watch(node, replica).boxed()),
+];
+
+pub(super) static WIRING: Wiring = Wiring {
+    spawn_tasks,
+    run_again: |node| run_again(node).boxed(),
+    stop: |node, leaves| stop::stop(node, leaves).boxed(),
+    end_lock_session: |node| crate::coordination::locks::keeper::end_session(node).boxed(),
+    finish_calls: |node| node.coordination.services.calls.finish().boxed(),
+    wake_coordination: |node| node.coordination.wake_all(),
+};
+
+/// Starts the tasks that run from now on.
+fn spawn_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>, now: &[When]) {
+    for (name, when, run) in TASKS.into_iter().filter(|(_, when, _)| now.contains(when)) {
+        let (node, own) = (Arc::downgrade(node), Arc::downgrade(replica));
+        let task = match when {
+            When::Leading => while_leading(node, own, run).boxed(),
+            When::Raft | When::Member | When::HeldBack => run(node, own),
+        };
+        replica.spawn(task.instrument(tracing::debug_span!("task", name)));
+    }
+}
+
+async fn raft_clock(replica: Weak<Replica>) {
+    let parts = replica.upgrade().and_then(|now| Some((now.raft()?.clone(), now.config.clone())));
+    if let Some((raft, config)) = parts {
+        raft::keep_time(raft, config).await;
+    }
+}
+
+/// The task starts without state each time: what it knew as an earlier leader may not hold any more.
+async fn while_leading(node: Node, replica: Weak<Replica>, run: Run) {
+    let Some(mut leadership) = replica.upgrade().map(|replica| replica.leadership.clone()) else { return };
+    while leadership.wait_for(|now| now.is_leading()).await.is_ok() {
+        tokio::select! {
+            // Both may be dropped: the next leader completes what was begun.
+            biased;
+            _ = leadership.wait_for(|now| !now.is_leading()) => {}
+            () = run(Weak::clone(&node), Weak::clone(&replica)) => return,
+        }
+    }
+}

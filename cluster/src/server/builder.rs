@@ -1,0 +1,366 @@
+//! Describing a node and starting it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use futures::future::BoxFuture;
+use tabularaft_discovery::{Discovery, Form, Lease};
+use tabularaft_schema::NodeName;
+
+use crate::base::mutex::Mutex;
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::coordination::state::Coordination;
+use crate::data::ddl::boot_tables;
+use crate::engine::config::downing::DowningStrategy;
+use crate::engine::config::node::NodeConfig;
+use crate::engine::error::{JoinError, StartError};
+use crate::engine::replica::Replica;
+use crate::membership::changes::incarnation::bootstrap;
+use crate::membership::changes::incarnation::start_replica;
+use crate::membership::changes::join_checks::JoinCheck;
+use crate::membership::changes::{self, LocalData};
+use crate::membership::downing::resolver;
+use crate::membership::formation::autocluster;
+use crate::membership::formation::autocluster::AppReady;
+use crate::node::handle::Node;
+use crate::node::lifecycle::LifecycleHub;
+use crate::node::reason::Reason;
+use crate::node::shared::NodeShared;
+use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
+use crate::node::storage::{NodeStorage, StorageSeams};
+use crate::server::advertise;
+use crate::transport::{Secret, TransportConfig};
+
+/// A node that is being started. If it is dropped before it is up, it shuts the node down: a join under way holds
+/// the data directory and the listener.
+struct Starting(Option<Arc<NodeShared>>);
+
+impl Drop for Starting {
+    fn drop(&mut self) {
+        if let (Some(node), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) {
+            node.stopping.send_replace(true);
+            drop(runtime.spawn(async move { node.shutdown().await }));
+        }
+    }
+}
+
+/// Describes a node; [`NodeBuilder::start`] starts it.
+#[must_use]
+pub struct NodeBuilder {
+    name: String,
+    data_dir: Option<PathBuf>,
+    diskless: bool,
+    pub(super) listen: String,
+    pub(super) advertise: Option<String>,
+    pub(super) config: NodeConfig,
+    pub(super) join: Option<String>,
+    local_data: LocalData,
+    expected_modules: Vec<&'static str>,
+    pub(super) lifecycle: LifecycleHub,
+    pub(super) transport: TransportConfig,
+    pub(super) seams: StorageSeams,
+    pub(super) discovery: Option<Arc<dyn Discovery>>,
+    pub(super) join_checks: Vec<JoinCheck>,
+    form: Option<Form>,
+    lease: Option<Arc<dyn Lease>>,
+    shutdown_hooks: Vec<ShutdownHook>,
+    app_ready: Mutex<Option<AppReady>>,
+}
+
+impl Node {
+    /// Starts to describe a node. The name is `name@host`; it is the node's identity, whatever its address.
+    pub fn builder(name: impl Into<String>) -> NodeBuilder {
+        NodeBuilder::new(name.into())
+    }
+}
+
+impl NodeBuilder {
+    pub(crate) fn new(name: String) -> Self {
+        Self {
+            name,
+            data_dir: None,
+            diskless: false,
+            listen: "127.0.0.1:7100".to_owned(),
+            advertise: None,
+            config: NodeConfig::default(),
+            join: None,
+            local_data: LocalData::Refuse,
+            expected_modules: Vec::new(),
+            lifecycle: LifecycleHub::new(),
+            transport: TransportConfig::default(),
+            seams: StorageSeams::default(),
+            discovery: None,
+            join_checks: Vec::new(),
+            form: None,
+            lease: None,
+            shutdown_hooks: Vec::new(),
+            app_ready: Mutex::default(),
+        }
+    }
+
+    /// Where the node keeps its log and disc tables. The directory belongs to this node alone.
+    pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.data_dir = Some(dir.into());
+        self
+    }
+
+    /// Keeps nothing on disk: disc tables are held in memory here, and each start is a new node to the cluster.
+    pub fn diskless(mut self) -> Self {
+        self.diskless = true;
+        self
+    }
+
+    /// The address to listen on, `IP:PORT`; port 0 takes a free one. Default `127.0.0.1:7100`.
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.listen = address.into();
+        self
+    }
+
+    /// The address at which other nodes reach this one, `host:port`. Default: the listen address, or, if the node
+    /// listens on every address of its machine, the host of its name.
+    pub fn advertise(mut self, address: impl Into<String>) -> Self {
+        self.advertise = Some(address.into());
+        self
+    }
+
+    /// The cluster's secret. Without one a node listens on loopback only.
+    pub fn secret(mut self, secret: Secret) -> Self {
+        self.transport.secret = Some(Arc::new(secret));
+        self
+    }
+
+    /// Settings other than the defaults.
+    pub fn config(mut self, config: NodeConfig) -> Self {
+        self.config = config;
+        self
+    }
+
+    /// Joins the cluster of this peer, `host:port`, unless the node is a member of it already. Then the address is
+    /// a hint where to find a member, if addresses have changed while this node was away. With a discovery it is one
+    /// more address to probe.
+    pub fn join(mut self, peer: impl Into<String>) -> Self {
+        self.join = Some(peer.into());
+        self
+    }
+
+    /// What becomes of records that the node has when it joins. Default: the join is refused.
+    pub fn on_local_data(mut self, local_data: LocalData) -> Self {
+        self.local_data = local_data;
+        self
+    }
+
+    /// Modules that must be linked: the start fails, naming them, if the linker has dropped one.
+    pub fn expect_modules(mut self, modules: &[&'static str]) -> Self {
+        self.expected_modules.extend_from_slice(modules);
+        self
+    }
+
+    /// Adds a hook that runs before the replica stops for a membership change or shutdown; its error stops the change.
+    pub fn prepare<F>(mut self, name: impl Into<String>, hook: F) -> Self
+    where
+        F: Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync + 'static,
+    {
+        self.lifecycle.prepare.push((name.into(), Arc::new(hook)));
+        self
+    }
+
+    /// Adds a hook that runs when the application's services may start again: after a membership change, a drain, or
+    /// being down. It does not run while the node still drains or is down.
+    pub fn rebooted<F>(mut self, name: impl Into<String>, hook: F) -> Self
+    where
+        F: Fn(Reason) -> BoxFuture<'static, ()> + Send + Sync + 'static,
+    {
+        self.lifecycle.reboot.push((name.into(), Arc::new(hook)));
+        self
+    }
+
+    /// Adds a hook for drain and shutdown.
+    pub fn shutdown_hook(mut self, hook: ShutdownHook) -> Self {
+        self.shutdown_hooks.push(hook);
+        self
+    }
+
+    /// Adds a setting that each join compares.
+    pub fn join_check(mut self, check: JoinCheck) -> Self {
+        self.join_checks.push(check);
+        self
+    }
+
+    /// The application's own discovery, in place of the strategy in [`NodeConfig::discovery`].
+    pub fn discovery(mut self, discovery: impl Discovery) -> Self {
+        self.discovery = Some(Arc::new(discovery));
+        self
+    }
+
+    /// When this node forms a cluster, in place of the rule in [`NodeConfig::discovery`].
+    pub fn form(mut self, form: Form) -> Self {
+        self.form = Some(form);
+        self
+    }
+
+    /// A new node begins its discovery when `ready` has resolved, or after `app_ready_ms` of the discovery settings.
+    pub fn discover_after(self, ready: impl Future<Output = ()> + Send + 'static) -> Self {
+        *self.app_ready.lock() = Some(Box::pin(ready));
+        self
+    }
+
+    /// The lease for [`DowningStrategy::LeaseMajority`], in place of one in etcd.
+    pub fn lease(mut self, lease: impl Lease) -> Self {
+        self.lease = Some(Arc::new(lease));
+        self
+    }
+
+    /// Starts the node. A new node founds a cluster of one, unless it is to join another. A restarted node
+    /// continues with its data, whether its peers are reachable or not: a start never waits for a majority.
+    ///
+    /// With a discovery, or `form = never`, a new node returns at once and has no tables until it is in a cluster:
+    /// see [`Node::when_up`].
+    ///
+    /// # Errors
+    ///
+    /// [`StartError`]. A failed join leaves the former data in place.
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future stops the node in the background. The data directory and the address are free once it
+    /// has stopped. A membership change that was begun is undone, at the latest by the next start.
+    pub async fn start(self) -> Result<Node, StartError> {
+        self.start_boxed().await
+    }
+
+    /// The body of an `async fn` is compiled again in each crate that awaits it, and this one reaches the whole
+    /// node. Behind a box it is compiled once; see decision 0030.
+    fn start_boxed(self) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(self.open())
+    }
+
+    async fn open(mut self) -> Result<Node, StartError> {
+        self.config.discovery.form = self.form.or(self.config.discovery.form);
+        self.config.validate()?;
+
+        if self.lease.is_none() && self.config.downing.strategy == DowningStrategy::LeaseMajority {
+            let no_lease = |error| StartError::Configuration(format!("lease-majority needs etcd: {error}"));
+            self.lease = Some(self.config.discovery.open_lease().map_err(no_lease)?);
+        }
+        let name: NodeName = self.name.parse()?;
+        let coordination = Coordination::new(&name, &self.config, &self.transport);
+        let hooks = self.shutdown_hooks.drain(..).chain(coordination.shutdown_hooks(&self.config)).collect();
+        self.lifecycle.shutdown = ShutdownPlan::new(hooks).map_err(StartError::Configuration)?;
+        if let Some(address) = &self.advertise {
+            advertise::check(address)?;
+        }
+        if self.data_dir.is_none() && !self.diskless {
+            return Err(StartError::Configuration(
+                "a node needs a data directory, or to be diskless".to_owned(),
+            ));
+        }
+        tabularaft_schema::require_modules(&self.expected_modules)
+            .map_err(|error| StartError::Configuration(error.to_string()))?;
+        if let Some(name) = crate::engine::write::functions::ambiguous() {
+            let message = format!("two linked functions are named `{name}`; rename one of them");
+            return Err(StartError::Configuration(message));
+        }
+        let dir = self.data_dir.clone().filter(|_| !self.diskless);
+        let (owner, config, seams) = (name.clone(), self.config.clone(), self.seams.clone());
+        let opened =
+            crate::base::runtime::blocking(move || NodeStorage::open(owner, config, dir.as_deref(), seams));
+        let storage = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
+        let inner = crate::server::listen::listen(&self, name, storage, coordination).await?;
+        let mut starting = Starting(Some(Arc::clone(&inner)));
+        if let Err(error) = self.bring_up(&inner).await {
+            inner.shutdown().await;
+            return Err(error);
+        }
+        self.spawn_tasks(&inner);
+        starting.0 = None;
+        Ok(Node { inner })
+    }
+
+    /// Starts the tasks that outlive the incarnations.
+    fn spawn_tasks(self, inner: &Arc<NodeShared>) {
+        let (mut tasks, node) = (inner.tasks.lock(), || Arc::downgrade(inner));
+        tasks.spawn(resolver::run(node(), self.lease));
+        tasks.spawn(autocluster::run(node(), self.local_data, self.app_ready.lock().take()));
+        if let Some(ms) = self.config.discovery.give_up_ms {
+            tasks.spawn(autocluster::give_up(node(), runtime::ms(ms)));
+        }
+    }
+
+    async fn bring_up(&self, inner: &Arc<NodeShared>) -> Result<(), StartError> {
+        let known = inner.storage.identity();
+        let join = self.join.as_ref().filter(|_| !inner.membership.formation.has_discovery());
+        match (&known, join) {
+            (None, None) if !inner.membership.formation.forms_at_start() => {
+                inner.membership.formation.has_served.store(false, Ordering::Relaxed);
+                Ok(())
+            }
+            (None, None) if !self.config.voter => Err(StartError::Configuration(
+                "a node that founds a cluster is its first voter; `voter = false` is for nodes that join"
+                    .to_owned(),
+            )),
+            (None, None) => {
+                inner.storage.check_nothing_retired()?;
+                bootstrap(inner, None).await
+            }
+            (None, Some(peer)) => self.join_now(inner, peer).await,
+            // The process ended while it founded its cluster.
+            (Some(identity), join) if identity.founding && !simulation::has(Mutation::FoundingGivenUp) => {
+                bootstrap(inner, None).await?;
+                match join {
+                    Some(peer) => self.join_now(inner, peer).await,
+                    None => Ok(()),
+                }
+            }
+            (Some(identity), join) => {
+                let removed = identity.removed.is_some();
+                let replica = start_replica(inner, None).await?;
+                if !removed {
+                    self.refuse_voter_that_must_not_vote(&replica)?;
+                }
+                let wanted = boot_tables::wanted(inner)?;
+                boot_tables::check_tables(inner, &wanted).await?;
+                boot_tables::update_tables(inner, wanted, false).await;
+                match join {
+                    Some(peer) if removed || self.is_alone(inner) => self.join_now(inner, peer).await,
+                    _ => Ok(()),
+                }
+            }
+        }
+    }
+
+    /// Refuses `voter = false` for a voter: the setting applies when a node joins, and does not take a vote that it
+    /// has. The only voter of a cluster is accepted: it is a node that has left another cluster, and serves alone.
+    fn refuse_voter_that_must_not_vote(&self, replica: &Replica) -> Result<(), StartError> {
+        // What is committed may not be applied yet, so the newest voters in the log count.
+        let newest =
+            replica.crash_state.remembered.get().map(|known| known.newest.as_slice()).unwrap_or_default();
+        let is_one_of_several = newest.iter().any(|set| set.len() > 1 && set.contains_key(&replica.node()));
+        if self.config.voter || !is_one_of_several {
+            return Ok(());
+        }
+        Err(StartError::Configuration(format!(
+            "voter = false, but {0} is a voter of its cluster; start it with voter = true, and take its vote with \
+             `store-admin cluster demote {0}`",
+            replica.name
+        )))
+    }
+
+    fn is_alone(&self, inner: &NodeShared) -> bool {
+        let Some(replica) = inner.replica() else { return false };
+        // What is committed may not be applied yet, so the log counts as well.
+        let group = replica.raft().map_or(0, |raft| {
+            let group = raft.membership();
+            group.voters.len() + group.learners.len()
+        });
+        group.max(replica.store.view().system().members.len()) <= 1
+    }
+
+    async fn join_now(&self, inner: &Arc<NodeShared>, peer: &str) -> Result<(), StartError> {
+        match changes::join(inner, peer, self.local_data, Reason::Join).await {
+            Ok(_) | Err(JoinError::AlreadyInCluster { .. }) => Ok(()),
+            Err(source) => Err(StartError::Join { peer: peer.to_owned(), source: Box::new(source) }),
+        }
+    }
+}

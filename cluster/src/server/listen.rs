@@ -1,0 +1,206 @@
+//! The listener of a node: which peers may connect, and what serves each connection.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Weak};
+
+use arc_swap::ArcSwapOption;
+use futures::future::BoxFuture;
+use tabularaft_schema::NodeName;
+use tabularaft_store::feature_level;
+use tokio::sync::{Mutex as AsyncMutex, watch};
+
+use crate::base::mutex::Mutex;
+use crate::coordination::services::server::ServicesSession;
+use crate::coordination::state::Coordination;
+use crate::data::ddl::record_types::RecordTypes;
+use crate::engine::error::StartError;
+use crate::engine::raft::RaftSession;
+use crate::engine::rpc::client;
+use crate::engine::transfer::BulkSession;
+use crate::membership::changes::join_checks::JoinChecks;
+use crate::membership::formation::state::Formation;
+use crate::membership::state::MembershipState;
+use crate::node::handle::Node;
+use crate::node::shared::NodeShared;
+use crate::node::storage::NodeStorage;
+use crate::server::advertise::to_advertise;
+use crate::server::background::WIRING;
+use crate::server::builder::NodeBuilder;
+use crate::server::rpc::CallsSession;
+use crate::transport::fault_log::{FaultLog, PeerFaults};
+use crate::transport::{
+    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
+};
+
+/// Listens first, so that a port in use is known before anything on disk is touched.
+pub(crate) async fn listen(
+    builder: &NodeBuilder,
+    name: NodeName,
+    storage: NodeStorage,
+    coordination: Coordination,
+) -> Result<Arc<NodeShared>, StartError> {
+    let NodeBuilder { config, discovery, join, transport, .. } = builder;
+    let formation = Formation::new(&name, config, discovery.clone(), join.is_some())
+        .map_err(StartError::Configuration)?;
+    let join_checks =
+        JoinChecks::new(config, transport, &builder.join_checks).map_err(StartError::Configuration)?;
+    let admission = Arc::new(PeerAdmission::default());
+    let transport = transport.clone();
+    let listener =
+        Listener::bind(&builder.listen, transport.clone(), admission.clone(), admission.clone()).await?;
+    let listen_address = listener.local_addr();
+    let advertise = to_advertise(builder.advertise.as_deref(), &name, listen_address)?;
+    let inner = Arc::new(NodeShared {
+        name,
+        config: builder.config.clone(),
+        transport,
+        listen_address,
+        advertise: Mutex::new(advertise),
+        wiring: &WIRING,
+        membership: MembershipState::new(formation, join_checks),
+        coordination,
+        stopped: watch::Sender::new(None),
+        tasks: Mutex::default(),
+        hint: builder.join.clone(),
+        storage,
+        lifecycle: builder.lifecycle.clone(),
+        cycle: Arc::new(AsyncMutex::new(())),
+        stopping: watch::Sender::new(false),
+        admin: crate::admin::AdminState::default(),
+        record_types: RecordTypes::default(),
+        replica: ArcSwapOption::empty(),
+        listeners: Mutex::new(vec![listener]),
+    });
+    *admission.node.lock() = Arc::downgrade(&inner);
+    Ok(inner)
+}
+
+impl Node {
+    /// Listens on one more address, `IP:PORT`, until the node stops. It serves all that the first one does, for at most
+    /// 1,024 connections. Returns the address with the real port.
+    ///
+    /// # Errors
+    ///
+    /// If the address is in use, or outside of loopback while there is no secret, or the node stops.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future releases the address.
+    pub async fn listen(&self, address: &str) -> Result<SocketAddr, StartError> {
+        add_listener(&self.inner, address).await
+    }
+}
+
+fn add_listener<'a>(
+    node: &'a Arc<NodeShared>,
+    address: &'a str,
+) -> BoxFuture<'a, Result<SocketAddr, StartError>> {
+    Box::pin(async move {
+        let admission =
+            Arc::new(PeerAdmission { node: Mutex::new(Arc::downgrade(node)), faults: Arc::default() });
+        let listener = Listener::bind(address, node.transport.clone(), admission.clone(), admission).await?;
+        let (bound, mut listeners) = (listener.local_addr(), node.listeners.lock());
+        if node.is_stopping() {
+            return Err(StartError::Configuration("this node is stopping".to_owned()));
+        }
+        listeners.push(listener);
+        Ok(bound)
+    })
+}
+
+/// Connects the listener to the node, which is created after its listener.
+#[derive(Default)]
+struct PeerAdmission {
+    node: Mutex<Weak<NodeShared>>,
+    /// Decides what is logged about the messages of connected peers.
+    faults: Arc<FaultLog>,
+}
+
+impl PeerAdmission {
+    fn node(&self) -> Option<Arc<NodeShared>> {
+        self.node.lock().upgrade()
+    }
+}
+
+impl Admission for PeerAdmission {
+    fn identity(&self) -> PeerIdentity {
+        let Some(node) = self.node() else { return PeerIdentity::client() };
+        // A removed node does not answer under its former id, which another node may use.
+        let replica = node.replica_guard();
+        let member = replica.as_ref().filter(|replica| replica.removal().is_none());
+        let incarnation = member.map(|replica| replica.incarnation);
+        node.introduction(incarnation.unwrap_or_default(), None).identity
+    }
+
+    fn feature_level(&self) -> u32 {
+        self.node().map_or(feature_level::NEWEST, |node| node.transport.feature_level).into()
+    }
+
+    fn admit(&self, hello: &Hello) -> Result<(), Refusal> {
+        let Some(node) = self.node() else {
+            return Err(Refusal::NotReady { why: "the node is starting".to_owned() });
+        };
+        if hello.role == Role::Client {
+            return Ok(());
+        }
+        if hello.cluster_name != node.config.cluster_name {
+            return Err(Refusal::ClusterName {
+                ours: node.config.cluster_name.clone(),
+                theirs: hello.cluster_name.clone(),
+            });
+        }
+        let Some(replica) = node.replica() else { return Ok(()) };
+        let view = replica.store.view();
+        let system = view.system();
+        if let (Some(ours), Some(theirs)) = (&system.cluster, hello.cluster_id)
+            && ours.id != theirs
+            // A removed member of the cluster from which this one was recovered is rejected below, as removed.
+            // Without its id it is admitted, to ask for the reason.
+            && !(system.was(theirs) && (hello.from.node_id == 0 || system.removal(hello.from.node_id).is_some()))
+        {
+            return Err(Refusal::ClusterId { ours: ours.id, theirs });
+        }
+        // A node that names no cluster only asks: its join is refused by the first step.
+        if hello.cluster_id.is_some() {
+            client::check_level(system, &hello.from, hello.feature_level)?;
+        }
+        let id = hello.from.node_id;
+        let Some(at) = system.removal(id) else {
+            // An outdated incarnation exchanges neither votes nor entries, but may ask for the reason.
+            let is_raft = matches!(hello.lane, Lane::Raft | Lane::Heartbeats);
+            return match is_raft && !client::is_current(&view, &hello.from) {
+                true => Err(Refusal::Outdated { node: id }),
+                false => Ok(()),
+            };
+        };
+        // Of nodes that were removed long ago only the ids are known.
+        let known = system.removed.get(&id).map(|removed| removed.name.clone());
+        match known.or_else(|| hello.from.name.clone()) {
+            Some(name) => Err(Refusal::Removed { name, at: at.0 }),
+            None => Err(Refusal::Other(format!("node id {id} was removed from this cluster"))),
+        }
+    }
+}
+
+impl SessionFactory for PeerAdmission {
+    fn open(&self, peer: Peer) -> Box<dyn Session> {
+        let node = self.node.lock().clone();
+        let replica = {
+            let (node, cluster_id) = (node.clone(), peer.cluster_id);
+            move || node.upgrade().and_then(|node| node.replica_for(cluster_id))
+        };
+        if let Some(replica) = replica().filter(|_| peer.role == Role::Member) {
+            replica.peers.learn_from(&peer.identity);
+        }
+        let faults = PeerFaults::new(peer.label(), &self.faults);
+        match peer.lane {
+            Lane::Raft | Lane::Heartbeats => {
+                let raft = move || replica().and_then(|replica| replica.raft().cloned());
+                Box::new(RaftSession::open(faults, raft))
+            }
+            Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name)),
+            Lane::Bulk => Box::new(BulkSession::open(replica)),
+            Lane::Calls | Lane::Probes => Box::new(CallsSession::open(node, peer, faults)),
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! Wires the layers into a running node: the builder, the listener, the background tasks and the order of stopping. No layer
+//! imports from it.
+
+pub(crate) mod advertise;
+pub(crate) mod background;
+pub(crate) mod builder;
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub mod decoders;
+pub(crate) mod listen;
+pub(crate) mod rpc;
+pub(crate) mod stop;
+#[cfg(any(test, feature = "test-hooks"))]
+pub(crate) mod testing;

@@ -1,0 +1,232 @@
+//! Serves one connection of the calls lane: forwarded writes, reads, membership, administration.
+
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_store::{LogIndex, RemovalReason};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::engine::replica::Replica;
+use crate::engine::replica::description::describe;
+use crate::engine::replica::read_index::read_index;
+use crate::engine::rpc::learned_addresses::{ADDRESSES_MAX, NodeAddress};
+use crate::engine::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
+use crate::engine::write::{Work, lock_local};
+use crate::membership::changes::leader_answer::answer_of;
+use crate::membership::changes::removal_watch::{accept_removal, other_members};
+use crate::membership::changes::{self, incarnation_check};
+use crate::membership::roster::details;
+use crate::node::shared::NodeShared;
+use crate::transport::fault_log::PeerFaults;
+use crate::transport::{Peer, Reply, Role, Session};
+
+/// Write batches of one peer that may wait for the sequencer; a peer sends a handful at once.
+const BATCHES_WAITING_MAX: usize = 64;
+
+pub(crate) struct CallsSession {
+    node: Weak<NodeShared>,
+    peer: Peer,
+    /// Write batches, in the order of their arrival.
+    batches: mpsc::Sender<(WriteBatch, Reply)>,
+    faults: PeerFaults,
+}
+
+impl CallsSession {
+    pub(crate) fn open(node: Weak<NodeShared>, peer: Peer, faults: PeerFaults) -> Self {
+        let (batches, waiting) = mpsc::channel(BATCHES_WAITING_MAX);
+        tokio::spawn(forward(node.clone(), peer.cluster_id, waiting));
+        Self { node, peer, batches, faults }
+    }
+}
+
+impl Session for CallsSession {
+    fn request(&mut self, payload: Bytes, reply: Reply) {
+        let call = match Call::decode(&payload) {
+            Ok(call) => call,
+            Err(error) => return reply.send_encoded(&Answer::Failed(error.to_string())),
+        };
+        match call {
+            Call::Write { group: GROUP, batch } if self.peer.role == Role::Member => {
+                // A dropped reply makes the proposer send the batch again.
+                if self.batches.try_send((batch, reply)).is_err() {
+                    self.faults.dropped("too many write batches wait");
+                }
+            }
+            Call::Admin(request) => {
+                let node = self.node.clone();
+                tokio::spawn(async move {
+                    if let Some(node) = node.upgrade() {
+                        reply.send_encoded(&Answer::Admin(crate::admin::serve(&node, &request).await));
+                    }
+                });
+            }
+            call if self.peer.role == Role::Member => {
+                let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
+                tokio::spawn(async move {
+                    if let Some(node) = node.upgrade() {
+                        reply.send_encoded(&answer(&node, cluster_id, call).await);
+                    }
+                });
+            }
+            _ => reply
+                .send_encoded(&Answer::Failed("a client may only send administrative requests".to_owned())),
+        }
+    }
+}
+
+/// Hands batches to the sequencer in order, and waits for their answers concurrently.
+async fn forward(
+    node: Weak<NodeShared>,
+    cluster_id: Option<u128>,
+    mut waiting: mpsc::Receiver<(WriteBatch, Reply)>,
+) {
+    while let Some((batch, reply)) = waiting.recv().await {
+        let Some(replica) = node.upgrade().and_then(|node| node.replica_for(cluster_id)) else { continue };
+        let (answered, answer) = oneshot::channel();
+        if replica.work.send(Work::Batch { batch, reply: answered }).await.is_err() {
+            continue;
+        }
+        tokio::spawn(async move {
+            reply.send_encoded(&Answer::Write(that_fit(answer.await.unwrap_or_default())));
+        });
+    }
+}
+
+async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) -> Answer {
+    let Some(replica) = node.replica_for(cluster_id) else { return answer_without_replica(node, &call) };
+    let as_leader = |outcome| answer_of(&replica, outcome);
+    match call {
+        Call::ReadIndex { group: GROUP } => match replica.raft() {
+            Some(raft) => read_index(raft).await,
+            None => Answer::NotLeader { leader: None },
+        },
+        Call::JoinCheck(request) => changes::check_joiner(node, &replica, &request).await,
+        Call::FindCluster(theirs) => crate::membership::formation::probe::answer(node, &theirs),
+        Call::Probe(matrix) => crate::membership::failure_detector::prober::answer(&replica, matrix),
+        Call::BeginLeave(of) => as_leader(changes::begin_leave(&replica, of, node.is_stopping()).await),
+        Call::TransferLeader { term, to } => {
+            crate::membership::roster::leadership::answer(&replica, term, to).await
+        }
+        Call::Reach { name, address } => changes::presence::answer_reach(&replica, &name, &address).await,
+        Call::JoinAdmit { name, address, may_vote, copies } => {
+            as_leader(changes::admit(&replica, name, address, may_vote, copies).await)
+        }
+        Call::JoinFinish { node } => as_leader(changes::finish(&replica, node).await),
+        Call::JoinVote { node } => as_leader(changes::consider(&replica, node).await),
+        Call::MayVote { node, may_vote } => as_leader(changes::set_may_vote(&replica, node, may_vote).await),
+        Call::TakeVote { node } => as_leader(changes::take_vote_of_stopping(&replica, node).await),
+        Call::Remove { node, options, reason } => {
+            as_leader(changes::remove(&replica, node, options, reason).await)
+        }
+        Call::Presence => Answer::Presence(presence(node, &replica).await),
+        Call::Details => details::answer(node, Some(&replica)),
+        Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &table),
+        Call::Describe => Answer::Describe(Box::new(describe(&replica))),
+        Call::Digests { token, of } => crate::data::ddl::compare::own_digests(&replica, token, of).await,
+        Call::PreferSource { table, from } => {
+            replica.loading.prefer(table, from);
+            Answer::Done
+        }
+        Call::Checkpoint => checkpoint(replica).await,
+        Call::Indexes { table } => Answer::Indexes(crate::data::indexes::reports(&replica, table)),
+        Call::Removed { node: removed, at } => note_removal(node, &replica, removed, at),
+        Call::MayRejoin { node, name, address, autoheal } => {
+            may_rejoin(&replica, node, &name, &address, autoheal)
+        }
+        Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, keys).await),
+        Call::Unlock { group: GROUP, lock } => {
+            let _ = replica.work.send(Work::Unlock(lock)).await;
+            Answer::Done
+        }
+        Call::Addresses(reported) => Answer::Addresses(addresses(&replica, &reported)),
+        Call::CheckIncarnation { incarnation, last } => {
+            Answer::Incarnation(incarnation_check::check(&replica, incarnation, last).await)
+        }
+        Call::IsGone { node } => Answer::IsGone {
+            gone: crate::engine::replica::failover::is_gone(&replica, node).await,
+            last: replica.last_position(),
+        },
+        Call::Write { group, .. }
+        | Call::ReadIndex { group }
+        | Call::Lock { group, .. }
+        | Call::Unlock { group, .. } => Answer::Failed(format!("no raft group {group} here")),
+        Call::Admin(_) => Answer::Failed("an administrative request came twice wrapped".to_owned()),
+    }
+}
+
+fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
+    match call {
+        Call::FindCluster(theirs) => crate::membership::formation::probe::answer(node, theirs),
+        Call::Details => details::answer(node, None),
+        // These calls are for the leader: the caller continues with the next node.
+        Call::JoinAdmit { .. }
+        | Call::JoinFinish { .. }
+        | Call::JoinVote { .. }
+        | Call::MayVote { .. }
+        | Call::TakeVote { .. }
+        | Call::BeginLeave(_)
+        | Call::TransferLeader { .. }
+        | Call::Remove { .. } => Answer::NotLeader { leader: None },
+        _ => Answer::Failed(node.why_no_replica()),
+    }
+}
+
+fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId, at: LogIndex) -> Answer {
+    // A node that is excluded from Raft since its machine crashed finds out by itself.
+    if replica.node() == removed && replica.raft().is_some() {
+        let (node, notified, peers) = (Arc::clone(node), Arc::downgrade(replica), other_members(replica));
+        tokio::spawn(async move { accept_removal(&node, notified, peers, at).await });
+    }
+    Answer::Done
+}
+
+fn may_rejoin(replica: &Replica, node: NodeId, name: &NodeName, address: &str, autoheal: bool) -> Answer {
+    let view = replica.store.view();
+    if view.system().removal(node).is_none() {
+        return Answer::Failed(format!("this node has not applied the removal of node {node}"));
+    }
+    if let Some((_, member)) = view.system().member_named(name) {
+        // A member that has not started yet may do so at another address.
+        return Answer::MayRejoin(member.address == address || member.start == 0);
+    }
+    let mut removed = view.system().removed.values().filter(|removed| removed.name == *name);
+    let last = removed
+        .rfind(|removed| !matches!(removed.reason, RemovalReason::JoinFailed | RemovalReason::Replaced));
+    Answer::MayRejoin(autoheal && last.is_some_and(|removed| removed.reason == RemovalReason::Autoclean))
+}
+
+/// Exchanges addresses: afterwards each side knows those of both.
+fn addresses(replica: &Replica, reported: &[NodeAddress]) -> Vec<NodeAddress> {
+    reported.iter().take(ADDRESSES_MAX).for_each(|address| replica.peers.learn(address));
+    let mut known = replica.peers.addresses();
+    known.push(replica.own_address());
+    known
+}
+
+async fn checkpoint(replica: Arc<Replica>) -> Answer {
+    match crate::base::runtime::blocking(move || replica.store.checkpoint_now(true)).await {
+        Ok(Ok(())) => Answer::Done,
+        Ok(Err(error)) => Answer::Failed(error.to_string()),
+        Err(error) => Answer::Failed(error.to_string()),
+    }
+}
+
+async fn presence(node: &NodeShared, replica: &Replica) -> Presence {
+    let leader = if replica.is_leading() {
+        Some((replica.node(), replica.advertise.clone()))
+    } else {
+        replica.leadership.borrow().leader()
+    };
+    Presence {
+        node: replica.node(),
+        crash_recovering: replica.raft().is_none(),
+        crashed: replica.crash_state.began_after_crash(),
+        stopping: node.is_stopping(),
+        diskless: node.storage.is_diskless(),
+        leader,
+        leads: replica.proves_leadership().await,
+        last: replica.last_position(),
+        electorate: replica.electorate(),
+    }
+}
