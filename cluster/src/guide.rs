@@ -7,6 +7,8 @@
 //! [reading-and-writing.md]: crate::guide::reading_and_writing
 //! [indexes-and-queries.md]: crate::guide::indexes_and_queries
 //! [transactions.md]: crate::guide::transactions
+//! [functions.md]: crate::guide::functions
+//! [time-to-live.md]: crate::guide::time_to_live
 //! [events.md]: crate::guide::events
 //! [backup.md]: crate::guide::backup
 //! [membership.md]: crate::guide::membership
@@ -17,15 +19,21 @@
 //! [locks.md]: crate::guide::locks
 //! [singletons.md]: crate::guide::singletons
 //! [broker.md]: crate::guide::broker
+//! [security.md]: crate::guide::security
 //! [operations.md]: crate::guide::operations
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
 //!
 #![doc = include_str!("../guide/README.md")]
 
+/// [time-to-live.md]: crate::guide::time_to_live
+/// [functions.md]: crate::guide::functions
+///
 #[doc = include_str!("../guide/tables.md")]
 pub mod tables {}
 
+/// [drain.md]: crate::guide::drain
+///
 #[doc = include_str!("../guide/changing-records.md")]
 pub mod changing_records {}
 
@@ -35,8 +43,20 @@ pub mod reading_and_writing {}
 #[doc = include_str!("../guide/indexes-and-queries.md")]
 pub mod indexes_and_queries {}
 
+/// [functions.md]: crate::guide::functions
+///
 #[doc = include_str!("../guide/transactions.md")]
 pub mod transactions {}
+
+/// [transactions.md]: crate::guide::transactions
+/// [indexes-and-queries.md]: crate::guide::indexes_and_queries
+/// [changing-records.md]: crate::guide::changing_records
+///
+#[doc = include_str!("../guide/functions.md")]
+pub mod functions {}
+
+#[doc = include_str!("../guide/time-to-live.md")]
+pub mod time_to_live {}
 
 #[doc = include_str!("../guide/events.md")]
 pub mod events {}
@@ -49,6 +69,39 @@ pub mod backup {}
 #[doc = include_str!("../guide/membership.md")]
 pub mod membership {}
 
+#[doc = include_str!("../guide/forming.md")]
+pub mod forming {}
+
+#[doc = include_str!("../guide/member-events.md")]
+pub mod member_events {}
+
+#[doc = include_str!("../guide/drain.md")]
+pub mod drain {}
+
+/// [singletons.md]: crate::guide::singletons
+/// [security.md]: crate::guide::security
+///
+#[doc = include_str!("../guide/services.md")]
+pub mod services {}
+
+#[doc = include_str!("../guide/locks.md")]
+pub mod locks {}
+
+#[doc = include_str!("../guide/singletons.md")]
+pub mod singletons {}
+
+/// [security.md]: crate::guide::security
+///
+#[doc = include_str!("../guide/broker.md")]
+pub mod broker {}
+
+/// [drain.md]: crate::guide::drain
+///
+#[doc = include_str!("../guide/security.md")]
+pub mod security {}
+
+/// [security.md]: crate::guide::security
+///
 #[doc = include_str!("../guide/operations.md")]
 pub mod operations {}
 
@@ -60,24 +113,3 @@ pub mod failures {}
 
 #[doc = include_str!("../guide/coming-from-mnesia.md")]
 pub mod coming_from_mnesia {}
-
-#[doc = include_str!("../guide/forming.md")]
-pub mod forming {}
-
-#[doc = include_str!("../guide/member-events.md")]
-pub mod member_events {}
-
-#[doc = include_str!("../guide/drain.md")]
-pub mod drain {}
-
-#[doc = include_str!("../guide/services.md")]
-pub mod services {}
-
-#[doc = include_str!("../guide/locks.md")]
-pub mod locks {}
-
-#[doc = include_str!("../guide/singletons.md")]
-pub mod singletons {}
-
-#[doc = include_str!("../guide/broker.md")]
-pub mod broker {}
