@@ -23,6 +23,7 @@
 //! [operations.md]: crate::guide::operations
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
+//! [comparison.md]: crate::guide::comparison
 //!
 #![doc = include_str!("../guide/README.md")]
 
@@ -113,3 +114,6 @@ pub mod failures {}
 
 #[doc = include_str!("../guide/coming-from-mnesia.md")]
 pub mod coming_from_mnesia {}
+
+#[doc = include_str!("../guide/comparison.md")]
+pub mod comparison {}
