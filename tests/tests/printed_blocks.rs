@@ -95,6 +95,12 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
                         assert!(has_it, "{page}: .ci/run does not run `{command}`");
                     }
                 }
+                // A user's dependencies name this repository first.
+                "toml" if text.starts_with("[dependencies]") => {
+                    let url = text.split('"').nth(1).unwrap();
+                    let repository = format!("repository = \"{url}\"");
+                    assert!(manifest.contains(&repository), "{page}: Cargo.toml lacks `{repository}`");
+                }
                 // Settings for a user's manifest are those that this workspace is built with.
                 "toml" => {
                     for line in text.lines().map(|line| line.split("  #").next().unwrap().trim_end()) {

@@ -18,8 +18,8 @@ mod offers_and_needs;
 mod scheduler;
 
 #[test]
-fn the_readme_shows_the_scheduler_as_it_is() {
+fn the_guide_shows_the_scheduler_as_it_is() {
     let (_, example) = include_str!("../../../cluster/examples/scheduler.rs").split_once("\n\n").unwrap();
     let (program, _) = example.split_once("\n#[test]").unwrap();
-    assert!(include_str!("../../../README.md").contains(program));
+    assert!(include_str!("../../../docs/guide/singletons.md").contains(program));
 }
