@@ -19,7 +19,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(2);
 
 static STDERR: OnceLock<Arc<LossyLines>> = OnceLock::new();
 
-/// Logs what `RUST_LOG` selects: a level, and levels for modules, such as `info,tabularaft::raft=debug`. While nothing
+/// Logs what `RUST_LOG` selects: a level, and levels for modules, such as `info,tabularaft::engine::raft=debug`. While nothing
 /// reads stderr, lines beyond 1 MiB are dropped and counted.
 ///
 /// # Panics
@@ -35,7 +35,7 @@ pub fn log_to_stderr() {
     // The filter might drop it.
     if let Some(complaint) = complaint {
         stderr.send(
-            format!("warning: {}; write it like info,tabularaft::raft=debug\n", escaped(&complaint))
+            format!("warning: {}; write it like info,tabularaft::engine::raft=debug\n", escaped(&complaint))
                 .as_bytes(),
         );
     }
@@ -108,7 +108,7 @@ mod tests {
                 "{filter}"
             );
         }
-        for filter in ["", "warn", "off", "tabularaft::raft=debug", "info,hyper=debug"] {
+        for filter in ["", "warn", "off", "tabularaft::engine::raft=debug", "info,hyper=debug"] {
             assert_eq!(chosen(filter).1, None, "{filter}");
         }
     }

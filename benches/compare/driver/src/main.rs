@@ -2,7 +2,7 @@
 //! how many times better Tabularaft is.
 //!
 //! ```console
-//! $ benches/compare/run                                  # everything; writes the section of benches/RESULTS.md
+//! $ benches/compare/run                                  # everything
 //! $ benches/compare/run --only writes --peers mnesia     # some of it, to standard output
 //! ```
 //!
