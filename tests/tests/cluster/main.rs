@@ -1,0 +1,14 @@
+//! Nodes that start, stop, fail and recover.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
+
+mod cluster_forms;
+mod disk_failures;
+mod failover;
+mod machine_crash;
+mod membership;
+mod owned;
+mod readiness;
+mod recovery;
+mod restarts;
+mod slow_links;
+mod upkeep;

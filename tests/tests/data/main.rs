@@ -1,0 +1,22 @@
+//! Tables in use: reads, writes, transactions, queries, subscriptions, record types and backups.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
+
+mod backup;
+mod classic_workloads;
+mod events;
+mod expiry;
+mod histories;
+mod hot_records;
+mod indexes;
+mod limits;
+mod positions;
+mod queries;
+mod records;
+mod reserved_names;
+mod schema_changes;
+mod transactions;
+mod transforms;
+mod updates;
+mod values;
+mod walking;
+mod writes;

@@ -1,0 +1,10 @@
+//! The pages of the manual agree with the code.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
+
+mod command_line;
+mod configuration;
+mod errors;
+mod guide;
+mod limits;
+mod printed_blocks;
+mod rows;

@@ -1,8 +1,0 @@
-//! What a node needs to run for months: disk use that levels off, a status that is true, and files as people save them.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
-
-mod backups;
-mod disk_use;
-mod process;
-mod status;
-mod support;
