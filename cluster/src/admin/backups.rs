@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tabularaft_schema::{SchemaChange, TableId, TableName};
 use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError};
 
@@ -11,7 +12,6 @@ use super::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
 use super::response::{replica, same_table};
 use super::state::HeldBackup;
 use super::{AdminError, records};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::write::{Guard, Op, Request};

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tabularaft_schema::TableName;
 
 use super::error::AdminError;
 use super::operation_status::{OperationId, OperationStatus, Outcome};
-use crate::base::mutex::Mutex;
 use crate::base::progress::Progress;
 use crate::base::runtime;
 

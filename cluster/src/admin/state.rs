@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use tabularaft_store::{BackupPart, BackupSource, View};
 
 use super::operations::Operations;
-use crate::base::mutex::Mutex;
 use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.

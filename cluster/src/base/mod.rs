@@ -1,6 +1,6 @@
 //! Time, randomness, text and the seams of the simulation. This layer imports from no other.
 
-pub(crate) mod mutex;
+pub(crate) mod backoff;
 pub(crate) mod progress;
 pub(crate) mod runtime;
 #[cfg(any(test, feature = "test-hooks"))]

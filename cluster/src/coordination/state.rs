@@ -4,11 +4,11 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use futures::FutureExt;
+use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::coordination::calls::connections::ServiceConnections;
 use crate::coordination::locks::session::LockSession;

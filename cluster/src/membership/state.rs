@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::base::mutex::Mutex;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::failure_detector::reachability::ReachabilityHub;
 use crate::membership::formation::state::Formation;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tabularaft_schema::{NodeId, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::{broadcast, watch};
 
 use super::reason::Reason;
-use crate::base::mutex::Mutex;
 use crate::base::progress::Progress;
 use crate::node::any_record::AnyRecord;
 use crate::node::shutdown_hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tokio::task::JoinHandle;
 
+use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::engine::error::StartError;
 use crate::engine::replica::Replica;
@@ -74,14 +75,14 @@ impl NodeShared {
         what: &'static str,
         step: impl Fn() -> BoxFuture<'a, Result<(), StartError>>,
     ) -> bool {
-        let mut pause = RETRY_MIN;
+        let mut backoff = Backoff::new(RETRY_MIN, RETRY_MAX);
         while !self.is_stopping() {
+            let pause = backoff.pause();
             match step().await {
                 Ok(()) => return true,
                 Err(error) => tracing::error!(%error, what, ?pause, "failed, it is tried again"),
             }
             let _ = runtime::within(pause, self.stopping()).await;
-            pause = (pause * 2).min(RETRY_MAX);
         }
         false
     }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
 use tabularaft_discovery::LocalNode;
 use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
@@ -13,7 +14,6 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::task::JoinSet;
 
 use super::reason::StopCause;
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::log::{LogOptions, RaftLog};
 use tabularaft_store::os::files::{FileSystem, Opening, OsFiles};
@@ -16,7 +17,6 @@ use tabularaft_store::{
 use tokio::sync::watch;
 
 use super::reason::Reason;
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::NodeName;
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::coordination::state::Coordination;

@@ -5,11 +5,11 @@ use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
 use tabularaft_store::feature_level;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
-use crate::base::mutex::Mutex;
 use crate::coordination::services::server::ServicesSession;
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;

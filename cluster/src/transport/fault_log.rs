@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::base::mutex::Mutex;
+use parking_lot::Mutex;
+
 use crate::base::runtime;
 
 /// The time between two lines about the same fault.

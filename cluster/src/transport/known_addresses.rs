@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::base::mutex::Mutex;
+use parking_lot::Mutex;
 
 /// How many addresses are remembered: those noted last.
 const ADDRESSES_MAX: usize = 1_024;

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::watch;
 
 use super::{PeerIdentity, TransportConfig};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 
 /// How many bytes a link takes in while it holds them back; the rest stays with the sender, as it would with TCP.

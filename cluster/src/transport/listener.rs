@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::{Instrument, debug, debug_span, info_span, warn};
 
+use crate::base::backoff::Backoff;
 use crate::transport::fault_log::{FaultLog, Report};
 
 use super::error::HandshakeError;
@@ -121,7 +122,7 @@ impl Listener {
 async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiver<Orders>) {
     let mut stop = orders.clone();
     let mut connections = JoinSet::new();
-    let mut pause = ACCEPT_PAUSE;
+    let mut backoff = Backoff::new(ACCEPT_PAUSE, ACCEPT_PAUSE_MAX);
     loop {
         // All arms are cancel-safe: an accept and a finished task are lost by none of them.
         tokio::select! {
@@ -136,7 +137,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
             // Accepts without waiting for a free slot: a full kernel backlog would keep members out.
             accepted = socket.accept() => match accepted {
                 Ok((stream, remote)) => {
-                    pause = ACCEPT_PAUSE;
+                    backoff.reset();
                     let span = debug_span!("peer", %remote);
                     let newcomer = shared.newcomers.admit(remote.ip());
                     let connection = serve_socket(stream, remote, Arc::clone(&shared), newcomer, orders.clone());
@@ -145,8 +146,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
                 Err(error) => {
                     warn!(%error, "cannot accept a connection");
                     shared.newcomers.displace_one();
-                    let _ = runtime::within(pause, ordered_to_stop(&mut stop.clone())).await;
-                    pause = (pause * 2).min(ACCEPT_PAUSE_MAX);
+                    let _ = runtime::within(backoff.pause(), ordered_to_stop(&mut stop.clone())).await;
                 }
             },
         }

@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::known_addresses::KnownAddresses;
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 
 /// A newcomer that has waited this long has had its chance to authenticate. Among those the newest loses its slot

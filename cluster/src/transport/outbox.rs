@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::mem;
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::frame::{FRAME_BYTES_MAX, Frame, HEADER_BYTES};
 use super::parts::next_frame;
 use super::window::Window;
 use super::{Closed, TransportConfig};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 
 /// Whether a message may overtake those that were sent before it on the same connection.

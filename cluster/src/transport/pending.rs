@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::error::NotSentWhy;
@@ -16,7 +17,6 @@ use super::parts::Incoming;
 use super::reader::FrameReader;
 use super::refusal::CallRefusal;
 use super::{Closed, RequestError};
-use crate::base::mutex::Mutex;
 
 /// The requests of a connection that wait for their replies.
 pub(crate) struct Calls {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::debug_span;
 
@@ -11,7 +12,6 @@ use crate::base::runtime;
 
 use super::task::OwnedTask;
 use super::{ConnectError, Connection, Hello, Lane, TransportConfig};
-use crate::base::mutex::Mutex;
 
 /// Makes the hello for a new connection on this lane to the node with this id. Called for each dial, since the
 /// local node's identity may have changed.

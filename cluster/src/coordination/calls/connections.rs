@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
 use tokio::sync::watch;
 
 use super::book::AddressBook;
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::transport::{
     ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,

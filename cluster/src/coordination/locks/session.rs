@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::engine::system::records::LockTicket;
 

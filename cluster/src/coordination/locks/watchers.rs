@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::base::mutex::Mutex;
 use crate::engine::system::read::name_key;
 
 /// By the key of the lock. Dropping a sender wakes its tasks.

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tabularaft_schema::{KeyFor, Record, TableDef};
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::engine::error::WriteError;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::running_calls::RunningCalls;
 use super::service::Service;
-use crate::base::mutex::Mutex;
 use crate::engine::system::records::ServiceRecord;
 use crate::engine::write::Rejection;
 

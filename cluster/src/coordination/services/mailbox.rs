@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use crate::base::mutex::Mutex;
+use parking_lot::Mutex;
 
 /// A call: its handler, and the reply.
 pub(super) type CallFuture = Pin<Box<dyn Future<Output = ()> + Send>>;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 
 /// How long calls may take to finish. It is less than the deadline of a shutdown hook.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
 use tokio::sync::oneshot;
 use tracing::Instrument;
@@ -15,7 +16,6 @@ use super::local::CallEnd;
 use super::service::Service;
 use super::wire;
 use super::wire::{Encoding, RawError, ReplyHeader, RequestHeader, RequestSubject};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::coordination::error::CallError;
 use crate::engine::system::read;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
-
-use crate::base::mutex::Mutex;
 
 #[derive(Default)]
 pub(crate) struct LocalSingletons {

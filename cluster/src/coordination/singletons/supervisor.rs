@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use super::context::SingletonContext;
 use super::placement::SingletonInfo;
+use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::coordination::locks::lock_guard::LockGuard;
 use crate::coordination::registry::owned::OwnedRecord;
@@ -98,19 +99,19 @@ impl Supervisor {
     }
 
     async fn restart_until_stopped(&self, context: &SingletonContext) {
-        let mut pause = BACKOFF_MIN;
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         while !*context.stopping.borrow() {
             let began = runtime::now();
             let ended = run_hook(Duration::MAX, async { (self.task)(context.clone()).await }).await;
             self.end_service(context).await;
             if runtime::now() - began > BACKOFF_MAX {
-                pause = BACKOFF_MIN;
+                backoff.reset();
             }
+            let pause = backoff.pause();
             if let Err(why) | Ok(Err(why)) = ended {
                 tracing::warn!(singleton = context.name, why, ?pause, "the task of a singleton has failed");
             }
             runtime::within(pause, context.stopping()).await;
-            pause = (pause * 2).min(BACKOFF_MAX);
         }
     }
 

@@ -4,11 +4,11 @@ use std::any::TypeId;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Layout, Record, Schema, TableDef, TableName};
 use tabularaft_store::{TableView, View};
 
-use crate::base::mutex::Mutex;
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
 

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tabularaft_schema::{KeyFor, Record};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::Table;
 use super::write::{bytes, parts};
-use crate::base::mutex::Mutex;
 use crate::engine::error::{FailedWrite, FlushError, WriteError};
 use crate::engine::write::{Op, Rejection, Request};
 

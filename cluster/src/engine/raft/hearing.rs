@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_store::Position;
 
 use super::types::{Metrics, MetricsReceiver, Vote, position};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
 

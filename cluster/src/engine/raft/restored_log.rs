@@ -3,9 +3,9 @@
 //! A start asks the members for that (`membership::incarnation_check`). But only the leader knows what the node has
 //! acknowledged, and it may answer too late, or have joined after the copy was made.
 
+use parking_lot::Mutex;
 use tabularaft_store::Position;
 
-use crate::base::mutex::Mutex;
 use crate::base::simulation::{self, Mutation};
 
 /// Compares the log that this node started with to what it has acknowledged before.

@@ -10,6 +10,7 @@ use tabularaft_store::{CopyState, LogIndex, MemberStatus};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
+use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::engine::config::downing::OnDown;
 use crate::engine::raft::Hearing;
@@ -64,20 +65,23 @@ impl Reconcile for CopyLoader {
 struct Asking {
     wanted: Vec<TableId>,
     due: Option<Instant>,
-    pause_ms: u64,
+    backoff: Backoff,
 }
 
 impl Asking {
     /// Whether to ask now for these tables: at once if the set has changed, else after a pause that doubles.
     fn is_due(&mut self, now: Instant, wanted: Vec<TableId>) -> bool {
         if wanted != self.wanted {
-            *self = Self { wanted, due: None, pause_ms: POLL_MS };
+            *self = Self {
+                wanted,
+                due: None,
+                backoff: Backoff::new(runtime::ms(POLL_MS), runtime::ms(ASK_AGAIN_MS_MAX)),
+            };
         }
         if self.due.is_some_and(|due| now < due) {
             return false;
         }
-        self.due = Some(now + runtime::ms(self.pause_ms));
-        self.pause_ms = (self.pause_ms * 2).min(ASK_AGAIN_MS_MAX);
+        self.due = Some(now + self.backoff.pause());
         true
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 
-use crate::base::mutex::Mutex;
 use crate::engine::raft::StoredVoters;
 
 #[derive(Default)]

@@ -4,6 +4,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tabularaft_schema::{NodeId, NodeName, TableId, TableName};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Incarnation, Position, Store, View};
@@ -12,7 +13,6 @@ use tokio::task::JoinSet;
 
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;

@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tabularaft_store::{LogIndex, Store, ViewPeriod};
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 
 /// Younger views are at work, and are not reported.

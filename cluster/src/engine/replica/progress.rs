@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use parking_lot::Mutex;
 use tabularaft_schema::{NodeName, TableId};
 
-use crate::base::mutex::Mutex;
 use crate::base::progress::Progress;
 
 /// Copies that are being loaded, and the source that the operator prefers.

@@ -2,9 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tabularaft_store::{StoreError, TableDigest, TableView};
-
-use crate::base::mutex::Mutex;
 
 /// A digest, or `None` until it is computed. The lock is held meanwhile, so that it is computed only once.
 type Shared<T> = Arc<Mutex<Option<T>>>;

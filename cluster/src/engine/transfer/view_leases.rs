@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tabularaft_store::{LogIndex, View};
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::transport::OwnedTask;
 

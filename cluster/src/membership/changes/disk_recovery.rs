@@ -12,6 +12,7 @@
 //! So such a node rejoins like one whose machine crashed (see `membership::crash_rejoin`). A write that failed for
 //! lack of space has lost nothing that was acknowledged, and the node resumes where it was.
 
+use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::replica::disk_failure::{DiskFailure, failed};
@@ -42,10 +43,9 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
         replica.pause().await;
     }
     tracing::error!(why = disk_failure.why, "this node is excluded from Raft until it can write again");
-    let mut pause = PAUSE_MIN;
+    let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     loop {
-        runtime::sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        runtime::sleep(backoff.pause()).await;
         let Some(node) = node.upgrade() else { return };
         match start_over(&node, &replica, &disk_failure).await {
             Ok(()) => return,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use tabularaft_store::{Identity, Removal, RetainedTables, Retired};
 
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::engine::error::StartError;
 use crate::engine::replica::Replica;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Member, SystemState};
 use tokio::sync::broadcast;
 
-use crate::base::mutex::Mutex;
 use crate::engine::rpc::matrix::Matrix;
 
 const EVENTS_KEPT: usize = 1_024;

@@ -17,6 +17,7 @@ use super::decision::Round;
 use super::probe;
 use super::state::{Control, RELEASE_TIMEOUT};
 use super::status::DiscoveryPhase;
+use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::base::text::duration_text;
 use crate::engine::error::JoinError;
@@ -42,7 +43,8 @@ pub(crate) async fn run(weak: Weak<NodeShared>, local_data: LocalData, app_ready
         wait_for_application(&node, app_ready).await;
     }
     drop(node);
-    let (mut backoff_ms, mut log_at) = (config.retry_ms, runtime::now());
+    let mut backoff = Backoff::new(runtime::ms(config.retry_ms), runtime::ms(config.retry_max_ms));
+    let mut log_at = runtime::now();
     while let Some(node) = weak.upgrade().filter(|node| !node.is_stopping()) {
         let progress = || (node.membership.formation.known.lock().nodes.len(), node.replica().is_some());
         let (before, probes_before) = (progress(), node.membership.formation.status.borrow().probes);
@@ -52,10 +54,10 @@ pub(crate) async fn run(weak: Weak<NodeShared>, local_data: LocalData, app_ready
             node.membership.formation.rollbacks.store(0, Ordering::Relaxed);
         }
         if outcome.is_ok() || progress() != before {
-            backoff_ms = config.retry_ms;
+            backoff.reset();
         }
+        let backoff_ms = backoff.pause().as_millis() as u64;
         let pause_ms = if outcome.is_ok() { config.refresh_ms } else { backoff_ms };
-        backoff_ms = backoff_ms.saturating_mul(2).min(config.retry_max_ms);
         if let Some(why) = outcome.as_ref().err().filter(|_| runtime::now() >= log_at) {
             tracing::warn!(why, "the discovery is tried again");
             log_at = runtime::now() + LOG_EVERY;

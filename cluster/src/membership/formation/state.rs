@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, LocalNode};
 use tabularaft_schema::NodeName;
 use tokio::sync::{Notify, RwLock, RwLockReadGuard, watch};
@@ -12,7 +13,6 @@ use tokio::sync::{Notify, RwLock, RwLockReadGuard, watch};
 use super::DiscoveryStatus;
 use super::decision::{Known, ordinal};
 use super::status::DiscoveryPhase;
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
 

@@ -6,7 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::base::mutex::Mutex;
+use parking_lot::Mutex;
+
 use crate::base::runtime;
 use crate::engine::write::RecordKey;
 

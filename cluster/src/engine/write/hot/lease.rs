@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::contention::{Bypass, Contention};
 use super::queue::{Contents, Groups, Step};
-use crate::base::mutex::Mutex;
 use crate::base::runtime;
 use crate::engine::write::{LockAnswer, LockClient, LockId, RecordKey};
 
