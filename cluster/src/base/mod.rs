@@ -1,6 +1,7 @@
 //! Time, randomness, text and the seams of the simulation. This layer imports from no other.
 
 pub(crate) mod backoff;
+pub(crate) mod example;
 pub(crate) mod progress;
 pub(crate) mod runtime;
 #[cfg(any(test, feature = "test-hooks"))]

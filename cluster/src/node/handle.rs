@@ -9,6 +9,7 @@ use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
+use crate::base::example::example;
 use crate::base::runtime;
 use crate::engine::error::{NotReady, ReadError, TableError, WriteError};
 use crate::engine::write::{Committed, Op, Request};
@@ -65,6 +66,8 @@ impl Node {
 
     /// Waits until these tables can be read here, and writes have a leader.
     ///
+    #[doc = example!("node.wait_for_tables(&[User::TABLE], std::time::Duration::from_secs(30)).await?;")]
+    ///
     /// # Errors
     ///
     /// [`NotReady`] at the deadline, with the nodes and tables that this node waits for.
@@ -115,6 +118,11 @@ impl Node {
 
     /// Stops the node: shutdown hooks, then Raft, then the last checkpoint, then the log, then the listener.
     /// Further calls on any handle find the node stopped. A membership change that is under way is aborted first.
+    ///
+    #[doc = example!(
+        "node.shutdown().await;"
+        "assert!(users.get(1).is_err());"
+    )]
     ///
     /// # Cancel safety
     ///

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::NodeName;
 
+use crate::base::example::example;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::coordination::state::Coordination;
@@ -101,6 +102,13 @@ impl NodeBuilder {
     }
 
     /// Where the node keeps its log and disc tables. The directory belongs to this node alone.
+    ///
+    #[doc = example!(
+        "# let dir = tempfile::tempdir()?;"
+        r#"let builder = Node::builder("n2@localhost").listen("127.0.0.1:0");"#
+        r#"let durable = builder.data_dir(dir.path().join("data")).start().await?;"#
+        "# durable.shutdown().await;"
+    )]
     pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.data_dir = Some(dir.into());
         self
@@ -132,6 +140,11 @@ impl NodeBuilder {
     }
 
     /// Settings other than the defaults.
+    ///
+    #[doc = example!(
+        "let config = tabularaft::NodeConfig { write_timeout_ms: 2_000, ..Default::default() };"
+        r#"let builder = Node::builder("n2@localhost").config(config);"#
+    )]
     pub fn config(mut self, config: NodeConfig) -> Self {
         self.config = config;
         self
@@ -140,6 +153,13 @@ impl NodeBuilder {
     /// Joins the cluster of this peer, `host:port`, unless the node is a member of it already. Then the address is
     /// a hint where to find a member, if addresses have changed while this node was away. With a discovery it is one
     /// more address to probe.
+    ///
+    #[doc = example!(
+        r#"let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");"#
+        "let second = second.join(node.listen_address().to_string()).start().await?;"
+        "assert_eq!(second.members().len(), 2);"
+        "# second.shutdown().await;"
+    )]
     pub fn join(mut self, peer: impl Into<String>) -> Self {
         self.join = Some(peer.into());
         self

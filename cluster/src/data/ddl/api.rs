@@ -1,5 +1,6 @@
 //! The methods of a node that create, drop, open and copy tables.
 
+use crate::base::example::example;
 use crate::data::table::Table;
 use crate::engine::error::{ReadError, TableError};
 use crate::node::handle::Node;
@@ -23,6 +24,11 @@ impl Node {
 
     /// Drops a table with all its copies.
     ///
+    #[doc = example!(
+        "node.drop_table(users.name()).await?;"
+        "assert!(node.table::<User>().is_err());"
+    )]
+    ///
     /// # Errors
     ///
     /// [`TableError`] if there is none.
@@ -35,6 +41,11 @@ impl Node {
     }
 
     /// A typed table of this cluster.
+    ///
+    #[doc = example!(
+        "let users = node.table::<User>()?;"
+        "assert_eq!(users.count()?, 1);"
+    )]
     ///
     /// # Errors
     ///

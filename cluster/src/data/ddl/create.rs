@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tabularaft_schema::{Record, TableName};
 
 use super::declare::{Wanted, ensure};
+use crate::base::example::example;
 use crate::data::table::Table;
 use crate::engine::error::{ReadError, TableError};
 use crate::node::handle::Node;
@@ -16,6 +17,11 @@ impl Node {
     /// an alias, and widens numbers. It destroys nothing, and programs with the former type keep working beside this
     /// one until [`Node::contract`]. The table may have other options and more indexes than the type declares, and nodes
     /// may hold it differently, since an operator may change all these while it is in use.
+    ///
+    #[doc = example!(
+        "node.create_table::<User>().await?;"
+        "node.create_table::<User>().await?; // The table exists, which is no error."
+    )]
     ///
     /// # Errors
     ///

@@ -8,6 +8,7 @@ use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 
 use super::bounds::key_bounds;
 use super::{Table, Versioned};
+use crate::base::example::example;
 use crate::base::runtime;
 use crate::data::table::record_iter::Records;
 use crate::engine::error::ReadError;
@@ -15,6 +16,11 @@ use crate::engine::replica::readable::{all_decoded, decode, decoded, ready};
 
 impl<R: Record> Table<R> {
     /// The record under the key; of a bag, the first one.
+    ///
+    #[doc = example!(
+        r#"assert_eq!(users.get(1)?.map(|user| user.name).as_deref(), Some("ann"));"#
+        "assert_eq!(users.get(2)?, None);"
+    )]
     ///
     /// # Errors
     ///
@@ -44,6 +50,8 @@ impl<R: Record> Table<R> {
     }
 
     /// All records under the key: of a bag any number, otherwise one or none.
+    ///
+    #[doc = example!("assert_eq!(users.get_all(1)?.len(), 1);")]
     ///
     /// # Errors
     ///
@@ -88,6 +96,12 @@ impl<R: Record> Table<R> {
 
     /// Every record of one view: in key order, except for sets held in memory.
     ///
+    #[doc = example!(
+        "for user in users.iter()? {"
+        r#"    println!("{}", user?.name);"#
+        "}"
+    )]
+    ///
     /// # Errors
     ///
     /// As [`Table::get`].
@@ -96,6 +110,11 @@ impl<R: Record> Table<R> {
     }
 
     /// The records whose keys lie in the range, in key order. For a set in memory the whole table is scanned.
+    ///
+    #[doc = example!(
+        "let first_hundred: Vec<User> = users.range(..=100)?.collect::<Result<_, _>>()?;"
+        "assert_eq!(first_hundred.len(), 1);"
+    )]
     ///
     /// # Errors
     ///
@@ -135,6 +154,11 @@ impl<R: Record> Table<R> {
 
     /// Waits until this node has applied everything that was acknowledged anywhere before the call, so that the reads
     /// after it are linearizable.
+    ///
+    #[doc = example!(
+        "users.linearize().await?;"
+        r#"assert!(users.contains(1)?, "it sees every write that any node has acknowledged");"#
+    )]
     ///
     /// # Errors
     ///

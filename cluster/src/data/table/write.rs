@@ -8,6 +8,7 @@ use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::LAYOUTS;
 
 use super::Table;
+use crate::base::example::example;
 use crate::base::runtime;
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::write::{Combine, Committed, Delta, Guard, Op, Rejection, Request};
@@ -15,6 +16,11 @@ use crate::engine::write::{Combine, Committed, Delta, Guard, Op, Rejection, Requ
 impl<R: Record> Table<R> {
     /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
     /// Returns the record's version.
+    ///
+    #[doc = example!(
+        r#"users.insert(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
+        "assert_eq!(users.count()?, 2);"
+    )]
     ///
     /// # Errors
     ///
@@ -30,6 +36,11 @@ impl<R: Record> Table<R> {
 
     /// Inserts the record if nothing is under its key.
     ///
+    #[doc = example!(
+        r#"let taken = users.insert_new(&User { id: 1, name: "bob".into(), visits: 0 }).await;"#
+        "assert!(taken.is_err());"
+    )]
+    ///
     /// # Errors
     ///
     /// [`Rejection::KeyExists`](crate::Rejection::KeyExists) if the key is taken; else as [`Table::insert`].
@@ -44,6 +55,13 @@ impl<R: Record> Table<R> {
 
     /// Replaces the record if its version is still `expected` (0: if there is none). Returns the new version.
     ///
+    #[doc = example!(
+        "let read = users.get_versioned(1)?.unwrap();"
+        r#"let renamed = User { id: 1, name: "anna".into(), visits: 0 };"#
+        "users.compare_and_swap(read.version, &renamed).await?;"
+        "assert!(users.compare_and_swap(read.version, &renamed).await.is_err());"
+    )]
+    ///
     /// # Errors
     ///
     /// [`Rejection::VersionDiffers`](crate::Rejection::VersionDiffers) with the version found; else as
@@ -57,6 +75,11 @@ impl<R: Record> Table<R> {
     }
 
     /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
+    ///
+    #[doc = example!(
+        "assert_eq!(users.delete(1).await?, 1);"
+        "assert_eq!(users.delete(1).await?, 0);"
+    )]
     ///
     /// # Errors
     ///

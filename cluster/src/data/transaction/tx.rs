@@ -11,6 +11,7 @@ use tabularaft_store::{LogIndex, TableView, View};
 use super::error::TxError;
 use super::state::TxState;
 use super::write_table::TxTable;
+use crate::base::example::example;
 use crate::data::table::Table;
 use crate::engine::system::lock_token::FencingToken;
 use crate::engine::write::{Guard, RecordKey, Rejection};
@@ -36,6 +37,17 @@ impl Tx {
 
     /// The table of a record type.
     ///
+    #[doc = example!(
+        "node.transaction(|tx| {"
+        "    let users = tx.table::<User>()?;"
+        "    let Some(ann) = users.get(1)? else { return Ok(()) };"
+        "    users.delete(1)?;"
+        "    users.insert(&User { id: 2, ..ann })"
+        "})"
+        ".await?;"
+        r#"assert_eq!(users.get(2)?.unwrap().name, "ann");"#
+    )]
+    ///
     /// # Errors
     ///
     /// When there is no such table, this node has no loaded copy of it, or its content is local to each node.
@@ -44,6 +56,11 @@ impl Tx {
     }
 
     /// The table of a handle, which avoids the lookup by name.
+    ///
+    #[doc = example!(
+        "let found = node.transaction(|tx| Ok(tx.open(&users)?.contains(1)?)).await?;"
+        "assert!(found);"
+    )]
     ///
     /// # Errors
     ///

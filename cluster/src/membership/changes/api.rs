@@ -1,5 +1,6 @@
 //! The methods of a node that change the members of its cluster.
 
+use crate::base::example::example;
 use crate::engine::error::{JoinError, MembershipError};
 use crate::engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::changes::{self, LocalData};
@@ -9,6 +10,13 @@ use tabularaft_schema::NodeName;
 
 impl Node {
     /// Joins the cluster of `peer` (`host:port`). Refused when this node holds records; see [`Node::join_with`].
+    ///
+    #[doc = example!(
+        r#"let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0").start().await?;"#
+        "second.join(&node.listen_address().to_string()).await?;"
+        "assert_eq!(second.members().len(), 2);"
+        "# second.shutdown().await;"
+    )]
     ///
     /// # Errors
     ///
