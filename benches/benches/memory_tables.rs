@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::hint::black_box;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tabularaft_store::RowRef;
 use tabularaft_store::maps::{MemoryTable, OrderedBuilder};
@@ -187,7 +187,7 @@ fn write_batches<T: Table>(name: &str, table: &mut T, keys: &[Key]) {
 /// One thread writes and publishes, one takes the newest version before each of its reads.
 fn read_under_writes<T: Table>(name: &str, table: &mut T, keys: &[Key]) {
     let published = Mutex::new(table.clone());
-    let newest = || published.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let newest = || published.lock().clone();
     let done = AtomicBool::new(false);
     thread::scope(|scope| {
         let reader = scope.spawn(|| {
@@ -208,10 +208,7 @@ fn read_under_writes<T: Table>(name: &str, table: &mut T, keys: &[Key]) {
             for _ in 0..BATCH {
                 table.put(random.pick(keys), batch as u64);
             }
-            let old = std::mem::replace(
-                &mut *published.lock().unwrap_or_else(PoisonError::into_inner),
-                table.clone(),
-            );
+            let old = std::mem::replace(&mut *published.lock(), table.clone());
             drop(old);
         }
         report(name, "write_beside_reader", per_item(started.elapsed(), WRITES), "ns/write");

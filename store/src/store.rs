@@ -1,7 +1,7 @@
 //! The store: one writer, any number of readers, and a checkpoint that follows them.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use arc_swap::Guard;
 use tabularaft_schema::{CopyMode, TableDef, TableId};
@@ -252,8 +252,7 @@ impl Store {
 
     fn stop(&self) {
         self.shared.control.stop();
-        let refills =
-            std::mem::take(&mut *self.shared.refills.lock().unwrap_or_else(PoisonError::into_inner));
+        let refills = std::mem::take(&mut *self.shared.refills.lock());
         for thread in refills.iter().chain(&self.checkpointing) {
             thread.join();
         }

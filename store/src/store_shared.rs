@@ -20,6 +20,7 @@ use crate::view::View;
 pub(crate) struct Shared {
     pub(crate) view: ArcSwap<View>,
     pub(crate) period: Arc<ArcSwap<()>>,
+    /// The standard library's mutex, because a panic of the writer must poison it.
     state: Mutex<State>,
     pub(crate) barriers: Barriers,
     pub(crate) history: History,
@@ -28,7 +29,7 @@ pub(crate) struct Shared {
     pub(crate) options: StoreOptions,
     pub(crate) file: Option<Arc<TablesFile>>,
     /// Threads that read disc-only tables into memory, or build indexes.
-    pub(crate) refills: Mutex<Vec<Box<dyn Running>>>,
+    pub(crate) refills: parking_lot::Mutex<Vec<Box<dyn Running>>>,
     /// Grows when the store is replaced as a whole, so that a checkpoint frozen before is not written after.
     epoch: AtomicU64,
     /// The term of the first leader that this process has had contact with; 0 before.
@@ -57,7 +58,7 @@ impl Shared {
             drop_thread,
             options,
             file,
-            refills: Mutex::default(),
+            refills: parking_lot::Mutex::default(),
             epoch: AtomicU64::new(0),
             first_term: AtomicU64::new(0),
             failure,

@@ -12,13 +12,14 @@
 
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use clap::Parser;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
 use tabularaft::schema::{IndexDef, TableName, register_migration};
@@ -205,8 +206,8 @@ impl Writers {
 }
 
 impl Shared {
-    fn micros(&self) -> std::sync::MutexGuard<'_, Histogram<u64>> {
-        self.micros.lock().unwrap_or_else(PoisonError::into_inner)
+    fn micros(&self) -> parking_lot::MutexGuard<'_, Histogram<u64>> {
+        self.micros.lock()
     }
 }
 

@@ -1,10 +1,11 @@
 //! Callers in a closed loop: each writes one record, waits until that is acknowledged, and writes the next.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
+use parking_lot::Mutex;
 use rand::RngExt;
 use tabularaft::{Table, WriteError};
 use tokio::task::JoinSet;
@@ -37,7 +38,7 @@ impl Gap {
 
     /// Records an acknowledgement, or the end; returns the longest time so far.
     fn note(&self) -> Duration {
-        let mut guard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut guard = self.0.lock();
         let (last, longest) = &mut *guard;
         let now = Instant::now();
         *longest = (*longest).max(now.duration_since(*last));
@@ -104,7 +105,7 @@ impl Writers {
         }
         let mut all = Seen::nothing()?;
         for seen in &self.seen {
-            let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
+            let seen = seen.lock();
             all.micros.add(&seen.micros)?;
             all.failed += seen.failed;
             all.overloaded += seen.overloaded;
@@ -142,7 +143,7 @@ async fn write_until<R: Item>(
             gap.note();
         }
         if began >= count_from {
-            seen.lock().unwrap_or_else(PoisonError::into_inner).note(began.elapsed(), written);
+            seen.lock().note(began.elapsed(), written);
         }
     }
 }

@@ -3,8 +3,10 @@
 use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+
+use parking_lot::RwLock;
 
 use crate::error::RecordError;
 use crate::layout::table_layout::Layout;
@@ -54,12 +56,12 @@ impl Declaration {
     /// The declaration of a type that implements [`Record`] by hand.
     pub(crate) fn by_hand<R: Record>() -> &'static Self {
         static ALL: RwLock<BTreeMap<TypeId, &'static Declaration>> = RwLock::new(BTreeMap::new());
-        if let Some(known) = ALL.read().unwrap_or_else(PoisonError::into_inner).get(&TypeId::of::<R>()) {
+        if let Some(known) = ALL.read().get(&TypeId::of::<R>()) {
             return known;
         }
         let def = R::table_def();
         let fields = Layout::of_shape(&def.shape).fields().to_vec();
-        let mut all = ALL.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = ALL.write();
         all.entry(TypeId::of::<R>())
             .or_insert_with(|| Box::leak(Box::new(Self::new(def, fields, None, false))))
     }

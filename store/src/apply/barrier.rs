@@ -1,7 +1,9 @@
 //! Views kept at barriers, so that the copies of all nodes can be compared at one log index.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::view::View;
 
@@ -40,6 +42,6 @@ impl Barriers {
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<(u64, Arc<View>)>> {
-        self.views.lock().unwrap_or_else(PoisonError::into_inner)
+        self.views.lock()
     }
 }

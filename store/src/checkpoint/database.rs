@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 
 use super::failure::StoreFailure;
@@ -69,7 +70,7 @@ impl TablesFile {
 
     pub(crate) fn new_generation(self: &Arc<Self>) -> Generation {
         let number = self.next_generation.fetch_add(1, Ordering::Relaxed);
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).insert(number);
+        self.held.lock().insert(number);
         Generation { number, file: Arc::clone(self), referred_to: false }
     }
 
@@ -78,7 +79,7 @@ impl TablesFile {
         let transaction = self.write()?;
         let referred_to = layout::referred_generations(self, &transaction)?;
         let orphans = self.generations(&transaction)?.into_iter().filter(|(generation, _)| {
-            let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+            let held = self.held.lock();
             !referred_to.contains(generation) && !held.contains(generation)
         });
         let orphans: Vec<String> = orphans.map(|(_, name)| name).collect();
@@ -111,7 +112,7 @@ impl TablesFile {
     }
 
     fn release(&self, generation: u64) {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner).remove(&generation);
+        self.held.lock().remove(&generation);
     }
 }
 

@@ -1,8 +1,9 @@
 //! When checkpoints are written, and how callers wait for them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use crate::entry::position::Position;
 
@@ -61,7 +62,8 @@ impl CheckpointControl {
 
     pub(crate) fn wait(&self, ticket: u64) -> Result<(), NoCheckpoint> {
         let waits = |state: &mut ControlState| state.completed < ticket && !state.failed && !state.stopped;
-        let state = self.changed.wait_while(self.lock(), waits).unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.lock();
+        self.changed.wait_while(&mut state, waits);
         match (state.completed >= ticket, state.failed) {
             (true, _) => Ok(()),
             (false, true) => Err(NoCheckpoint::Failed),
@@ -86,7 +88,7 @@ impl CheckpointControl {
             if !waits {
                 return Signal::Nothing;
             }
-            state = self.changed.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0;
+            self.changed.wait_for(&mut state, left);
         }
     }
 
@@ -135,7 +137,7 @@ impl CheckpointControl {
     }
 
     fn lock(&self) -> MutexGuard<'_, ControlState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

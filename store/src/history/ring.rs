@@ -1,8 +1,9 @@
 //! The published history: a ring of entries, bounded in bytes.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tabularaft_schema::TableId;
 
 use super::change::HistoryEntry;
@@ -164,7 +165,7 @@ impl History {
     }
 
     fn lock(&self) -> MutexGuard<'_, Ring> {
-        self.ring.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ring.lock()
     }
 }
 

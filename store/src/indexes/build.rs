@@ -1,6 +1,6 @@
 //! Building indexes from the records of a view, while the table is read and written.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use tabularaft_schema::{IndexValues, TableDef, TableId, Upgrade};
 
@@ -70,7 +70,7 @@ pub(crate) fn start_wanted_of(
     }
     let builder = Box::new(IndexBuilder { shared: Arc::clone(shared) });
     let running = shared.options.threads.start("tabularaft-index", builder).map_err(StoreError::from_io)?;
-    shared.refills.lock().unwrap_or_else(PoisonError::into_inner).push(running);
+    shared.refills.lock().push(running);
     Ok(())
 }
 

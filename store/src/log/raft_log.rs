@@ -3,9 +3,10 @@
 use std::fmt;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::entry::{LogBounds, Recovered, SyncedMark};
 use super::purge_limit::PurgeLimit;
@@ -13,7 +14,7 @@ use super::recovery::{self, Replayed, SegmentSpan};
 use super::segment::{self, Marks, SegmentHeader};
 use super::shared::{Change, Phase, Shared};
 use super::table::EntryTable;
-use super::writer::{Writer, WriterThread, lock};
+use super::writer::{Writer, WriterThread};
 use super::{Durability, LogEntry, LogError, LogOptions, OnDone, reader};
 use crate::entry::position::Position;
 use crate::os::threads::Running;
@@ -266,14 +267,14 @@ impl RaftLog {
         self.owner.join();
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, super::shared::State> {
+    fn lock(&self) -> parking_lot::MutexGuard<'_, super::shared::State> {
         self.owner.shared.lock()
     }
 
     fn submit(&self, change: Change, done: OnDone) -> Result<(), LogError> {
         let Some(disk) = &self.owner.disk else { return self.owner.shared.submit_in_memory(change, done) };
         if let Some(group) = self.owner.shared.submit(change, done, disk.thread.as_ref())? {
-            lock(&disk.writer).write_in_callers_thread(group);
+            disk.writer.lock().write_in_callers_thread(group);
         }
         Ok(())
     }

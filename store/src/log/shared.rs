@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, ThreadId};
 
 use bytes::Bytes;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::entry::SyncedMark;
 use super::record::{PAYLOAD_BYTES_MAX, RECORD_HEADER_BYTES};
@@ -151,10 +152,8 @@ impl Shared {
         Self { state: Mutex::new(state), work: Condvar::new(), room: Condvar::new(), queue_bytes_max }
     }
 
-    /// Nothing under the lock panics half-way through a change, so the state behind a poisoned lock is still
-    /// consistent.
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Makes the change visible and puts it into the queue. Blocks while the queue is full, unless the caller is in
@@ -177,7 +176,7 @@ impl Shared {
             && !writer.is_current()
             && state.writing != Some(thread::current().id())
         {
-            state = self.room.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.room.wait(&mut state);
         }
         let writes_here = writer.may_be_stood_in_for() && state.is_written_at_once(&change, queue_bytes);
         state.accept(change, done, queue_bytes)?;
@@ -221,7 +220,7 @@ impl Shared {
     pub(super) fn take_group(&self, waits: bool) -> Taken {
         let mut state = self.lock();
         while waits && !state.has_work() && !state.is_over() {
-            state = self.work.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.work.wait(&mut state);
         }
         if state.is_over() {
             return Taken::Abandoned;
@@ -295,7 +294,7 @@ impl Shared {
         // Nothing may be written after this, so a group that is being written is waited for.
         let mut state = self.lock();
         while state.writing.is_some_and(|writing| writing != thread::current().id()) {
-            state = self.room.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.room.wait(&mut state);
         }
     }
 }

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::bounds::Bounds;
 use super::entry::SyncedMark;
@@ -352,7 +354,7 @@ impl Worker for WriterThread {
         if matches!(taken, Taken::Nothing) {
             // No caller waits for this. While groups follow each other the next one shows that this one was
             // written.
-            lock(&self.writer).write_tail_marker();
+            self.writer.lock().write_tail_marker();
             taken = self.shared.take_group(waits);
         }
         let group = match taken {
@@ -361,14 +363,9 @@ impl Worker for WriterThread {
             Taken::Abandoned => return Step::Ended,
         };
         let closing = group.operations.iter().any(|operation| matches!(operation.change, Change::Close));
-        let written = lock(&self.writer).write_taken(group);
+        let written = self.writer.lock().write_taken(group);
         if written.is_err() || closing { Step::Ended } else { Step::Worked }
     }
-}
-
-/// A panic while it was locked has stopped the log, which [`Shared`] remembers.
-pub(super) fn lock(writer: &Mutex<Writer>) -> MutexGuard<'_, Writer> {
-    writer.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Runs a callback; false if it panicked. One caller's bug must not leave the others waiting forever.

@@ -4,8 +4,10 @@ use std::ffi::OsString;
 use std::fs::TryLockError;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 
@@ -74,8 +76,7 @@ impl FaultyDisk {
 
     /// Waits until a sync is being held.
     pub fn wait_for_held_sync(&self) {
-        let waited = self.0.changed.wait_while(self.state(), |state| state.held_syncs == 0);
-        drop(waited.unwrap_or_else(PoisonError::into_inner));
+        self.0.changed.wait_while(&mut self.state(), |state| state.held_syncs == 0);
     }
 
     /// Switches "no space left" on or off, for all that needs space.
@@ -129,7 +130,7 @@ impl FaultyDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     fn before_lookup(&self) -> io::Result<()> {
@@ -166,8 +167,7 @@ impl FaultyDisk {
         if state.holds_syncs {
             state.held_syncs += 1;
             self.0.changed.notify_all();
-            let waited = self.0.changed.wait_while(state, |state| state.holds_syncs);
-            state = waited.unwrap_or_else(PoisonError::into_inner);
+            self.0.changed.wait_while(&mut state, |state| state.holds_syncs);
             state.held_syncs -= 1;
         }
         let delay = state.sync_delay;

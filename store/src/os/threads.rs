@@ -6,8 +6,9 @@
 use std::fmt;
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle, ThreadId};
+
+use parking_lot::Mutex;
 
 use crate::error::StoreError;
 
@@ -117,7 +118,7 @@ impl Running for OsThread {
         if self.is_current() {
             return;
         }
-        let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut handle = self.handle.lock();
         if handle.take().is_some_and(|handle| handle.join().is_err()) {
             tracing::error!("a thread of the store panicked");
         }

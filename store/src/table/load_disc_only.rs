@@ -1,6 +1,6 @@
 //! Reading a disc-only table into memory after its mode has changed, while it is read and written as before.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use tabularaft_schema::{TableDef, TableId, TableKind};
 
@@ -28,7 +28,7 @@ pub(crate) fn start(shared: &Arc<Shared>, state: &State, request: RefillRequest)
     let refill = Refill { shared: Arc::clone(shared), records, def, request };
     let running = shared.options.threads.start("tabularaft-refill", Box::new(refill));
     let running = running.map_err(StoreError::from_io)?;
-    shared.refills.lock().unwrap_or_else(PoisonError::into_inner).push(running);
+    shared.refills.lock().push(running);
     Ok(())
 }
 

@@ -1,10 +1,11 @@
 //! Clients of the nodes. Each runs one operation at a time and records the request and its outcome.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
 use super::fleet::ClientLinks;
@@ -104,7 +105,7 @@ impl Round {
     }
 
     fn client_link(&self, at: usize) -> Option<Link> {
-        self.client_links.lock().unwrap_or_else(PoisonError::into_inner).get(at).cloned().flatten()
+        self.client_links.lock().get(at).cloned().flatten()
     }
 
     /// Runs a transaction on a node and records it.
@@ -138,7 +139,7 @@ impl Round {
             Err(_) => Reply::Unknown,
         };
         if let Reply::Version(version) | Reply::Value { version, .. } = &reply {
-            let mut versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut versions = self.versions.lock();
             versions.insert((table, key.to_owned()), *version);
         }
         self.ledger.end(operation, reply.clone());
@@ -146,7 +147,7 @@ impl Round {
     }
 
     fn version(&self, table: &'static str, key: &str) -> u64 {
-        let versions = self.versions.lock().unwrap_or_else(PoisonError::into_inner);
+        let versions = self.versions.lock();
         versions.get(&(table, key.to_owned())).copied().unwrap_or(0)
     }
 }

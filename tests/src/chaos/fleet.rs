@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustix::process::Signal;
 use tabularaft::Secret;
 
@@ -125,7 +126,7 @@ impl Fleet {
     }
 
     fn set_client_link(&self, number: usize, link: Option<Link>) {
-        if let Some(slot) = self.client_links.lock().unwrap_or_else(PoisonError::into_inner).get_mut(number) {
+        if let Some(slot) = self.client_links.lock().get_mut(number) {
             *slot = link;
         }
     }

@@ -3,9 +3,10 @@
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinHandle;
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(500);
@@ -45,7 +46,7 @@ impl MachineLoad {
             loop {
                 let file = file.clone();
                 if let Ok(sample) = tokio::task::spawn_blocking(move || Sample::take(file)).await {
-                    into.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
+                    into.lock().push(sample);
                 }
                 tokio::time::sleep(SAMPLE_EVERY).await;
             }
@@ -54,7 +55,7 @@ impl MachineLoad {
     }
 
     fn samples(&self) -> MutexGuard<'_, Vec<Sample>> {
-        self.samples.lock().unwrap_or_else(PoisonError::into_inner)
+        self.samples.lock()
     }
 
     /// The share of the CPU time that other programs used between two moments, from 0 to 1.

@@ -1,9 +1,10 @@
 //! Clients that append to lists and read them in transactions, and record each request with its outcome.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft::{Node, Record, TransactionError, TransactionOptions, Tx, TxError, WriteError};
 use tokio::task::JoinHandle;
@@ -206,8 +207,8 @@ impl Appenders {
 }
 
 impl Shared {
-    fn nodes(&self) -> std::sync::MutexGuard<'_, Vec<Option<Node>>> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn nodes(&self) -> parking_lot::MutexGuard<'_, Vec<Option<Node>>> {
+        self.nodes.lock()
     }
 
     async fn transact(&self, node: &Node, process: u64, mops: &[Mop]) -> Outcome {

@@ -6,9 +6,10 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
@@ -95,7 +96,7 @@ impl Relay {
     /// Changes the pace of what is sent from now on.
     pub fn set(&self, pace: Pace) {
         for direction in &self.directions {
-            direction.0.lock().unwrap_or_else(PoisonError::into_inner).pace = pace;
+            direction.0.lock().pace = pace;
         }
     }
 }
@@ -111,7 +112,7 @@ impl Drop for Relay {
 impl Direction {
     /// Queues `bytes` bytes on the link. Returns when they have left, and when they arrive.
     fn carry(&self, bytes: usize) -> (Instant, Instant) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         let takes = Duration::from_secs_f64(bytes as f64 / state.pace.bytes_per_s as f64);
         state.free_at = state.free_at.max(Instant::now()) + takes;
         (state.free_at, state.free_at + state.pace.delay)

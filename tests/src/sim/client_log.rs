@@ -1,7 +1,8 @@
 //! The requests of clients and their outcomes, as the clients saw them.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use tabularaft::WriteError;
 
@@ -100,7 +101,7 @@ impl ClientLog {
     }
 
     fn book(&self) -> MutexGuard<'_, Book> {
-        self.book.lock().unwrap_or_else(PoisonError::into_inner)
+        self.book.lock()
     }
 
     /// The time, by the clock of all clients.

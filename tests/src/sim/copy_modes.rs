@@ -1,8 +1,9 @@
 //! The copy modes that nodes should have, according to the requested changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tabularaft::CopyMode;
 
 use super::network::Host;
@@ -29,7 +30,7 @@ struct Wanted {
 
 impl CopyModes {
     fn modes(&self) -> MutexGuard<'_, Modes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Notes that a change is requested.

@@ -1,8 +1,9 @@
 //! A key that exists as long as this process keeps it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::task::JoinSet;
 
 use super::client::{Client, Entry};
@@ -49,7 +50,7 @@ impl LeasedKey {
     }
 
     fn kept(&self) -> MutexGuard<'_, Option<(Entry, JoinSet<()>)>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock()
     }
 }
 

@@ -1,7 +1,8 @@
 //! A list in a file that another program may be writing.
 
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::address::parse_lines;
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
@@ -31,7 +32,7 @@ impl Discovery for FileList {
     fn discover<'a>(&'a self, _node: &'a LocalNode) -> DiscoveryFuture<'a, Vec<String>> {
         Box::pin(async {
             let read = self.read().await;
-            let mut last_good = self.last_good.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last_good = self.last_good.lock();
             match (read, last_good.as_ref()) {
                 (Ok(list), _) => Ok(last_good.insert(list).clone()),
                 (Err(error), Some(list)) => {

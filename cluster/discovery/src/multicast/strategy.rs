@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::task::JoinSet;
@@ -111,7 +111,7 @@ impl Multicast {
     }
 
     fn responder(&self) -> MutexGuard<'_, Option<Responder>> {
-        self.responder.lock().unwrap_or_else(PoisonError::into_inner)
+        self.responder.lock()
     }
 
     fn explain(&self, error: &io::Error) -> DiscoveryError {

@@ -1,9 +1,10 @@
 //! A subscriber in each process, and the invariants of what all of them see.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tabularaft::{
     MemberEvent, MemberEventKind, MemberInfo, MemberStatus, MemberUpdate, Membership, Node, RemovalReason,
 };
@@ -20,7 +21,7 @@ pub(super) struct Observed {
 
 impl Observer {
     pub(super) fn observed(&self) -> MutexGuard<'_, Observed> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) async fn follow(self, node: Node, voters_min: usize) {

@@ -1,7 +1,8 @@
 //! A discovery that lists the simulated machines, as badly as a test asks for.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tabularaft::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
 
 use crate::sim::random::Random;
@@ -22,7 +23,7 @@ pub(super) struct Listing {
 
 impl Registry {
     pub(super) fn listing(&self) -> MutexGuard<'_, Listing> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn answer<T: Send + 'static>(

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tabularaft::NodeConfig;
 use tabularaft::discovery::Form;
 use tabularaft::simulation::{self, Mutation};
@@ -67,7 +68,7 @@ impl Simulated {
         let recorder = Recorder {
             process: 0,
             clock: Arc::new(move || clock.now_ms() * MS),
-            append: Arc::new(move |line| into.lock().unwrap_or_else(PoisonError::into_inner).push(line)),
+            append: Arc::new(move |line| into.lock().push(line)),
         };
         Self { fleet, recorder, lines, commands: BTreeMap::new(), starting: BTreeMap::new() }
     }
@@ -125,7 +126,7 @@ impl Testbed for Simulated {
                 machine.spawn(|node| application::run(node, recorder, commands));
             }
         }
-        Ok(std::mem::take(&mut self.lines.lock().unwrap_or_else(PoisonError::into_inner)))
+        Ok(std::mem::take(&mut self.lines.lock()))
     }
 }
 

@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// Lines beyond this many waiting bytes are dropped.
 const WAITING_BYTES_MAX: usize = 1 << 20;
@@ -59,15 +61,15 @@ impl LossyLines {
         self.wait(self.lock(), patience);
     }
 
-    fn wait(&self, queue: MutexGuard<'_, Queue>, patience: Duration) {
-        let waited = self.changed.wait_timeout_while(queue, patience, |queue| !queue.lines.is_empty());
-        let (mut queue, _) = waited.unwrap_or_else(PoisonError::into_inner);
+    fn wait(&self, mut queue: MutexGuard<'_, Queue>, patience: Duration) {
+        self.changed.wait_while_for(&mut queue, |queue| !queue.lines.is_empty(), patience);
         queue.is_stalled = !queue.lines.is_empty();
     }
 
     fn first(&self) -> Arc<[u8]> {
-        let waited = self.changed.wait_while(self.lock(), |queue| queue.lines.is_empty());
-        waited.unwrap_or_else(PoisonError::into_inner).lines.front().cloned().unwrap_or_default()
+        let mut queue = self.lock();
+        self.changed.wait_while(&mut queue, |queue| queue.lines.is_empty());
+        queue.lines.front().cloned().unwrap_or_default()
     }
 
     fn remove_first(&self) {
@@ -84,7 +86,7 @@ impl LossyLines {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 }
 

@@ -8,8 +8,10 @@ mod mounted;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::event_counts::EventCounts;
 use super::file::Content;
@@ -208,7 +210,7 @@ impl SimDisk {
         for item in state.names.values() {
             if let Item::File(content) = item {
                 let (random, mut survived, mut lost) = (&mut state.random, false, false);
-                lock(content).lose_power(|| {
+                content.lock().lose_power(|| {
                     let survives = tears && random.once_in(2);
                     survived |= survives;
                     lost |= !survives;
@@ -251,7 +253,7 @@ impl SimDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 }
 
@@ -260,16 +262,12 @@ fn copied(names: &Names) -> Names {
     let copy = |item: &Item| match item {
         Item::Dir => Item::Dir,
         Item::File(content) => {
-            let mut content = lock(content).clone();
+            let mut content = content.lock().clone();
             content.sync();
             Item::File(Arc::new(Mutex::new(content)))
         }
     };
     names.iter().map(|(path, item)| (path.clone(), copy(item))).collect()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl State {

@@ -8,8 +8,10 @@ mod sockets;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::Waker;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::event_counts::EventCounts;
 use super::pace::Paces;
@@ -44,7 +46,7 @@ impl SimNetwork {
     }
 
     pub fn wires(&self) -> MutexGuard<'_, Wires> {
-        self.wires.lock().unwrap_or_else(PoisonError::into_inner)
+        self.wires.lock()
     }
 }
 

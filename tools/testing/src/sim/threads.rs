@@ -1,8 +1,9 @@
 //! The workers of one simulated process: each has its turn when its disk is ready again.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tabularaft::store::os::threads::{Running, Step, Threads, Worker};
 
 use super::random::Random;
@@ -40,10 +41,6 @@ enum Stage {
     Ended,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl SimThreads {
     pub(super) fn new(random: Random) -> Self {
         Self { state: Arc::new(Mutex::new(State { random, slots: Vec::new(), slow_ms: 0 })) }
@@ -51,29 +48,29 @@ impl SimThreads {
 
     /// Makes each piece of work take `slow_ms` longer.
     pub(super) fn slow_down(&self, slow_ms: u64) {
-        lock(&self.state).slow_ms = slow_ms;
+        self.state.lock().slow_ms = slow_ms;
     }
 
     /// Gives each worker that is ready its turn.
     pub(super) fn step(&self, now_ms: u64) {
-        let slots = lock(&self.state).slots.clone();
+        let slots = self.state.lock().slots.clone();
         for slot in &slots {
-            if lock(&slot.inner).next_ms > now_ms {
+            if slot.inner.lock().next_ms > now_ms {
                 continue;
             }
             if slot.step() == Some(Step::Worked) {
-                let state = &mut *lock(&self.state);
+                let state = &mut *self.state.lock();
                 let takes = 1 + state.random.below(WORK_MS) + state.slow_ms;
-                lock(&slot.inner).next_ms = now_ms + takes;
+                slot.inner.lock().next_ms = now_ms + takes;
             }
         }
-        lock(&self.state).slots.retain(|slot| !matches!(lock(&slot.inner).stage, Stage::Ended));
+        self.state.lock().slots.retain(|slot| !matches!(slot.inner.lock().stage, Stage::Ended));
     }
 
     /// Ends all workers where they are.
     pub(super) fn kill(&self) {
-        for slot in std::mem::take(&mut lock(&self.state).slots) {
-            lock(&slot.inner).stage = Stage::Ended;
+        for slot in std::mem::take(&mut self.state.lock().slots) {
+            slot.inner.lock().stage = Stage::Ended;
         }
     }
 }
@@ -81,7 +78,7 @@ impl SimThreads {
 impl Slot {
     /// `None`: it has ended, or is in the middle of its turn.
     fn step(&self) -> Option<Step> {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         let mut worker = match std::mem::replace(&mut inner.stage, Stage::Working) {
             Stage::Waiting(worker) => worker,
             other => {
@@ -92,7 +89,7 @@ impl Slot {
         // Nothing is locked while it works: it may ask whether it does.
         drop(inner);
         let step = worker.step(false);
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         if matches!(inner.stage, Stage::Working) {
             inner.stage = if step == Step::Ended { Stage::Ended } else { Stage::Waiting(worker) };
         }
@@ -104,14 +101,14 @@ impl Threads for SimThreads {
     fn start(&self, name: &'static str, worker: Box<dyn Worker>) -> io::Result<Box<dyn Running>> {
         let inner = Mutex::new(Inner { stage: Stage::Waiting(worker), next_ms: 0 });
         let slot = Arc::new(Slot { name, inner });
-        lock(&self.state).slots.push(Arc::clone(&slot));
+        self.state.lock().slots.push(Arc::clone(&slot));
         Ok(Box::new(Handle(slot)))
     }
 }
 
 impl std::fmt::Debug for SimThreads {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let names: Vec<_> = lock(&self.state).slots.iter().map(|slot| slot.name).collect();
+        let names: Vec<_> = self.state.lock().slots.iter().map(|slot| slot.name).collect();
         f.debug_struct("SimThreads").field("workers", &names).finish()
     }
 }
@@ -128,7 +125,7 @@ impl Running for Handle {
     }
 
     fn is_current(&self) -> bool {
-        matches!(lock(&self.0.inner).stage, Stage::Working)
+        matches!(self.0.inner.lock().stage, Stage::Working)
     }
 
     fn may_be_stood_in_for(&self) -> bool {

@@ -4,12 +4,13 @@ use std::ffi::OsString;
 use std::fs::TryLockError;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard};
 
+use parking_lot::{Mutex, MutexGuard};
 use tabularaft::store::os::files::{DiskFile, FileKind, FileSystem, Opening};
 
-use super::{Change, Item, Mounted, Power, State, lock};
+use super::{Change, Item, Mounted, Power, State};
 use crate::sim::file::Content;
 
 impl Mounted {
@@ -72,7 +73,7 @@ impl FileSystem for Mounted {
         };
         drop(state);
         if opening == Opening::Emptied {
-            lock(&content).set_len(0);
+            content.lock().set_len(0);
         }
         Ok(self.handle(content, None))
     }
@@ -170,7 +171,7 @@ struct OpenFile {
 impl OpenFile {
     fn content(&self) -> io::Result<MutexGuard<'_, Content>> {
         drop(self.mounted.state()?);
-        Ok(lock(&self.content))
+        Ok(self.content.lock())
     }
 
     /// Locking a data directory needs no space.
