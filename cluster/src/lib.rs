@@ -47,6 +47,8 @@ mod membership;
 mod node;
 mod server;
 
+#[doc(hidden)]
+pub use base::backoff::Backoff;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use base::simulation;

@@ -4,19 +4,20 @@ use std::time::Duration;
 
 /// A pause that doubles each time it is taken, up to a limit.
 #[derive(Debug, Default)]
-pub(crate) struct Backoff {
+pub struct Backoff {
     first: Duration,
     next: Duration,
     longest: Duration,
 }
 
 impl Backoff {
-    pub(crate) const fn new(first: Duration, longest: Duration) -> Self {
+    /// Begins with the pause `first`.
+    pub const fn new(first: Duration, longest: Duration) -> Self {
         Self { first, next: first, longest }
     }
 
     /// The pause before the next attempt.
-    pub(crate) fn pause(&mut self) -> Duration {
+    pub fn pause(&mut self) -> Duration {
         let doubled = self.next.saturating_mul(2).min(self.longest);
         std::mem::replace(&mut self.next, doubled)
     }

@@ -76,29 +76,6 @@ fn socket(bytes: &[u8]) -> Option<SocketAddr> {
     }
 }
 
-/// Seconds with up to nine decimals, or a whole number of another unit.
-fn parse_duration(text: &str) -> Option<Duration> {
-    let (number, unit) = text.split_at(text.find(|c: char| c.is_ascii_alphabetic())?);
-    if let (Some((seconds, fraction)), "s") = (number.split_once('.'), unit) {
-        let is_digits =
-            (1..=9).contains(&fraction.len()) && fraction.bytes().all(|byte| byte.is_ascii_digit());
-        let nanos = format!("{fraction:0<9}").parse().ok().filter(|_| is_digits)?;
-        return Some(Duration::new(seconds.parse().ok()?, nanos));
-    }
-    let number: u64 = number.parse().ok()?;
-    let seconds = |per_unit| number.checked_mul(per_unit).map(Duration::from_secs);
-    match unit {
-        "ns" => Some(Duration::from_nanos(number)),
-        "us" => Some(Duration::from_micros(number)),
-        "ms" => Some(Duration::from_millis(number)),
-        "s" => seconds(1),
-        "m" => seconds(60),
-        "h" => seconds(3_600),
-        "d" => seconds(86_400),
-        _ => None,
-    }
-}
-
 impl LogicalType {
     /// Whether the values are stored as bytes of this module, and written as text.
     pub(crate) const fn is_scalar(&self) -> bool {
@@ -145,7 +122,7 @@ impl LogicalType {
                 time_bytes(time.timestamp(), time.timestamp_subsec_nanos())
             }
             Self::Duration => {
-                let duration = parse_duration(text)?;
+                let duration = humantime::parse_duration(text).ok()?;
                 duration_bytes(duration.as_secs(), duration.subsec_nanos())
             }
             Self::SocketAddr => socket_bytes(text.parse().ok()?),

@@ -177,17 +177,11 @@ where
 fn time_ms(meta: &ParseNestedMeta<'_>) -> Result<u64> {
     let literal: LitStr = meta.value()?.parse()?;
     let text = literal.value();
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let unit_ms = match text.get(digits..) {
-        Some("ms") => Some(1),
-        Some("s") => Some(1_000),
-        Some("m") => Some(60_000),
-        Some("h") => Some(3_600_000),
-        Some("d") => Some(86_400_000),
-        _ => None,
-    };
-    let number: Option<u64> = text.get(..digits).and_then(|number| number.parse().ok());
-    let ms = number.zip(unit_ms).and_then(|(number, unit): (u64, u64)| number.checked_mul(unit));
+    // `humantime` counts nanoseconds in 64 bits, which holds fewer milliseconds than the option does.
+    let ms = text.strip_suffix("ms").and_then(|number| number.parse().ok()).or_else(|| {
+        let time = humantime::parse_duration(&text).ok()?;
+        time.as_millis().try_into().ok()
+    });
     let problem = "expected a time above 0 such as \"500ms\", \"30s\", \"5m\", \"12h\" or \"7d\"";
     ms.filter(|ms| *ms > 0).ok_or_else(|| Error::new(literal.span(), problem))
 }
@@ -247,7 +241,7 @@ mod tests {
             (table.ttl_ms, table.records_max, table.bytes_max),
             (Some(30_000), Some(5_000_000_000), Some(7))
         );
-        for wrong in ["30", "0s", "s", "1w", "99999999999999999999d", "-1s"] {
+        for wrong in ["30", "0s", "s", "1x", "500us", "99999999999999999999d", "-1s"] {
             let text = message(&parse_quote!(
                 #[record(table = "t", ttl = #wrong)]
                 struct T;

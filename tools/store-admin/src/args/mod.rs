@@ -252,6 +252,8 @@ mod tests {
         "backup f --overwrite",
         "dump t f --overwrite",
         "table set t --ttl 5s --yes",
+        "table set t --ttl 18446744073709551615ms",
+        "table set t --ttl 1h30m",
         "load t -",
         "load t f.ndjson --progress",
         "dump t",

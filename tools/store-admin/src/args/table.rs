@@ -153,18 +153,10 @@ fn time_or_none(text: &str) -> Result<OrNone<u64>, String> {
     if text == "none" {
         return Ok(OrNone(None));
     }
-    let problem = || format!("{text} is no time such as 500ms, 30s, 5m, 12h or 7d, and not none");
-    let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(problem)?;
-    let (number, unit) = text.split_at(digits);
-    let unit_ms = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => return Err(problem()),
-    };
-    let ms = number.parse::<u64>().ok().and_then(|number| number.checked_mul(unit_ms));
+    // `humantime` counts nanoseconds in 64 bits, which holds fewer milliseconds than the option does.
+    let ms = text.strip_suffix("ms").and_then(|number| number.parse().ok());
+    let ms = ms.or_else(|| humantime::parse_duration(text).ok()?.as_millis().try_into().ok());
+    let problem = || format!("{text} is neither a duration such as 500ms, 30s, 5m, 12h or 7d, nor `none`");
     ms.map(Some).map(OrNone).ok_or_else(problem)
 }
 

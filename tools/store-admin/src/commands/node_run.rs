@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use tabularaft::{Node, NodeBuilder, NodeConfig, NotReady, StartError};
+use tabularaft::{Backoff, Node, NodeBuilder, NodeConfig, NotReady, StartError};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::args::{GlobalArgs, RunArgs};
@@ -49,7 +49,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
 /// Starts the node. While the peer of `--join` is not up yet, or has no leader, the start is retried: nodes may be
 /// started together in any order.
 async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
-    let mut pause = JOIN_PAUSE_MIN;
+    let mut backoff = Backoff::new(JOIN_PAUSE_MIN, JOIN_PAUSE_MAX);
     let mut waiting: Option<String> = None;
     let mut reminder = tokio::time::interval(SAY_EVERY);
     loop {
@@ -73,8 +73,7 @@ async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
             }
             Err(error) => return Err(Failure::of(&error)),
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(JOIN_PAUSE_MAX);
+        tokio::time::sleep(backoff.pause()).await;
     }
 }
 
