@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    tabularaft_tests::chaos::command(std::env::args().skip(1).collect())
+    tabularaft_tests::chaos::command()
 }

@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    tabularaft_tests::sim::command(std::env::args().skip(1).collect())
+    tabularaft_tests::sim::command()
 }

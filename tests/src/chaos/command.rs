@@ -4,34 +4,79 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::Parser;
+
 use super::fault::Kind;
 use super::node::{self, NodeArgs, Weakness};
 use super::run::{Plan, Report};
 
-const USAGE: &str = "\
-usage: cargo xtask chaos [--minutes M | --seconds S] [--seed N] [--history DIR] [--trace] [--calm] [--only WORD]… [--weaken WHAT]
-Fails when a client gets a reply that is not true, and when nothing is written for 5 s while a majority lives: longer where other
-programs had the processors, which it says.
-  --minutes M      lets things go wrong for so long (default 3)
-  --seed N         which faults and which operations; when they hit is up to the machine. Default: from the clock
-  --history DIR    keeps the requests of clients and their outcomes, as JSON lines, in lists-N.jsonl and records-N.jsonl
-  --trace          says what was done to the nodes, also when nothing was found
-  --calm           lets nothing go wrong
-  --only WORD      only the faults with this word in their name, such as kill, cut, star or guest
-  --weaken WHAT    unchecked-reads or stale-reads: nodes that are wrong on purpose, which the checks must find
-";
+/// Kills, pauses and cuts off node processes under load.
+///
+/// Fails when a client gets a wrong reply, or when nothing is written for 5 s while a majority is alive. That limit is
+/// extended, with a note, while other programs use the CPUs.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo xtask chaos")]
+struct Args {
+    #[command(subcommand)]
+    process: Option<Process>,
+    /// How long faults are caused
+    #[arg(long, default_value_t = 3)]
+    minutes: u32,
+    /// The same in seconds
+    #[arg(long, conflicts_with = "minutes")]
+    seconds: Option<u32>,
+    /// Chooses the faults and the operations, but not their timing [default: from the clock]
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Keeps the requests of clients and their outcomes, as JSON lines, in lists-N.jsonl and records-N.jsonl
+    #[arg(long, value_name = "DIR")]
+    history: Option<PathBuf>,
+    /// Prints what was done to the nodes, also when the run passes
+    #[arg(long)]
+    trace: bool,
+    /// Causes no faults
+    #[arg(long)]
+    calm: bool,
+    /// Only the faults with this word in their name, such as kill, cut, star or guest
+    #[arg(long, value_name = "WORD", value_parser = fault_word)]
+    only: Vec<String>,
+    /// Gives the nodes a deliberate bug, which the checks must find
+    #[arg(long, value_name = "BUG", default_value = "none")]
+    weaken: Weakness,
+}
 
-/// Runs the program with these arguments.
-pub fn command(arguments: Vec<String>) -> ExitCode {
-    let Ok(runtime) = tokio::runtime::Runtime::new() else { return ExitCode::FAILURE };
-    if let Some(("node", words)) = arguments.split_first().map(|(first, words)| (first.as_str(), words)) {
-        let args = NodeArgs::of(words).ok_or_else(|| format!("no node is started with {words:?}"));
-        return said(args.and_then(|args| runtime.block_on(node::run(args))));
+#[derive(Debug, clap::Subcommand)]
+enum Process {
+    #[command(hide = true)]
+    Node(NodeArgs),
+}
+
+fn fault_word(word: &str) -> Result<String, &'static str> {
+    let is_known = Kind::ALL.iter().any(|kind| kind.has_word(word));
+    is_known.then(|| word.to_owned()).ok_or("no fault has this word in its name")
+}
+
+impl Args {
+    fn plan(self) -> Plan {
+        Plan {
+            seed: self.seed.unwrap_or_else(|| std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()),
+            length: Duration::from_secs(self.seconds.map_or(60 * u64::from(self.minutes), u64::from)),
+            history: self.history,
+            weakness: self.weaken,
+            faults: !self.calm,
+            only: self.only,
+        }
     }
-    let Some((plan, trace)) = parse(&arguments) else {
-        eprint!("{USAGE}");
-        return ExitCode::from(2);
-    };
+}
+
+/// Runs the program with the arguments of this process.
+pub fn command() -> ExitCode {
+    let args = Args::parse();
+    let Ok(runtime) = tokio::runtime::Runtime::new() else { return ExitCode::FAILURE };
+    if let Some(Process::Node(args)) = args.process {
+        return said(runtime.block_on(node::run(args)));
+    }
+    let (trace, plan) = (args.trace, args.plan());
     println!("seed {}", plan.seed);
     said(
         runtime
@@ -59,34 +104,6 @@ fn said(done: Result<(), String>) -> ExitCode {
     }
 }
 
-fn parse(arguments: &[String]) -> Option<(Plan, bool)> {
-    let seed = std::time::UNIX_EPOCH.elapsed().ok()?.as_secs();
-    let length = Duration::from_secs(180);
-    let mut plan =
-        Plan { seed, length, history: None, weakness: Weakness::None, faults: true, only: Vec::new() };
-    let mut trace = false;
-    let mut words = arguments.iter().map(String::as_str);
-    while let Some(word) = words.next() {
-        match word {
-            "--minutes" => {
-                plan.length = Duration::from_secs(words.next()?.parse::<u64>().ok()?.checked_mul(60)?)
-            }
-            "--seconds" => plan.length = Duration::from_secs(words.next()?.parse().ok()?),
-            "--seed" => plan.seed = words.next()?.parse().ok()?,
-            "--history" => plan.history = Some(PathBuf::from(words.next()?)),
-            "--weaken" => plan.weakness = Weakness::of(words.next()?)?,
-            "--only" => {
-                let names_a_fault = |word: &&str| Kind::ALL.iter().any(|kind| kind.has_word(word));
-                plan.only.push(words.next().filter(names_a_fault)?.to_owned());
-            }
-            "--calm" => plan.faults = false,
-            "--trace" => trace = true,
-            _ => return None,
-        }
-    }
-    Some((plan, trace))
-}
-
 fn summary(report: &Report) -> String {
     let Report { rounds, faults, operations, done, transactions, unknown, adds, .. } = report;
     let mut gaps: Vec<_> = report.gaps_ms.iter().map(|(fault, ms)| (*ms, *fault)).collect();
@@ -107,18 +124,19 @@ fn summary(report: &Report) -> String {
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Vec<String> {
-        line.split_whitespace().map(str::to_owned).collect()
+    fn parse(line: &str) -> Option<Args> {
+        Args::try_parse_from(["chaos"].into_iter().chain(line.split_whitespace())).ok()
     }
 
     #[test]
     fn the_command_line_says_how_long_and_which() {
-        let (plan, trace) = parse(&words("--minutes 30 --seed 7 --history kept --trace")).unwrap();
+        let args = parse("--minutes 30 --seed 7 --history kept --trace").unwrap();
+        let (trace, plan) = (args.trace, args.plan());
         assert_eq!((plan.length, plan.seed, trace), (Duration::from_secs(1_800), 7, true));
         assert_eq!(plan.history, Some("kept".into()));
-        assert!(parse(&words("--minutes")).is_none());
-        assert_eq!(parse(&words("--only star --only guest")).unwrap().0.only, ["star", "guest"]);
-        assert!(parse(&words("--only comet")).is_none());
-        assert!(parse(&words("--hours 1")).is_none());
+        assert!(parse("--minutes").is_none());
+        assert_eq!(parse("--only star --only guest").unwrap().only, ["star", "guest"]);
+        assert!(parse("--only comet").is_none());
+        assert!(parse("--hours 1").is_none());
     }
 }

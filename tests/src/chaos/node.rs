@@ -27,7 +27,7 @@ const WAITING_MAX: usize = 1_024;
 const RAM_GRACE_MS: u64 = 60_000;
 
 /// A deliberate bug of a node, which the checks must find.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Weakness {
     /// No bug.
     #[default]
@@ -39,16 +39,6 @@ pub enum Weakness {
 }
 
 impl Weakness {
-    /// Parses the word of the command line.
-    pub fn of(word: &str) -> Option<Self> {
-        match word {
-            "none" => Some(Self::None),
-            "unchecked-reads" => Some(Self::UncheckedReads),
-            "stale-reads" => Some(Self::StaleReads),
-            _ => None,
-        }
-    }
-
     /// The word of the command line.
     pub fn word(self) -> &'static str {
         match self {
@@ -59,34 +49,22 @@ impl Weakness {
     }
 }
 
-/// How the process is started: name, folder, address, secret file or `-`, weakness.
-#[derive(Debug, Clone)]
+/// How the process is started.
+#[derive(Debug, Clone, clap::Args)]
 pub(super) struct NodeArgs {
     pub(super) name: String,
     pub(super) data_dir: PathBuf,
     pub(super) listen: String,
-    pub(super) secret_file: Option<PathBuf>,
     pub(super) weakness: Weakness,
+    pub(super) secret_file: Option<PathBuf>,
 }
 
 impl NodeArgs {
     /// As words of a command line.
     pub(super) fn words(&self) -> Vec<String> {
-        let secret = self.secret_file.as_ref().map_or("-".to_owned(), |file| file.display().to_string());
         let data_dir = self.data_dir.display().to_string();
-        vec![self.name.clone(), data_dir, self.listen.clone(), secret, self.weakness.word().to_owned()]
-    }
-
-    /// From words of a command line.
-    pub(super) fn of(words: &[String]) -> Option<Self> {
-        let [name, data_dir, listen, secret, weakness] = words else { return None };
-        Some(Self {
-            name: name.clone(),
-            data_dir: data_dir.into(),
-            listen: listen.clone(),
-            secret_file: (secret != "-").then(|| secret.into()),
-            weakness: Weakness::of(weakness)?,
-        })
+        let words = [self.name.clone(), data_dir, self.listen.clone(), self.weakness.word().to_owned()];
+        words.into_iter().chain(self.secret_file.iter().map(|file| file.display().to_string())).collect()
     }
 }
 

@@ -3,21 +3,49 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::Parser;
+
 use super::cluster::{leader_of, start_cluster};
 use super::detection::{self, HangReport, StarveReport};
 use super::formation::{self, Freeze};
 use super::{rolling, soak};
 
-const USAGE: &str = "\
-usage: cargo xtask form [form|rolling|hang|starve] [--runs N] [--nodes 3..10] [--seconds S] [--frozen-runs N]
-       cargo xtask soak [--minutes M]
-Real store-admin processes at default settings. Run it on an idle machine.
-  form     20 runs of 10 nodes with expect(N) and a random discovery, and 5 with one node frozen for 20 s: one cluster
-  rolling  3 rolling restarts of 5 nodes under load: no failed write, no gap of writes over 500 ms
-  hang     10 times one of 5 nodes hangs for 5 s: unreachable to all within 3 s, back as the same incarnation
-  starve   2 times one of 5 nodes has 5 % of a processor for 60 s, by cgroup and by signals: it suspects nobody
-  soak     3 nodes for 30 minutes under overwrites, restarts and clients that go away: what they use levels off
-";
+/// Runs store-admin processes at their default settings. Run it on an idle machine.
+#[derive(Parser)]
+#[command(bin_name = "cargo xtask form")]
+struct Args {
+    #[arg(default_value = "form")]
+    trial: TrialName,
+    /// How often the trial is repeated
+    #[arg(long)]
+    runs: Option<usize>,
+    /// Further runs of `form`, each with one frozen node
+    #[arg(long, default_value_t = 5)]
+    frozen_runs: usize,
+    /// The size of the cluster
+    #[arg(long, value_parser = clap::value_parser!(u8).range(3..=10))]
+    nodes: Option<u8>,
+    /// How long a node is frozen, hung or starved, or how long the soak lasts
+    #[arg(long)]
+    seconds: Option<u32>,
+    /// The same in minutes
+    #[arg(long, conflicts_with = "seconds")]
+    minutes: Option<u16>,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum TrialName {
+    /// 20 runs of 10 nodes with expect(N) and a random discovery, and 5 with one node frozen for 20 s: one cluster
+    Form,
+    /// 3 rolling restarts of 5 nodes under load: no failed write, no gap of writes over 500 ms
+    Rolling,
+    /// 10 times one of 5 nodes hangs for 5 s: unreachable to all within 3 s, back as the same incarnation
+    Hang,
+    /// 2 times one of 5 nodes has 5 % of a CPU for 60 s, by cgroup and by signals: it suspects nobody
+    Starve,
+    /// 3 nodes for 30 minutes under overwrites, restarts and clients that go away: what they use levels off
+    Soak,
+}
 
 const GAP_MAX: Duration = Duration::from_millis(500);
 const DETECTION_MAX: Duration = Duration::from_secs(3);
@@ -33,12 +61,9 @@ struct Plan {
     length: Duration,
 }
 
-/// Runs the program with these arguments.
-pub fn command(arguments: &[String]) -> ExitCode {
-    let Some((trial, plan)) = parse(arguments) else {
-        eprint!("{USAGE}");
-        return ExitCode::from(2);
-    };
+/// Runs the program with the arguments of this process.
+pub fn command() -> ExitCode {
+    let (trial, plan) = plan(&Args::parse());
     if trial(&plan) {
         println!("passed");
         return ExitCode::SUCCESS;
@@ -47,29 +72,17 @@ pub fn command(arguments: &[String]) -> ExitCode {
     ExitCode::FAILURE
 }
 
-fn parse(arguments: &[String]) -> Option<(Trial, Plan)> {
-    let mut words = arguments.iter().map(String::as_str).peekable();
-    let (trial, runs, nodes, seconds): (Trial, _, _, _) = match words.next_if(|word| !word.starts_with('-')) {
-        None | Some("form") => (form, 20, 10, 20),
-        Some("rolling") => (roll, 3, 5, 0),
-        Some("hang") => (hang, 10, 5, 5),
-        Some("starve") => (starve, 2, 5, 60),
-        Some("soak") => (soak, 1, 3, 1_800),
-        Some(_) => return None,
+fn plan(args: &Args) -> (Trial, Plan) {
+    let (trial, runs, nodes, seconds): (Trial, _, _, _) = match args.trial {
+        TrialName::Form => (form, 20, 10, 20),
+        TrialName::Rolling => (roll, 3, 5, 0),
+        TrialName::Hang => (hang, 10, 5, 5),
+        TrialName::Starve => (starve, 2, 5, 60),
+        TrialName::Soak => (soak, 1, 3, 1_800),
     };
-    let mut plan = Plan { runs, frozen_runs: 5, nodes, length: Duration::from_secs(seconds) };
-    while let Some(flag) = words.next() {
-        let number: u16 = words.next()?.parse().ok()?;
-        match flag {
-            "--runs" => plan.runs = number.into(),
-            "--frozen-runs" => plan.frozen_runs = number.into(),
-            "--nodes" if (3..=10).contains(&number) => plan.nodes = number.into(),
-            "--seconds" => plan.length = Duration::from_secs(number.into()),
-            "--minutes" => plan.length = Duration::from_secs(60 * u64::from(number)),
-            _ => return None,
-        }
-    }
-    Some((trial, plan))
+    let seconds = args.seconds.or(args.minutes.map(|minutes| 60 * u32::from(minutes))).unwrap_or(seconds);
+    let (runs, nodes) = (args.runs.unwrap_or(runs), args.nodes.unwrap_or(nodes).into());
+    (trial, Plan { runs, frozen_runs: args.frozen_runs, nodes, length: Duration::from_secs(seconds.into()) })
 }
 
 fn form(plan: &Plan) -> bool {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use clap::Parser;
 use tabularaft::simulation::Mutation;
 
 use super::event_counts::EventCounts;
@@ -15,47 +16,74 @@ use super::log_output;
 use super::mutations::{MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::run::{Failure, Plan, Report};
 
-const USAGE: &str = "\
-usage: cargo xtask sim [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--trial NAME] [--history FILE] [--trace] [--log FILTER]
-  --seed N        runs one seed again, exactly as before
-  --seeds A..B    runs the seeds from A up to, but without, B (default 0..20)
-  --minutes M     runs one seed after the other for so long, from a seed that the clock gives
-  --mutations     puts one known bug after the other back, or only the one named, and looks whether it is found
-                  within 300 seeds, counted from the first of --seeds
-  --trial NAME    runs the seeds as a trial of nodes with a discovery: formation, membership, upkeep, lossy-hour, lossy-day;
-                  or as one of `cargo xtask services`: services (its `faults`), leaders, singleton
-  --history FILE  writes the requests of clients and their outcomes, as JSON lines
-  --trace         says what was done to the cluster, also when nothing was found
-  --log FILTER    prints what the nodes log, with the simulated time: `tabularaft=debug`
-";
-
-/// The parsed arguments.
-#[derive(Debug, PartialEq, Eq)]
+/// Runs simulated clusters with faults.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo xtask sim")]
 struct Wish {
+    /// Runs one seed again, exactly as before
+    #[arg(long, conflicts_with_all = ["seeds", "minutes"])]
+    seed: Option<u64>,
+    /// Runs the seeds from A up to, but without, B
+    #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = seed_range)]
     seeds: Range<u64>,
-    limit: Option<Duration>,
+    /// Runs one seed after the other for this long, from a seed that the clock gives
+    #[arg(long, conflicts_with = "seeds")]
+    minutes: Option<u32>,
+    /// Puts each known bug back in turn, or only the one named, and checks that it is found within 300 seeds, counted
+    /// from the first of --seeds
+    #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no such bug"))]
+    mutations: Option<Vec<Mutation>>,
+    /// Runs the seeds as this trial of nodes with a discovery, or of services
+    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
+    trial: Option<String>,
+    /// Writes the requests of clients and their outcomes, as JSON lines
+    #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
+    /// Prints what was done to the cluster, also when the run passes
+    #[arg(long)]
     trace: bool,
+    /// Prints what the nodes log, with the simulated time: `tabularaft=debug`
+    #[arg(long, value_name = "FILTER")]
     log: Option<String>,
-    /// The bugs to put back; none for an ordinary run.
-    mutations: Vec<Mutation>,
-    /// Its place in [`TRIALS`].
-    trial: Option<usize>,
 }
 
-/// Runs the program with these arguments.
-pub fn command(arguments: Vec<String>) -> ExitCode {
-    let Some(wish) = parse(&arguments) else {
-        eprint!("{USAGE}");
-        return ExitCode::from(2);
-    };
+fn seed_range(text: &str) -> Result<Range<u64>, &'static str> {
+    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
+    range.ok_or("expected two numbers such as 0..100")
+}
+
+impl Wish {
+    fn seeds(&self) -> Range<u64> {
+        match (self.seed, self.minutes) {
+            (Some(seed), _) => seed..seed.saturating_add(1),
+            (None, Some(_)) => std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()..u64::MAX,
+            (None, None) => self.seeds.clone(),
+        }
+    }
+
+    fn is_over(&self, began: Instant) -> bool {
+        self.minutes.is_some_and(|minutes| began.elapsed() >= Duration::from_secs(60) * minutes)
+    }
+
+    /// The bugs to put back; none for an ordinary run.
+    fn bugs(&self) -> Vec<Mutation> {
+        match self.mutations.as_deref() {
+            Some([]) => all_mutations().collect(),
+            named => named.unwrap_or_default().to_vec(),
+        }
+    }
+}
+
+/// Runs the program with the arguments of this process.
+pub fn command() -> ExitCode {
+    let wish = Wish::parse();
     if let Some(filter) = &wish.log {
         log_output::print_log(filter);
     }
-    let ran = match wish.trial.and_then(|at| TRIALS.get(at)) {
+    let ran = match TRIALS.iter().find(|(name, _)| Some(*name) == wish.trial.as_deref()) {
         Some(trial) => run_trial(&wish, *trial),
-        None if wish.mutations.is_empty() => run(&wish),
-        None => find_mutations(&wish.mutations, wish.seeds.start),
+        None if wish.mutations.is_none() => run(&wish),
+        None => find_mutations(&wish.bugs(), wish.seeds().start),
     };
     match ran {
         Ok(said) => {
@@ -67,52 +95,6 @@ pub fn command(arguments: Vec<String>) -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-fn parse(arguments: &[String]) -> Option<Wish> {
-    let mut wish = Wish {
-        seeds: 0..20,
-        limit: None,
-        history: None,
-        trace: false,
-        log: None,
-        mutations: Vec::new(),
-        trial: None,
-    };
-    let mut words = arguments.iter().map(String::as_str).peekable();
-    while let Some(word) = words.next() {
-        match word {
-            "--seed" => {
-                let seed: u64 = words.next()?.parse().ok()?;
-                wish.seeds = seed..seed.checked_add(1)?;
-            }
-            "--seeds" => {
-                let (first, end) = words.next()?.split_once("..")?;
-                wish.seeds = first.parse().ok()?..end.parse().ok()?;
-            }
-            "--minutes" => {
-                let minutes: u64 = words.next()?.parse().ok()?;
-                wish.limit = Some(Duration::from_secs(minutes.checked_mul(60)?));
-                let first = std::time::UNIX_EPOCH.elapsed().ok()?.as_secs();
-                wish.seeds = first..u64::MAX;
-            }
-            "--history" => wish.history = Some(words.next()?.into()),
-            "--trial" => {
-                let name = words.next()?;
-                wish.trial = Some(TRIALS.iter().position(|(known, _)| *known == name)?);
-            }
-            "--trace" => wish.trace = true,
-            "--log" => wish.log = Some(words.next()?.to_owned()),
-            "--mutations" => {
-                wish.mutations = match words.next_if(|word| !word.starts_with("--")) {
-                    Some(name) => vec![mutation_named(name)?],
-                    None => all_mutations().collect(),
-                };
-            }
-            _ => return None,
-        }
-    }
-    Some(wish)
 }
 
 /// Every one of these bugs must be found.
@@ -141,8 +123,8 @@ fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> 
 fn run(wish: &Wish) -> Result<String, String> {
     let began = Instant::now();
     let mut passed = Passed::default();
-    for seed in wish.seeds.clone() {
-        if wish.limit.is_some_and(|limit| began.elapsed() >= limit) {
+    for seed in wish.seeds() {
+        if wish.is_over(began) {
             break;
         }
         let (outcome, history) = Plan::new(seed).run_and_record();
@@ -166,7 +148,7 @@ fn run(wish: &Wish) -> Result<String, String> {
 fn run_trial(wish: &Wish, (name, trial): (&str, Trial)) -> Result<String, String> {
     let (began, mut figures) = (Instant::now(), BTreeMap::<_, Vec<(u64, u64)>>::new());
     let (mut seeds, mut failed) = (0, 0);
-    for seed in wish.seeds.clone().take_while(|_| wish.limit.is_none_or(|limit| began.elapsed() < limit)) {
+    for seed in wish.seeds().take_while(|_| !wish.is_over(began)) {
         seeds += 1;
         match super::panics::without_panic(|| trial(seed)) {
             Ok(measured) => measured
@@ -239,25 +221,25 @@ impl std::fmt::Display for Passed {
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Vec<String> {
-        line.split_whitespace().map(str::to_owned).collect()
+    fn parse(line: &str) -> Option<Wish> {
+        Wish::try_parse_from(["sim"].into_iter().chain(line.split_whitespace())).ok()
     }
 
     #[test]
     fn one_seed_is_a_range_of_one() {
-        assert_eq!(parse(&words("--seed 7")).unwrap().seeds, 7..8);
-        assert_eq!(parse(&words("--seeds 3..9 --trace")).unwrap().seeds, 3..9);
-        assert!(parse(&words("--seed")).is_none());
-        assert!(parse(&words("--sead 7")).is_none());
+        assert_eq!(parse("--seed 7").unwrap().seeds(), 7..8);
+        assert_eq!(parse("--seeds 3..9 --trace").unwrap().seeds(), 3..9);
+        assert!(parse("--seed").is_none());
+        assert!(parse("--sead 7").is_none());
     }
 
     #[test]
     fn mutations_are_all_bugs_or_the_one_that_is_named() {
-        assert_eq!(parse(&words("--mutations")).unwrap().mutations.len(), all_mutations().count());
-        let wish = parse(&words("--mutations FenceOff --seeds 3..9")).unwrap();
-        assert_eq!((wish.mutations, wish.seeds.start), (vec![Mutation::FenceOff], 3));
-        assert_eq!(parse(&words("--mutations --trace")).unwrap().mutations.len(), all_mutations().count());
-        assert!(parse(&words("--mutations NoSuchBug")).is_none());
-        assert!(parse(&words("--trace")).unwrap().mutations.is_empty());
+        assert_eq!(parse("--mutations").unwrap().bugs().len(), all_mutations().count());
+        let wish = parse("--mutations FenceOff --seeds 3..9").unwrap();
+        assert_eq!((wish.bugs(), wish.seeds().start), (vec![Mutation::FenceOff], 3));
+        assert_eq!(parse("--mutations --trace").unwrap().bugs().len(), all_mutations().count());
+        assert!(parse("--mutations NoSuchBug").is_none());
+        assert!(parse("--trace").unwrap().bugs().is_empty());
     }
 }
