@@ -83,7 +83,7 @@ pub enum StoreError {
         source: BatchError,
     },
     /// The log skipped an entry.
-    #[error("entry {found} came where {expected} should have: the log has a gap")]
+    #[error("entry {found} arrived where {expected} was expected: the log has a gap")]
     Gap {
         /// The log index that was expected.
         expected: u64,

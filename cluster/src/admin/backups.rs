@@ -45,7 +45,7 @@ pub(super) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
 }
 
 pub(super) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> AdminResult {
-    let gone = || AdminError::not_found("this backup is not under way any more; take it again");
+    let gone = || AdminError::not_found("this backup is no longer in progress; start it again");
     let held = node.admin.backups.get(backup).ok_or_else(gone)?;
     let read = runtime::blocking(move || held.lock().part(part)).await;
     let part = read.map_err(AdminError::internal)??;
@@ -69,7 +69,8 @@ impl HeldBackup {
         {
             return Ok(last.clone());
         }
-        let out_of_order = || AdminError::invalid(format!("part {number} of the backup is not next"));
+        let out_of_order =
+            || AdminError::invalid(format!("part {number} of the backup was requested out of order"));
         if number != self.next {
             return Err(out_of_order());
         }

@@ -322,7 +322,7 @@ impl AdminClient {
     pub(super) fn unexpected(&self, reply: &impl std::fmt::Debug) -> AdminError {
         tracing::debug!(?reply, "unexpected administrative reply");
         let address = &self.address;
-        AdminError::internal(format!("the node at {address} gave an answer that does not fit the request"))
+        AdminError::internal(format!("the node at {address} gave an answer that does not match the request"))
     }
 }
 

@@ -89,7 +89,7 @@ impl Condition {
             && let of = layout.path(name)?.of()
             && of.item().is_none()
         {
-            return Err(format!("field `{name}` is of type {of} and no list: write {name}=VALUE"));
+            return Err(format!("field `{name}` is of type {of}, not a list: write {name}=VALUE"));
         }
         let keys = IndexKeys::with_layout(def, layout, &IndexDef::new(on.to_string(), on.clone()));
         let keys = keys.map_err(|error| error.to_string())?;

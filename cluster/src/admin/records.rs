@@ -31,7 +31,7 @@ fn check_count(count: usize) -> Result<(), AdminError> {
     match count <= BATCH_RECORDS_MAX {
         true => Ok(()),
         false => Err(AdminError::invalid(format!(
-            "{count} records in one request, at most {BATCH_RECORDS_MAX} are taken"
+            "{count} records in one request, at most {BATCH_RECORDS_MAX} are allowed"
         ))),
     }
 }
@@ -157,8 +157,9 @@ pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResu
 
 fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCursor), AdminError> {
     let resumed_at: ScanCursor = postcard::from_bytes(&cursor.0)
-        .map_err(|_| AdminError::invalid("the cursor is none of this node's"))?;
-    let gone = || AdminError::not_found("the view of this scan is not held any more; start the scan again");
+        .map_err(|_| AdminError::invalid("the cursor was not issued by this node"))?;
+    let gone =
+        || AdminError::not_found("the node no longer holds the view of this scan; start the scan again");
     let held = node.admin.scans.get(resumed_at.view).ok_or_else(gone)?;
     Ok((held, resumed_at))
 }

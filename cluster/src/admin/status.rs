@@ -196,7 +196,7 @@ fn note(
         ));
     }
     if member.draining && answers {
-        return Some("it is drained; `store-admin node undrain` there ends that".to_owned());
+        return Some("it is drained; `store-admin node undrain` on that node ends the drain".to_owned());
     }
     if votes {
         return None;

@@ -36,14 +36,16 @@ pub(super) async fn create(node: &NodeShared, def: TableDef) -> AdminResult {
 pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> AdminResult {
     let name = def.name.clone();
     if name.check_not_reserved().is_ok() {
-        return Err(AdminError::invalid(format!("{name} is no name of the store's own")));
+        return Err(AdminError::invalid(format!("{name} is not a name reserved for system tables")));
     }
     created(node, &name, node.create_reserved(def).await?)
 }
 
 pub(super) fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
     let id = replica(node)?.store.view().schema().table(name.as_str()).map(|table| table.id);
-    let id = id.ok_or_else(|| AdminError::not_found(format!("table {name} was dropped at once")))?;
+    let id = id.ok_or_else(|| {
+        AdminError::not_found(format!("table {name} was dropped immediately after it was created"))
+    })?;
     Ok(AdminReply::TableCreated { id, new })
 }
 

@@ -57,10 +57,10 @@ mod tests {
     fn an_address_that_no_peer_could_dial_is_refused_with_the_reason() {
         let wrong = [
             ("db1", "has no port"),
-            ("db1:", "no port that is a number"),
+            ("db1:", "invalid port, which must be a number"),
             ("db1:0", "port 0"),
             ("db1:70000", "up to 65535"),
-            ("db1:http", "no port that is a number"),
+            ("db1:http", "invalid port, which must be a number"),
             (":7100", "no host"),
             ("a b:7100", "no host"),
             ("0.0.0.0:7100", "every address"),

@@ -361,8 +361,8 @@ impl NodeBuilder {
             return Ok(());
         }
         Err(StartError::Configuration(format!(
-            "voter = false, but {0} is a voter of its cluster; start it with voter = true, and take its vote with \
-             `store-admin cluster demote {0}`",
+            "voter = false, but {0} is a voter of its cluster; start it with voter = true, and make it a \
+             learner with `store-admin cluster demote {0}`",
             replica.name
         )))
     }

@@ -50,7 +50,7 @@ impl Session for CallsSession {
             Call::Write { group: GROUP, batch } if self.peer.role == Role::Member => {
                 // A dropped reply makes the proposer send the batch again.
                 if self.batches.try_send((batch, reply)).is_err() {
-                    self.faults.dropped("too many write batches wait");
+                    self.faults.dropped("too many write batches are queued");
                 }
             }
             Call::Admin(request) => {
@@ -151,7 +151,9 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         | Call::ReadIndex { group }
         | Call::Lock { group, .. }
         | Call::Unlock { group, .. } => Answer::Failed(format!("no raft group {group} here")),
-        Call::Admin(_) => Answer::Failed("an administrative request came twice wrapped".to_owned()),
+        Call::Admin(_) => {
+            Answer::Failed("an administrative request was nested inside another one".to_owned())
+        }
     }
 }
 

@@ -49,13 +49,13 @@ pub fn split_address(address: &str) -> Result<(&str, u16), String> {
     }
     let host = bare.unwrap_or(host);
     let Ok(number) = port.parse::<u16>() else {
-        return such_as("has no port that is a number up to 65535", "localhost:7100");
+        return such_as("has an invalid port, which must be a number up to 65535", "localhost:7100");
     };
     if host.is_empty() || host.contains(char::is_whitespace) {
         return such_as("has no host", &format!("localhost:{port}"));
     }
     if bare.is_some() && host.parse::<IpAddr>().is_err() {
-        return such_as("has something else than an IPv6 address in brackets", &format!("{host}:{port}"));
+        return such_as("has something other than an IPv6 address in brackets", &format!("{host}:{port}"));
     }
     Ok((host, number))
 }

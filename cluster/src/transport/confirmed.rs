@@ -17,9 +17,9 @@ const CONFIRMATION_BYTES: usize = 4;
 pub(crate) enum Unconfirmed {
     #[error("it is empty")]
     Empty,
-    #[error("it is of version {found}, but this side speaks version {known}")]
+    #[error("it has version {found}, but this side speaks version {known}")]
     Version { found: u8, known: u8 },
-    #[error("its confirmation does not fit its content")]
+    #[error("its confirmation does not match its content")]
     Confirmation,
     #[error("this side does not understand it ({0})")]
     Content(String),

@@ -101,7 +101,10 @@ pub enum ConnectError {
         why: Closed,
     },
     /// The last attempts failed, and it is too early for the next one.
-    #[error("{addr} is not dialed again for another {}, after: {last}", duration_text(*.retry_in))]
+    #[error(
+        "{addr} is not dialed again for another {}, because the last attempt failed: {last}",
+        duration_text(*.retry_in)
+    )]
     BackingOff {
         /// The address in question.
         addr: String,
@@ -184,7 +187,10 @@ pub(crate) enum HandshakeError {
         after: Duration,
     },
     /// Other dialers needed its slot before it had proven the secret.
-    #[error("it had not proven the secret when others needed its slot; there are {slots}")]
+    #[error(
+        "the peer had not authenticated yet when newer connections needed its handshake slot; there are \
+         {slots} slots"
+    )]
     Displaced {
         /// `max_handshakes` of this side.
         slots: usize,
@@ -275,7 +281,7 @@ pub(crate) enum RequestError {
     },
     /// The request is larger than a message may be, and was not sent.
     #[error(
-        "a request of {bytes} bytes is larger than a message may be ({limit} bytes); ask for less at a time"
+        "a request of {bytes} bytes exceeds the message size limit ({limit} bytes); ask for less at a time"
     )]
     TooLarge {
         /// The size of the payload.
@@ -284,7 +290,7 @@ pub(crate) enum RequestError {
         limit: usize,
     },
     /// The peer answered, but not with the service's reply.
-    #[error("{peer} was asked, but {refusal}")]
+    #[error("{peer} received the request, but {refusal}")]
     Refused {
         /// The address of the peer.
         peer: String,

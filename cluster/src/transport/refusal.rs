@@ -142,7 +142,7 @@ pub(crate) enum CallRefusal {
     NoAnswer,
     /// The reply is larger than a message may be. The request was carried out.
     #[error(
-        "its reply of {bytes} bytes is larger than a message may be ({limit} bytes); ask for less at a time"
+        "its reply of {bytes} bytes exceeds the message size limit ({limit} bytes); ask for less at a time"
     )]
     ReplyTooLarge {
         /// The size of the reply.

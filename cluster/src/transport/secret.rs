@@ -73,7 +73,7 @@ pub enum SecretError {
         what: String,
     },
     /// The operating system has no random numbers.
-    #[error("the operating system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the operating system: {0}")]
     Random(String),
     /// The text is something else.
     #[error("this is not a secret: {0}; make one with `store-admin secret new`")]

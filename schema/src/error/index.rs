@@ -10,7 +10,8 @@ use crate::name::TableName;
 pub enum IndexError {
     /// The indexed field is none of the table's, or no list where one is needed.
     #[error(
-        "table `{table}`: secondary index `{index}` is over the field `{field}`, which is none or of no fitting type; fields are {known}"
+        "table `{table}`: secondary index `{index}` is on the field `{field}`, which does not exist or has \
+         an unsuitable type; fields are {known}"
     )]
     NoSuchField {
         /// The table.
@@ -36,7 +37,8 @@ pub enum IndexError {
     },
     /// The function takes records of a type that cannot read the table's.
     #[error(
-        "table `{table}`: the function of secondary index `{index}` takes other records than the table has: {why}"
+        "table `{table}`: the function of secondary index `{index}` takes a record type that differs from \
+         the table's: {why}"
     )]
     #[non_exhaustive]
     OtherRecords {

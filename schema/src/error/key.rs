@@ -20,7 +20,8 @@ pub enum KeyError {
     },
     /// Keys of this table have no prefixes.
     #[error(
-        "keys of table `{table}` have no prefix: `{field}` is {field_type}, only string and bytes have; give a range instead"
+        "keys of table `{table}` cannot be selected by prefix: `{field}` is {field_type}, and only string \
+         and bytes support prefixes; give a range instead"
     )]
     NoPrefix {
         /// The table.
@@ -31,7 +32,7 @@ pub enum KeyError {
         field_type: String,
     },
     /// Encoded bytes are no key of the table.
-    #[error("the bytes are no key of table `{table}`: {problem}")]
+    #[error("the bytes are not a valid key of table `{table}`: {problem}")]
     Malformed {
         /// The table.
         table: TableName,

@@ -10,8 +10,8 @@ use crate::name::TableName;
 pub enum MigrationError {
     /// The change of shape needs a registered migration, and there is none.
     #[error(
-        "table `{table}`: nothing says how to get from record version {from} to {to}: {why}; register a migration \
-         (`register_migration!`) in the programs of all nodes"
+        "table `{table}`: there is no migration from record version {from} to {to}: {why}; register a \
+         migration (`register_migration!`) in the programs of all nodes"
     )]
     Missing {
         /// The table.

@@ -71,7 +71,7 @@ pub enum RecordError {
         found: &'static str,
     },
     /// Stored or received bytes are no record of this shape.
-    #[error("field `{field}`: the bytes are no {expected}: {problem}")]
+    #[error("field `{field}`: the bytes are not a valid {expected}: {problem}")]
     Malformed {
         /// The field at which reading stopped.
         field: String,
@@ -81,7 +81,7 @@ pub enum RecordError {
         problem: &'static str,
     },
     /// Stored or received bytes continue after the last field.
-    #[error("{bytes} bytes follow the last field: the record is of another shape")]
+    #[error("{bytes} bytes follow the last field: the record has a different shape")]
     TrailingBytes {
         /// How many.
         bytes: usize,

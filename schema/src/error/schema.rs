@@ -15,7 +15,8 @@ pub enum SchemaError {
     InvalidTable(#[from] TableDefError),
     /// The name's prefix is reserved for the store's own tables.
     #[error(
-        "no table can be called `{table}`: names that begin with `{}` are those of the store's own tables; choose another name",
+        "no table can be called `{table}`: names that begin with `{}` are reserved for system tables; \
+         choose another name",
         TableName::RESERVED_PREFIX
     )]
     ReservedName {
@@ -52,7 +53,8 @@ pub enum SchemaError {
     },
     /// The table has local content, so every node holds a copy.
     #[error(
-        "table `{table}` has local content: every node holds its own, and `{node}` cannot be without it; drop the table instead"
+        "table `{table}` has local content: every node holds its own copy, so the copy on `{node}` cannot \
+         be deleted; drop the table instead"
     )]
     LocalContent {
         /// The table.
@@ -134,8 +136,8 @@ pub enum SchemaError {
     },
     /// The table cannot be renamed while it has records of former versions: their migrations are found by its name.
     #[error(
-        "table `{table}` has records of former versions and keeps its name until they are rewritten; \
-         `store-admin table info {table}` tells, and it takes no longer than the leader needs to rewrite them"
+        "table `{table}` has records of former versions and cannot be renamed until the leader has \
+         rewritten them; `store-admin table info {table}` shows whether it has finished"
     )]
     BeingTransformed {
         /// The table.

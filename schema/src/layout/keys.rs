@@ -48,7 +48,7 @@ impl Layout {
         }
         match read_json(text.as_bytes()) {
             Ok(json) => self.key_from_json(def, &json),
-            Err(_) => Err(self.invalid_key(def, "the text is no JSON array".to_owned())),
+            Err(_) => Err(self.invalid_key(def, "the text is not a JSON array".to_owned())),
         }
     }
 
@@ -58,7 +58,7 @@ impl Layout {
         }
         match read_json(text.as_bytes()) {
             Ok(Json::Array(parts)) => self.key_of_json(def, &parts),
-            _ => Err(self.invalid_key(def, "the text is no JSON array".to_owned())),
+            _ => Err(self.invalid_key(def, "the text is not a JSON array".to_owned())),
         }
     }
 

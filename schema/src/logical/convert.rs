@@ -178,7 +178,7 @@ impl LogicalType {
                 let value = value_codec::decode(reader, &self.stored())?;
                 match convert(&value, self, self, None)? == value {
                     true => Ok(()),
-                    false => Err(self.mistyped("a value that is not in its one encoding")),
+                    false => Err(self.mistyped("a value that is not in its canonical encoding")),
                 }
             }
         }

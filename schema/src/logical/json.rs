@@ -159,7 +159,7 @@ impl LogicalType {
             (Self::Map(key, item), Json::Array(pairs)) if !key.is_one_word() => {
                 let entry = |pair: &Json| match pair.as_array().map(Vec::as_slice) {
                     Some([name, value]) => Ok((key.parse_json(name)?, item.parse_json(value)?)),
-                    _ => Err(self.mistyped("an item that is no array of a key and a value")),
+                    _ => Err(self.mistyped("an item that is not an array of a key and a value")),
                 };
                 self.with_entries(pairs.iter().map(entry).collect::<Result<_, _>>()?)
             }

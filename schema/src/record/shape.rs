@@ -201,7 +201,7 @@ mod tests {
         let whole = shape().encode(&["x".into(), Value::List(vec![]), none()]).unwrap();
         assert_eq!(
             shape().check(&whole[..whole.len() - 1]).unwrap_err().to_string(),
-            "field `labels`: the bytes are no map<i64?>: the record ends early"
+            "field `labels`: the bytes are not a valid map<i64?>: the record ends early"
         );
         let longer = [whole.as_slice(), &[0]].concat();
         assert_eq!(shape().check(&longer).unwrap_err(), RecordError::TrailingBytes { bytes: 1 });

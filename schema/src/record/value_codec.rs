@@ -382,7 +382,7 @@ mod tests {
     #[test]
     fn errors_name_the_place_inside_lists_and_maps() {
         let error = decoded(&"map<list<bool>>".parse().unwrap(), b"\x01\x01x\x02\x01\x07").unwrap_err();
-        assert_eq!(error.to_string(), "field `.x[1]`: the bytes are no bool: neither 0 nor 1");
+        assert_eq!(error.to_string(), "field `.x[1]`: the bytes are not a valid bool: neither 0 nor 1");
     }
 
     proptest! {

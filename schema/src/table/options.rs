@@ -103,12 +103,15 @@ impl TableOptions {
                 "the options owned and local_content exclude each other: local records belong to their node anyway",
             ),
             Self { local_content: true, ttl_ms: Some(_), .. } => Some(
-                "the options local_content and ttl_ms exclude each other: no leader watches over local records",
+                "the options local_content and ttl_ms exclude each other: the leader does not expire local \
+                 records",
             ),
             Self { record_bytes_max: Some(0), .. } => {
                 Some("the option record_bytes_max is 0: no record would fit")
             }
-            Self { ttl_ms: Some(0), .. } => Some("the option ttl_ms is 0: no record would stay"),
+            Self { ttl_ms: Some(0), .. } => {
+                Some("the option ttl_ms is 0: every record would expire immediately")
+            }
             Self { records_max: Some(0), .. } => Some("the option records_max is 0: no record would fit"),
             Self { bytes_max: Some(0), .. } => Some("the option bytes_max is 0: no record would fit"),
             _ => None,

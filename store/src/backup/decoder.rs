@@ -172,7 +172,7 @@ impl BackupDecoder {
         let length_bytes = [*a, *b, *c, *d];
         let length = u32::from_le_bytes(length_bytes) as usize;
         if length > PAYLOAD_BYTES_MAX {
-            return Err(self.damaged(format!("a part of {length} bytes, which no part has")));
+            return Err(self.damaged(format!("a part has the invalid length of {length} bytes")));
         }
         let known =
             FrameKind::of(*kind).ok_or_else(|| self.damaged(format!("a part of unknown kind {kind}")))?;

@@ -23,7 +23,7 @@ pub enum BackupError {
         source: io::Error,
     },
     /// It is no backup at all.
-    #[error("{file} is no tabularaft backup: its first bytes are others")]
+    #[error("{file} is no tabularaft backup: it does not begin with a backup header")]
     Foreign {
         /// The file, or where the stream comes from.
         file: String,
@@ -51,7 +51,8 @@ pub enum BackupError {
     },
     /// It ends early.
     #[error(
-        "{file} was cut short: it ends at byte {offset}, before the end of the backup; take the file from its source again"
+        "{file} was cut short: it ends at byte {offset}, before the end of the backup; copy the file from \
+         its source again"
     )]
     Truncated {
         /// The file, or where the stream comes from.
@@ -61,7 +62,8 @@ pub enum BackupError {
     },
     /// Its content is damaged.
     #[error(
-        "{file} is damaged at byte {offset}: {why}; take the file from its source again, or use another backup"
+        "{file} is damaged at byte {offset}: {why}; copy the file from its source again, or use another \
+         backup"
     )]
     Damaged {
         /// The file, or where the stream comes from.
@@ -81,7 +83,8 @@ pub enum BackupError {
     },
     /// Records must be written table by table, in the order of the definitions.
     #[error(
-        "a record of table number {table} came where the backup has {tables} tables and is at number {at}"
+        "a record of table number {table} is out of order: the backup has {tables} tables and has reached \
+         table number {at}"
     )]
     OutOfOrder {
         /// The table whose record came.

@@ -123,7 +123,8 @@ impl BackedUp {
         let declared = R::declaration();
         if declared.def.shape.fields != self.def.shape.fields || !declared.layout.fits_its_shape() {
             let problem = format!(
-                "the shape of table {} does not say that it fits; use `BackupReader::decode`",
+                "the shape of table {} is not enough to confirm that the record type matches; use \
+                 `BackupReader::decode`",
                 self.def.name
             );
             return Err(RecordError::Decode { table: R::TABLE, problem });

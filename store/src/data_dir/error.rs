@@ -35,14 +35,17 @@ pub enum DataDirError {
     #[error(transparent)]
     Note(#[from] SmallFileError),
     /// An earlier retirement is neither kept, restored nor discarded.
-    #[error("the retired data in {} is not decided about yet: restore, keep or discard it first", path.display())]
+    #[error(
+        "the retired data in {} is still awaiting a decision: restore, keep or discard it first",
+        path.display()
+    )]
     RetirementPending {
         /// Where the retired data is.
         path: PathBuf,
     },
     /// A node would create a cluster in a directory from which the data of a member was retired.
     #[error(
-        "{} holds nothing but retired data, in {}: a rebuild of this node did not end. Start it with \
+        "{} holds nothing but retired data, in {}: a rebuild of this node did not finish. Start it with \
          `--join HOST:PORT` to finish that, or delete {} to begin a new cluster",
         path.display(), retired.display(), retired.display()
     )]

@@ -99,9 +99,10 @@ pub struct KnownPeer {
 pub enum IdentityError {
     /// There is a node's data, and no identity.
     #[error(
-        "{dir} holds the data of a node, but its file `identity` is missing, so nothing says whose data it is. Nothing was \
-         touched: put the file back, or let `store-admin recover --data-dir {dir} --name NAME --listen IP:PORT \
-         --from-cluster HOST:PORT` retire the data and rebuild the node from its peers",
+        "{dir} holds the data of a node, but its file `identity` is missing, so the node that owns the data \
+         is unknown. Nothing was touched: put the file back, or let `store-admin recover --data-dir {dir} \
+         --name NAME --listen IP:PORT --from-cluster HOST:PORT` retire the data and rebuild the node from \
+         its peers",
         dir = path.display()
     )]
     Missing {

@@ -51,14 +51,18 @@ pub struct HistoryPage {
 #[non_exhaustive]
 pub enum HistoryError {
     /// It no longer reaches back far enough.
-    #[error("the changes up to log index {oldest} are not kept any more")]
+    #[error("the changes up to log index {oldest} are no longer kept")]
     Compacted {
         /// The lowest log index after which all changes are still there.
         oldest: LogIndex,
     },
     /// The log has another entry at this index: the last entry that was read was lost with all nodes that had
     /// synced it.
-    #[error("the entry of term {} at log index {} was lost, there is another one now", .position.term, .position.index)]
+    #[error(
+        "the entry of term {} at log index {} was lost, and a different entry now has that index",
+        .position.term,
+        .position.index
+    )]
     Lost {
         /// The lost entry.
         position: Position,

@@ -38,7 +38,8 @@ pub enum IndexReadError {
     },
     /// The value asked for is of another type than those of the index.
     #[error(
-        "secondary index {index} of table {table} is over values of type {expected}, asked for was {found}"
+        "secondary index {index} of table {table} holds values of type {expected}, but the lookup used \
+         {found}"
     )]
     Value {
         /// The table.

@@ -75,7 +75,7 @@ pub enum LogError {
     #[error("a completion callback of the log panicked")]
     CallbackPanicked,
     /// Entries must follow each other without gaps.
-    #[error("entry {found} does not follow on: the next one must have index {expected}")]
+    #[error("entry {found} is out of sequence: the next one must have index {expected}")]
     NotContiguous {
         /// The index the next entry must have.
         expected: u64,
@@ -86,7 +86,7 @@ pub enum LogError {
     #[error("writing the log panicked, which is a bug: restart the node and report it")]
     WriterPanicked,
     /// One entry or vote is larger than a frame can carry.
-    #[error("{bytes} bytes are too much for one entry: the limit is {bytes_max}")]
+    #[error("{bytes} bytes are too many for one entry: the limit is {bytes_max}")]
     TooLarge {
         /// Its size.
         bytes: u64,

@@ -104,7 +104,7 @@ impl Run {
             (Record::Entry { position, payload }, _) if position == entry.position => {
                 Ok(self.bytes.slice_ref(payload))
             }
-            _ => Err(damaged("another record stands where the entry was written")),
+            _ => Err(damaged("a different record is stored where the entry was written")),
         }
     }
 }

@@ -167,7 +167,7 @@ impl Replayed {
                         return Err(LogError::corrupt(
                             path,
                             offset,
-                            format!("entry {position} does not follow on"),
+                            format!("entry {position} is out of sequence"),
                         ));
                     }
                     let location = PayloadLocation::Stored { segment: span.segment.number, offset };

@@ -91,9 +91,9 @@ impl SmallFile {
         let offset = std::str::from_utf8(&bytes).map_or_else(|error| error.valid_up_to(), |_| 0);
         let damaged =
             |why| SmallFileError::Damaged { path: path.to_owned(), offset, why, way_out: self.way_out };
-        let (version, body) = self
-            .body(&bytes)
-            .ok_or_else(|| damaged(format!("it is no {} file, or its checksum does not match", self.kind)))?;
+        let (version, body) = self.body(&bytes).ok_or_else(|| {
+            damaged(format!("it is not a valid {} file, or its checksum does not match", self.kind))
+        })?;
         if version > self.version && !u8::try_from(version).is_ok_and(feature_level::is_known) {
             let (path, newest) = (path.to_owned(), self.version);
             return Err(SmallFileError::NewerFormat { path, found: version, newest });

@@ -30,7 +30,7 @@ pub enum SealError {
     #[error("its checksum does not match: its bytes have changed since they were written")]
     Checksum,
     /// The bytes end early, are too long, or contain an invalid value.
-    #[error("its content has no meaning: {why}")]
+    #[error("its content cannot be decoded: {why}")]
     Content {
         /// What the decoder found.
         why: String,
@@ -116,7 +116,7 @@ impl Header {
     /// reported as damage.
     pub(crate) fn check(self, header: &[u8]) -> Result<(), SealError> {
         if !header.starts_with(&self.magic) {
-            return Err(SealError::Content { why: "its first bytes are others".into() });
+            return Err(SealError::Content { why: "it does not begin with the expected header".into() });
         }
         if header.get(Self::CRC_AT..Self::BYTES) != Some(&checksum_around(header, Self::CRC_AT).to_le_bytes())
         {

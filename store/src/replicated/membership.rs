@@ -77,7 +77,7 @@ pub enum MemberError {
         at: LogIndex,
     },
     /// The id was given before, to another node.
-    #[error("node id {node} has been given already: the next free id is {next}")]
+    #[error("node id {node} is already assigned: the next free id is {next}")]
     IdTaken {
         /// The id.
         node: NodeId,

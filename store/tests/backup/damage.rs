@@ -86,7 +86,7 @@ fn damage_anywhere_in_the_file_of_a_backup_is_reported() {
             Err(error) => error.to_string(),
         };
         let named = said.contains(path.to_str().unwrap());
-        let placed = said.contains("at byte ") || said.contains("its first bytes are others");
+        let placed = said.contains("at byte ") || said.contains("does not begin with a backup header");
         assert!(named && placed, "number {number}: {kind:?} at byte {at}: {said}");
     }
 }

@@ -251,7 +251,7 @@ async fn a_removal_that_would_cost_the_majority_needs_force() {
     let live = RemoveOptions { live: true, force: false };
     let unsafe_removal = node.remove(&alive, live).await.unwrap_err();
     let said = unsafe_removal.to_string();
-    assert!(said.contains("no majority") && said.contains(dead.as_str()), "{said}");
+    assert!(said.contains("would not be a majority") && said.contains(dead.as_str()), "{said}");
     node.remove(&dead, RemoveOptions::default()).await.unwrap();
     eventually("two members are left", PATIENCE, || node.members().len() == 2).await;
     assert!(matches!(node.remove(&dead, live).await, Err(MembershipError::NoSuchMember(_))));

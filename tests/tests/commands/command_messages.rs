@@ -105,7 +105,7 @@ fn wrong_usage_is_named_with_how_it_is_written() {
             ("node run --name n2@h --diskless --listen h:1 --advertise 0.0.0.0:1", &["every address"]),
             ("node run --name n2 --diskless --listen h:1", &["name@host"]),
             ("scan word --limit -1", &["'-1' for '--limit", "out of range"]),
-            ("scan word --limit many", &["no whole number"]),
+            ("scan word --limit many", &["not a whole number"]),
             ("table set word --records-max -1", &["'-1' for '--records-max", "out of range"]),
             ("table set word --ttl 5", &["5m"]),
             ("table list --timeout -1", &["'-1' for '--timeout", "more than 0"]),
@@ -118,7 +118,7 @@ fn wrong_usage_is_named_with_how_it_is_written() {
             ("restore f --into a", &["T=NEW"]),
         ],
     );
-    node.fails(&["scan", "word", "--where", "rank = 2"], WRONG, &["without blanks"]);
+    node.fails(&["scan", "word", "--where", "rank = 2"], WRONG, &["without spaces"]);
 }
 
 #[test]
@@ -171,15 +171,15 @@ fn what_is_refused_is_named_with_the_way_out() {
             ("scan word --where colour=1", &["no field `colour`", "text, rank, tags, part"]),
             ("scan word --where rank=high", &["`rank`", "expected u64"]),
             ("scan word --where tags=x", &["each:tags=ITEM"]),
-            ("scan word --where each:rank=2", &["no list", "rank=VALUE"]),
+            ("scan word --where each:rank=2", &["not a list", "rank=VALUE"]),
             ("scan word --where function:nosuch=1", &["`nosuch`"]),
             ("put word {}", &["field `text` is missing", "nothing was written"]),
             ("put word {text:a}", &["single quotes"]),
             ("load word nosuch", &["cannot read nosuch"]),
             ("table create --from-json nosuch", &["cannot read nosuch"]),
             ("backup nosuch/b", &["nosuch/b"]),
-            ("backup -", &["a backup needs one"]),
-            ("backup /dev/null", &["a backup needs one"]),
+            ("backup -", &["must be written to a file"]),
+            ("backup /dev/null", &["must be written to a file"]),
             ("dump word nosuch/b", &["cannot write nosuch/b"]),
             ("backup-info nosuch", &["nosuch"]),
         ],

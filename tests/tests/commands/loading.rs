@@ -49,7 +49,7 @@ fn lines_with_one_key_keep_their_order_and_a_bad_line_is_named_while_others_trav
         why.contains("line 10005") && why.contains("nothing of lines 10001 to 10005 was written"),
         "{why}"
     );
-    assert!(why.contains("10,000 records of the lines before were"), "{why}");
+    assert!(why.contains("10,000 records of the lines before were written"), "{why}");
     assert!(node.done(&["get", "fruit", "late 999"]).contains("999"));
     node.refused(&["get", "fruit", "late 1000"]);
 

@@ -273,7 +273,7 @@ async fn a_watch_ends_with_its_table_and_says_when_changes_are_gone() {
         client.put_many(&table, vec![record.into()]).await.unwrap();
     }
     let refused = node.refused(&["watch", "disc_word", "--from", &start]);
-    assert!(refused.contains("not kept any more") && refused.contains("those after"), "{refused}");
+    assert!(refused.contains("no longer kept") && refused.contains("now begins after"), "{refused}");
 }
 
 /// Writes these words through a node, one after the other.

@@ -103,7 +103,7 @@ fn a_drained_node_does_not_lead_and_two_of_three_are_not_safe_to_stop() {
     nodes[0].done("node drain");
     assert_says(&nodes[0].done("cluster members"), &["n0@fleet up,draining"]);
     assert_says(&nodes[0].await_text("cluster status", "drained"), &["node undrain"]);
-    assert_says(&nodes[0].refused("cluster transfer-leader n0@fleet"), &["does not drain"]);
+    assert_says(&nodes[0].refused("cluster transfer-leader n0@fleet"), &["is not draining"]);
     assert_says(&nodes[0].done("cluster transfer-leader"), &["n2@fleet leads"]);
     nodes[2].done("node drain");
     nodes[2].await_text("cluster status", "n1@fleet *");

@@ -56,7 +56,8 @@ impl OpenTable {
     pub(crate) async fn open_to_write(global: &GlobalArgs, table: &TableName) -> Outcome<Self> {
         if table.check_not_reserved().is_err() {
             return Err(Failure::new(format_args!(
-                "table {table}: names that begin with `{}` are those of the store's own tables, which can only be read",
+                "table {table}: names that begin with `{}` are reserved for system tables, which can only \
+                 be read",
                 TableName::RESERVED_PREFIX
             )));
         }

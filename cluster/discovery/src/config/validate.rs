@@ -91,11 +91,11 @@ impl EtcdConfig {
         }
         require(
             self.user.is_some() == self.password_file.is_some(),
-            "etcd.user and password_file need each other",
+            "etcd.user and password_file must be set together",
         )?;
         require(
             self.cert_file.is_some() == self.key_file.is_some(),
-            "etcd.cert_file and key_file need each other",
+            "etcd.cert_file and key_file must be set together",
         )?;
         require(self.prefix.len() <= 256, "etcd.prefix must have at most 256 bytes")?;
         in_range("etcd.ttl_ms", self.ttl_ms, 1_000..=DAY_MS)?;

@@ -25,7 +25,9 @@ impl Lease for Client {
                     }
                 }
             }
-            Err(DiscoveryError(format!("the key {key} in etcd has no live lease; delete it if this lasts")))
+            Err(DiscoveryError(format!(
+                "the key {key} in etcd has no live lease; delete the key if this persists"
+            )))
         })
     }
 

@@ -22,7 +22,7 @@ impl FileList {
         let source = self.path.display().to_string();
         let list = parse_lines(&source, &read_file(&self.path).await?)?;
         if list.is_empty() {
-            return Err(DiscoveryError(format!("{source} has no address; write one HOST:PORT a line")));
+            return Err(DiscoveryError(format!("{source} has no address; write one HOST:PORT per line")));
         }
         Ok(list)
     }

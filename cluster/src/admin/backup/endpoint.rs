@@ -34,5 +34,8 @@ impl Endpoint<'_> {
 /// An answer that does not fit its request.
 pub(super) fn unexpected(reply: &AdminReply) -> AdminError {
     tracing::debug!(?reply, "unexpected administrative reply");
-    AdminError::internal("the node gave an answer that does not fit the request: use the node's own version")
+    AdminError::internal(
+        "the node gave an answer that does not match the request: use a client of the same version as the \
+         node",
+    )
 }

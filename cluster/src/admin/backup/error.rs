@@ -19,8 +19,9 @@ pub enum BackupFailure {
     Node(#[from] AdminError),
     /// A table exists and holds records.
     #[error(
-        "table {table} exists with {records} records; --replace puts the backup's table in its place, --merge adds the \
-         backup's records to it, --into {table}=NEW restores it beside under another name"
+        "table {table} exists with {records} records; --replace replaces it with the backup's table, \
+         --merge adds the backup's records to it, --into {table}=NEW restores the backup's table under \
+         another name"
     )]
     Exists {
         /// The table.
@@ -29,7 +30,10 @@ pub enum BackupFailure {
         records: String,
     },
     /// A table exists with another definition.
-    #[error("table {table} exists with another definition: {}; --replace puts the backup's table in its place", joined(.differences, "; "))]
+    #[error(
+        "table {table} exists with another definition: {}; --replace replaces it with the backup's table",
+        joined(.differences, "; ")
+    )]
     Definition {
         /// The table.
         table: TableName,
@@ -67,7 +71,8 @@ pub enum BackupFailure {
     },
     /// The restore failed, and its hidden tables could not be removed.
     #[error(
-        "{cause}; left behind: {tables}, which no program uses: restore again, or `store-admin table drop` each"
+        "{cause}; unused tables were left behind: {tables}; restore again, or drop each with `store-admin \
+         table drop`"
     )]
     LeftBehind {
         /// What went wrong.

@@ -14,7 +14,10 @@ pub enum CallError<E = String> {
     #[error("node {0} is neither a member nor in the address book; check the name, or add it")]
     UnknownNode(String),
     /// It did not run: as `UnknownNode`, for a caller that does not wait.
-    #[error("node {0} is absent, and this caller does not wait for it; add it to the address book")]
+    #[error(
+        "node {0} is neither a member nor in the address book, and this caller is set not to wait for it; \
+         add it to the address book"
+    )]
     Absent(String),
     /// It did not run: this node is down, unreachable, or marked as down in the address book.
     #[error("node {0} is down or unreachable; see `store-admin cluster status`, or the address book")]
@@ -38,7 +41,8 @@ pub enum CallError<E = String> {
     NoSuchMethod(String),
     /// It did not run: the service has the method only in other versions.
     #[error(
-        "the service has this method in the versions {served:?}, not in {wanted}; upgrade the caller or the service"
+        "the service supports versions {served:?} of this method, but not version {wanted}; upgrade the \
+         caller or the service"
     )]
     WrongVersion {
         /// The caller's version.
@@ -50,10 +54,12 @@ pub enum CallError<E = String> {
     #[error("the request is invalid: {0}")]
     BadRequest(String),
     /// It ran, and there is no result: the handler panicked, or its reply is not of the method's type.
-    #[error("the call ran and has no result: {0}")]
+    #[error("the call ran but returned no result: {0}")]
     Failed(String),
     /// It did not run: the mailbox of this service is full, or the proxy's queue.
-    #[error("service {0} is overloaded; call slower, or raise its concurrency or its mailbox")]
+    #[error(
+        "service {0} is overloaded; reduce the call rate, or raise the service's concurrency or mailbox size"
+    )]
     Overloaded(String),
     /// The request was too large, and did not run; or it ran, and the reply was too large.
     #[error("the {} has {bytes} bytes, the limit is {limit}; split it, or raise message_bytes_max of the service", if *.is_reply { "reply" } else { "request" })]

@@ -9,7 +9,10 @@ use crate::engine::write::Rejection;
 #[non_exhaustive]
 pub enum RegisterError {
     /// The name is unique and has a holder, which may be this node; or it is a group, and was wanted as a unique name.
-    #[error("the name {name} is taken by {holder}; choose another one, or end it there and wait for that")]
+    #[error(
+        "the name {name} is taken by {holder}; choose another name, or unregister it there and wait until \
+         it is free"
+    )]
     NameTaken {
         /// The name.
         name: String,
@@ -20,7 +23,8 @@ pub enum RegisterError {
     },
     /// No leader has answered within `write_timeout_ms`. If the request arrives later, the node undoes it.
     #[error(
-        "no leader with a quorum has answered; `store-admin cluster status` says for whom this node waits"
+        "no leader with a quorum has answered; `store-admin cluster status` lists the nodes that this node \
+         is waiting for"
     )]
     NoQuorum,
     /// A name or a setting is outside its limits, or the leader has refused the record.
@@ -70,7 +74,8 @@ pub enum LockError {
     },
     /// No leader has answered in time.
     #[error(
-        "no leader with a quorum has answered in time; `store-admin cluster status` says for whom this node waits"
+        "no leader with a quorum has answered in time; `store-admin cluster status` lists the nodes that \
+         this node is waiting for"
     )]
     NoQuorum,
     /// The name or the delay is outside its limits.
@@ -84,7 +89,8 @@ pub enum LockError {
     Stopped,
     /// The node was removed, or has left and is still alone. A lock of its own would not exclude its former cluster.
     #[error(
-        "this node has left its cluster or was removed, and gets no lock; `store-admin cluster join` makes it a member again"
+        "this node has left its cluster or was removed, so it cannot acquire locks; `store-admin cluster \
+         join` makes it a member again"
     )]
     NotMember,
 }

@@ -44,7 +44,7 @@ impl Responder {
                     reply_bytes(&result) > COPIED_BYTES_MAX && reply.queued_bytes() > REPLIES_BYTES_MAX;
                 let result = if is_backed_up {
                     Err(CallError::Failed(
-                        "too many large replies wait for this caller; make fewer calls at once".to_owned(),
+                        "too many large replies wait for this caller; make fewer concurrent calls".to_owned(),
                     ))
                 } else {
                     result
@@ -184,9 +184,9 @@ async fn run<F: Future<Output = Result<Vec<u8>, RawError>>>(
         .await
     {
         Ok(Some(Some(result))) => result,
-        Ok(Some(None)) => {
-            Err(CallError::Unknown("its node has ended it, at a drain, a stop or a hand-over".to_owned()))
-        }
+        Ok(Some(None)) => Err(CallError::Unknown(
+            "its node cancelled the call during a drain, a shutdown or a hand-over".to_owned(),
+        )),
         Ok(None) => Err(CallError::Deadline),
         Err(_) => Err(CallError::Failed("its handler panicked; see the log of its node".to_owned())),
     }

@@ -86,7 +86,9 @@ impl Encoding {
         match self {
             Self::Postcard => match postcard::take_from_bytes(bytes) {
                 Ok((value, [])) => Ok(value),
-                Ok((_, rest)) => Err(format!("it has {} bytes more than its type", rest.len())),
+                Ok((_, rest)) => {
+                    Err(format!("{} bytes remain after decoding it as the expected type", rest.len()))
+                }
                 Err(error) => Err(format!("it is of another type ({error})")),
             },
             Self::Json => serde_json::from_slice(bytes).map_err(|error| error.to_string()),

@@ -131,7 +131,7 @@ pub(crate) async fn contract(
         }
         Some(to) => Err(not_contracted(&format!("the record type has version {}", to.version())).into()),
         None => {
-            Err(not_contracted("no running member has a record type for it; start the program that has")
+            Err(not_contracted("no running member has a record type for it; start a program that has one")
                 .into())
         }
     }

@@ -86,7 +86,7 @@ pub(crate) async fn move_copy(
 ) -> Result<Copied, TableError> {
     if from == to {
         return Err(TableError::Copy(format!(
-            "{from} is both where the copy of {table} is and where it is to go"
+            "{from} is both the source and the destination for the copy of {table}"
         )));
     }
     let replica = node.replica().ok_or(WriteError::Stopped)?;
@@ -202,7 +202,10 @@ async fn loaded(
             }
             Ok(None) if runtime::now() < give_up => {}
             Ok(None) => {
-                return Err(TableError::Copy(format!("{} does not hold the table in time", target.name)));
+                return Err(TableError::Copy(format!(
+                    "{} did not load the table before the timeout",
+                    target.name
+                )));
             }
             Err(error) if runtime::now() >= give_up => return Err(error),
             Err(_) => {}

@@ -13,8 +13,8 @@ pub enum SubscribeError {
     /// Some of the wanted changes are no longer kept: the subscriber was too slow or away for too long, or the
     /// node got its copy only later. Take a new view with [`Subscription::resync`](super::Subscription::resync).
     #[error(
-        "the changes after log index {wanted} are not kept any more, the oldest ones are those after {oldest}: \
-         take a new view (resync), or raise history_bytes"
+        "the changes after log index {wanted} are no longer kept, and the history now begins after log \
+         index {oldest}: take a new view (resync), or raise history_bytes"
     )]
     Compacted {
         /// The index after which changes were wanted.
@@ -23,23 +23,24 @@ pub enum SubscribeError {
         oldest: LogIndex,
     },
     /// The position is of another cluster.
-    #[error("position {0} is of another cluster: take a new view (resync)")]
+    #[error("position {0} belongs to another cluster: take a new view (resync)")]
     OtherCluster(ClusterPosition),
     /// Since the position was returned, the cluster was recovered from the loss of its majority.
     #[error(
-        "position {0} is of before this cluster was recovered from the loss of its majority, and changes up to it may be \
-         lost: take a new view (resync)"
+        "position {0} dates from before this cluster was recovered from the loss of its majority, and \
+         changes up to it may be lost: take a new view (resync)"
     )]
     BeforeRecovery(ClusterPosition),
     /// All nodes that had synced the entry at the position have lost it, and the log has another entry there now.
     #[error(
-        "the change at position {0} was lost when all voters lost power, and there is another one now: take a new view \
-         (resync)"
+        "the change at position {0} was lost when all voters lost power, and a different change now has \
+         that position: take a new view (resync)"
     )]
     Lost(ClusterPosition),
     /// The position is ahead of the cluster's log.
     #[error(
-        "position {position} is ahead of the cluster, which has come to log index {newest}: take a new view (resync)"
+        "position {position} is ahead of the cluster, which has only reached log index {newest}: take a new \
+         view (resync)"
     )]
     Ahead {
         /// The position.

@@ -40,9 +40,9 @@ pub struct ClusterPosition {
 /// The text is no position.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{text:?} is no position. A position names its cluster too, as in \"position\" of `store-admin cluster status --json` \
-     and of each line of a watch. Without one, resync: take the position of the status, read the table, and continue from \
-     that position"
+    "{text:?} is not a valid position. A position includes the cluster id, as in \"position\" of \
+     `store-admin cluster status --json` and of each line of a watch. Without one, resync: take the \
+     position of the status, read the table, and continue from that position"
 )]
 pub struct InvalidPosition {
     /// The text.

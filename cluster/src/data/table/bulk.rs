@@ -16,7 +16,7 @@ const STEP_BYTES: usize = 256 * 1024;
 
 /// Why a change of many records has stopped. The steps before the failed one have happened.
 #[derive(Debug, thiserror::Error)]
-#[error("{cause}; {done} records were changed before")]
+#[error("{cause}; {done} records were changed before the failure")]
 #[non_exhaustive]
 pub struct BulkError {
     /// How many records were inserted, changed or deleted. After [`WriteError::Unknown`] there may be one step more.

@@ -63,7 +63,7 @@ pub(crate) fn append<R: Record, E: From<RecordError> + From<Rejection>>(
     otherwise: Option<&R>,
 ) -> Result<Update, E> {
     let (field, Named { of, .. }) = field_of(own, name)?;
-    let of = of.item().ok_or_else(|| not_applicable(&own.def, format!("field {name} is no list")))?;
+    let of = of.item().ok_or_else(|| not_applicable(&own.def, format!("field {name} is not a list")))?;
     let item = item(of).and_then(|item| of.encode(item));
     let item = item.map_err(|error| not_applicable(&own.def, error.within(name).to_string()))?;
     Ok(Update::Append { field, item: item.into(), otherwise: encoded(otherwise)? })
@@ -85,7 +85,9 @@ pub(crate) fn typed<R: Record, E: From<RecordError> + From<Rejection>>(
     let number = match number {
         Value::I64(number) => Delta::Integer(*number),
         Value::F64(number) => Delta::Float(*number),
-        other => return Err(not_applicable(&own.def, format!("a {} is no number", other.kind_name())).into()),
+        other => {
+            return Err(not_applicable(&own.def, format!("a {} is not a number", other.kind_name())).into());
+        }
     };
     combine(own, &update.field, how, number, otherwise)
 }

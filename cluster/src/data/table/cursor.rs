@@ -37,7 +37,7 @@ pub struct Cursor {
 
 /// The text is not a valid cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("this is no cursor of a page, or only a part of one: begin again without a cursor")]
+#[error("the page cursor is invalid or truncated: begin again without a cursor")]
 #[non_exhaustive]
 pub struct InvalidCursor;
 

@@ -169,7 +169,7 @@ impl<R: Record> Table<R> {
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
         let ((key, before), (other_key, value)) = (parts(expected)?, parts(record)?);
         if key != other_key {
-            let why = "a record is only replaced by one with the same key".to_owned();
+            let why = "a record can only be replaced by one with the same key".to_owned();
             return Err(not_applicable(&self.own.def, why).into());
         }
         self.put_if((key, value), |table, key| Guard::Value { table, key, record: before }).await

@@ -57,7 +57,8 @@ pub enum TransactionError {
     Aborted(Reason),
     /// At every attempt other writers had changed what the transaction had read: nothing was written.
     #[error(
-        "conflict: the record {key} of table {table} was changed by others at each of {attempts} attempts; read it with get_for_update, or do less in one transaction"
+        "conflict: the record {key} of table {table} was changed by another writer during each of \
+         {attempts} attempts; read it with get_for_update, or do less in one transaction"
     )]
     Conflict {
         /// The table of the record that had changed at the last attempt.

@@ -154,7 +154,10 @@ pub enum JoinError {
     #[error("this node was stopped")]
     Stopped,
     /// This node, or the peer, has the discovery strategy `singleton`.
-    #[error("{0} is a singleton, which forms no cluster with others; change its discovery strategy")]
+    #[error(
+        "{0} uses singleton discovery, so it forms no cluster with other nodes; change its discovery \
+         strategy"
+    )]
     Singleton(String),
 }
 
@@ -216,7 +219,7 @@ pub enum MembershipError {
         why: String,
     },
     /// No leader completed the request in time.
-    #[error("the cluster did not do it: {0}")]
+    #[error("the cluster did not complete the change: {0}")]
     NotDone(String),
     /// Another membership change of this node is under way.
     #[error("another membership change of this node is under way")]

@@ -27,11 +27,15 @@ pub enum WriteError {
         reason: String,
     },
     /// It did not happen: no leader was found before the deadline.
-    #[error("no leader before the deadline; `store-admin cluster status` says for whom this node waits")]
+    #[error(
+        "no leader before the deadline; `store-admin cluster status` lists the nodes that this node is \
+         waiting for"
+    )]
     NoLeader,
     /// It did not happen: the queue was full until the deadline.
     #[error(
-        "overloaded: {waiting} writes are waiting already, or 64 MiB; write slower or with a longer deadline"
+        "overloaded: the write queue has reached its limit of {waiting} writes or 64 MiB; reduce the \
+         write rate, or use a longer timeout"
     )]
     Overloaded {
         /// How many writes may wait.
@@ -128,7 +132,10 @@ pub enum ReadError {
     #[error("no leader with a majority answered; a local read is still possible")]
     NoLeader,
     /// The node has not applied the wanted index yet.
-    #[error("this node has applied up to {applied}, {wanted} was wanted")]
+    #[error(
+        "this node has applied the log up to index {applied}, but the read needs index {wanted}; retry, or \
+         use a longer timeout"
+    )]
     Behind {
         /// The index that was asked for.
         wanted: LogIndex,
@@ -142,7 +149,7 @@ pub enum ReadError {
     #[error(transparent)]
     Key(#[from] KeyError),
     /// The cursor belongs to another table, or to one that was dropped.
-    #[error("the cursor is of another table, or of one that was dropped: begin again without a cursor")]
+    #[error("the cursor belongs to another table, or to one that was dropped: begin again without a cursor")]
     Cursor,
     /// The table on this cluster is not the one the record type declares.
     #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
@@ -201,7 +208,7 @@ pub enum TableError {
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The index could not be built, and is dropped again.
-    #[error("secondary index {index} of table {table} is not added: {why}")]
+    #[error("secondary index {index} of table {table} was not added: {why}")]
     Index {
         /// The table.
         table: TableName,

@@ -31,10 +31,10 @@ const METRICS_MS: u64 = 1_000;
 /// Why Raft did not carry out a request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RaftError {
-    #[error("this node does not lead")]
+    #[error("this node is not the leader")]
     NotLeader,
     /// Raft changes its members one change at a time.
-    #[error("an earlier change of the voters is not agreed to yet")]
+    #[error("an earlier change of the voters is not committed yet")]
     InProgress,
     #[error("{0}")]
     Failed(String),
@@ -377,7 +377,9 @@ fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) 
         OpenraftError::APIError(ClientWriteError::ForwardToLeader(_)) => return RaftError::NotLeader,
         OpenraftError::APIError(ClientWriteError::ChangeMembershipError(refused)) => refused,
         OpenraftError::APIError(_) => {
-            return RaftError::Failed("the entry was not written, for the leadership was lost".to_owned());
+            return RaftError::Failed(
+                "the entry was not written, because this node lost the leadership".to_owned(),
+            );
         }
         OpenraftError::Fatal(_) => {
             return RaftError::Failed("the Raft of this leader has stopped".to_owned());
@@ -385,7 +387,9 @@ fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) 
     };
     match refused {
         Refused::InProgress(_) => RaftError::InProgress,
-        Refused::EmptyMembership(_) => RaftError::Failed("the last voter must stay one".to_owned()),
+        Refused::EmptyMembership(_) => {
+            RaftError::Failed("the last voter cannot be demoted or removed".to_owned())
+        }
         Refused::LearnerNotFound(missing) => {
             RaftError::Failed(format!("node id {} is not in the Raft group", missing.node_id))
         }

@@ -39,7 +39,7 @@ impl Session for RaftSession {
     fn request(&mut self, payload: Bytes, reply: Reply) {
         // If a peer sends too much, it receives "no answer" from the dropped reply, and sends again.
         if self.messages.try_send((payload, reply)).is_err() {
-            self.faults.dropped("too many raft messages wait");
+            self.faults.dropped("too many raft messages are queued");
         }
     }
 }

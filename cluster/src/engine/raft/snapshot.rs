@@ -37,10 +37,10 @@ pub(super) async fn offer(
     snapshot: SnapshotOf,
 ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
     let SnapshotData::Held(view) = snapshot.snapshot else {
-        return Err(failed("a received snapshot is not offered on"));
+        return Err(failed("a received snapshot cannot be forwarded to another node"));
     };
     let Some(token) = offering.sources.hold(Arc::clone(&view)) else {
-        return Err(failed("too many copies are made from this node at once"));
+        return Err(failed("too many concurrent copies are being made from this node"));
     };
     let _held = ViewLease { sources: Arc::clone(&offering.sources), token };
     let offer = SnapshotOffer {

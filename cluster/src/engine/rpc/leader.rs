@@ -31,7 +31,7 @@ pub(crate) enum LeaderError {
     #[error("{0}")]
     Refused(String),
     /// No leader has confirmed the request; it may have happened nevertheless.
-    #[error("no leader has done it within {} s; last error: {last}", .timeout.as_secs())]
+    #[error("no leader completed the request within {} s; last error: {last}", .timeout.as_secs())]
     NoAnswer { timeout: Duration, last: String },
 }
 
@@ -80,7 +80,7 @@ impl LeaderClient {
                 let Some(answer) = self.call_at(&address, call, deadline).await else { continue };
                 match answer {
                     Ok(Answer::NotLeader { leader: Some((_, leader)) }) => {
-                        last = format!("{address} does not lead any more");
+                        last = format!("{address} is no longer the leader");
                         next = Some(leader);
                     }
                     Ok(Answer::NotLeader { leader: None }) => {

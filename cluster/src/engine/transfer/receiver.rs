@@ -30,7 +30,7 @@ const SLOW_CALL: Duration = Duration::from_secs(120);
 pub(crate) enum CopyError {
     #[error("the source {address} is unreachable: {source}")]
     Source { address: String, source: PeerError },
-    #[error("the source {address} no longer holds the view that was copied from")]
+    #[error("the source {address} no longer holds the view that was being copied")]
     ViewGone { address: String },
     #[error("the source {address} failed: {why}")]
     Failed { address: String, why: String },

@@ -90,7 +90,7 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
     let view = replica.store.view();
     let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
         return BulkAnswer::Failed(
-            "too many copies are made from this node at once; try again later".to_owned(),
+            "too many concurrent copies are being made from this node; try again later".to_owned(),
         );
     };
     BulkAnswer::Opened {

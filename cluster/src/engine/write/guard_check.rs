@@ -60,9 +60,10 @@ pub(super) fn check(
         Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {
             copy if copy.is_empty() => Ok(()),
-            copy => {
-                Err(not_applicable(copy.def(), "it was to be empty, and records have been written to it"))
-            }
+            copy => Err(not_applicable(
+                copy.def(),
+                "the operation needs the table to be empty, but records have been written to it",
+            )),
         },
         Guard::Content { table, key, record } => {
             let copy = pending.table(*table)?;

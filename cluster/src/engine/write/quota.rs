@@ -94,8 +94,8 @@ pub(super) fn check_needs_no_space(view: &View, effects: &[Effect]) -> Result<()
     match tables.find(|copy| copy.mode().is_on_disk() && !copy.def().is_system()) {
         Some(copy) => Err(not_applicable(
             copy.def(),
-            "the volumes of the voters are nearly full, so it takes only deletions; make space, or delete \
-             records and run `store-admin node compact`",
+            "the volumes of the voters are nearly full, so only deletions are accepted; free some space, or \
+             delete records and run `store-admin node compact`",
         )),
         None => Ok(()),
     }

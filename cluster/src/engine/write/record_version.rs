@@ -35,7 +35,7 @@ fn former_version(pending: &PendingEffects, copy: &TableView) -> Result<Option<u
     match written {
         _ if written == present || pending.written_layout(copy.id()).is_some() => Ok(None),
         _ if written < copy.layout().oldest_version() => Ok(Some(written)),
-        _ => Err(outdated(copy, written, "the table has changed while the write was on its way")),
+        _ => Err(outdated(copy, written, "the table has changed while the write was in flight")),
     }
 }
 

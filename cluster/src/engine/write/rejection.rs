@@ -187,7 +187,8 @@ pub enum Rejection {
     },
     /// A record was to be replaced, and it is another one, or there is none.
     #[error(
-        "table {table}: the record is not the one that was to be replaced (its version is {version}, 0 = no record)"
+        "table {table}: the stored record differs from the one to be replaced (its version is {version}, 0 \
+         = no record)"
     )]
     ValueDiffers {
         /// The table's name.
@@ -211,7 +212,8 @@ pub enum Rejection {
     },
     /// The write requires a token that is no longer valid.
     #[error(
-        "token {token} of lock {lock} is no longer valid; stop the work under it, and acquire the lock again"
+        "token {token} of lock {lock} is no longer valid; stop the work that the lock protects, and acquire \
+         the lock again"
     )]
     StaleToken {
         /// The lock.
@@ -230,7 +232,10 @@ pub enum Rejection {
         since_unix_ms: u64,
     },
     /// Too many callers wait for a lock.
-    #[error("{limit} callers wait for lock {lock} already; try again later, or let one task per node ask")]
+    #[error(
+        "{limit} callers wait for lock {lock} already; try again later, or let only one task per node \
+         acquire it"
+    )]
     LockQueueFull {
         /// The lock.
         lock: String,
@@ -242,7 +247,8 @@ pub enum Rejection {
     Singleton(String),
     /// The table is one of the [`system_tables`](crate::coordination::registry).
     #[error(
-        "table {table} belongs to the store, and can only be read; use the commands for services, locks and singletons"
+        "table {table} is a system table, and can only be read; use the commands for services, locks and \
+         singletons"
     )]
     SystemTable {
         /// The table's name.

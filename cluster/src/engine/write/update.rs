@@ -148,7 +148,7 @@ fn combined(
     let overflow = || format!("adding to field {name} would overflow");
     let result = match (&mut *value, number) {
         _ if matches!(of.required(), LogicalType::Enum(_)) => {
-            return Err(format!("field {name} is an enum, and no number"));
+            return Err(format!("field {name} is an enum, not a number"));
         }
         (Value::U64(old), Delta::Integer(number)) => {
             // A negative number counts as zero: that is the minimum of both, and never changes the maximum.
@@ -169,7 +169,9 @@ fn combined(
             OpResult::Integer(*old)
         }
         (Value::F64(_), Delta::Float(number)) if !number.is_finite() => {
-            return Err(format!("field {name} cannot be combined with {number}, which is no finite number"));
+            return Err(format!(
+                "field {name} cannot be combined with {number}, which is not a finite number"
+            ));
         }
         (Value::F64(old), Delta::Float(number)) => {
             *old = match how {
@@ -200,7 +202,7 @@ fn appended(
     let (LogicalType::List(item_type) | LogicalType::Set(item_type), Some(Value::List(list))) =
         (of, values.get_mut(field as usize))
     else {
-        return Err(format!("field {name} is no list"));
+        return Err(format!("field {name} is not a list"));
     };
     let item = item_type.decode(item).map_err(|error| error.within(name).to_string())?;
     match of {
@@ -263,7 +265,7 @@ mod tests {
         for number in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
             for how in [Combine::Add, Combine::Min, Combine::Max] {
                 let refused = combine(3, how, Delta::Float(number)).unwrap_err().to_string();
-                assert!(refused.contains("no finite number"), "{refused}");
+                assert!(refused.contains("not a finite number"), "{refused}");
             }
         }
         let most =

@@ -71,8 +71,8 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
         former.resume(node).await;
         node.lifecycle.rebooted(Reason::Leave).await;
         let why = format!(
-            "its data could not be moved away: {error}; the cluster has taken this node out, which runs with the data \
-             that it had: correct this and leave again"
+            "its data could not be moved away: {error}; the cluster has removed this node, which still runs \
+             with its former data: fix the cause and leave again"
         );
         return Err(MembershipError::NotDone(why));
     }

@@ -47,8 +47,8 @@ pub(crate) async fn remove(
         let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
         if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
             return Ok(Answer::Failed(format!(
-                "{0} runs: `store-admin cluster leave` at {0} takes it out in good order; \
-                 to remove it all the same, use --live",
+                "{0} is running: `store-admin cluster leave` at {0} removes it gracefully; to remove it \
+                 anyway, use --live",
                 member.name
             )));
         }

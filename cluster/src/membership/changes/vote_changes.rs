@@ -89,7 +89,7 @@ pub(super) async fn transfer_leadership(
     if successors.is_empty() {
         successors = &wanted & &able.fit;
         if successors.is_empty() {
-            return Err(RaftError::Failed("all other voters stop too".to_owned()));
+            return Err(RaftError::Failed("all other voters are stopping too".to_owned()));
         }
         propose(replica, raft, &voters | &successors, &agreeing).await?;
     }
@@ -183,7 +183,9 @@ pub(crate) async fn set_may_vote(
     }
     write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
     let adjusted = adjust(replica, raft).await;
-    adjusted.map_err(|error| error.context("it may vote from now on, and does not yet".to_owned()))?;
+    adjusted.map_err(|error| {
+        error.context("the member is now allowed to vote, but has not become a voter yet".to_owned())
+    })?;
     Ok(Answer::Done)
 }
 
@@ -243,7 +245,7 @@ fn possible_steps(
     able: &BTreeSet<NodeId>,
 ) -> Result<Vec<BTreeSet<NodeId>>, RaftError> {
     if new.is_empty() {
-        let why = "no other node could vote: it is the last voter, and no learner is fit to replace it";
+        let why = "no other node could vote: it is the last voter, and no learner is eligible to replace it";
         return Err(RaftError::Failed(why.to_owned()));
     }
     steps(old, new, able).map_err(|missing| lacking(replica, &missing))
@@ -259,15 +261,16 @@ fn agreed(
     let Err(RaftError::InProgress) = outcome else { return outcome };
     let missing = &raft.membership().voters - able;
     Err(RaftError::Failed(format!(
-        "an earlier change of the voters waits for a majority; not there: {}; start it again with its data",
+        "an earlier change of the voters waits for a majority; missing: {}; restart the missing nodes with \
+         their data",
         names(replica, &missing)
     )))
 }
 
 fn lacking(replica: &Replica, missing: &BTreeSet<NodeId>) -> RaftError {
     RaftError::Failed(format!(
-        "the voters that answer would be no majority; missing: {}; start it first, \
-         or take it out with `store-admin cluster remove NAME --force`",
+        "the reachable voters would not be a majority; missing: {}; start the missing nodes first, or \
+         remove them with `store-admin cluster remove NAME --force`",
         names(replica, missing)
     ))
 }

@@ -116,7 +116,10 @@ pub(crate) fn why_no_vote(
     }
     if number_of_voters(may_vote, voters_max) <= voters {
         let even = voters + 1;
-        return format!("{even} voters bear no more failures than {voters}; with one more node both vote");
+        return format!(
+            "{even} voters tolerate no more failures than {voters}; when one more node joins, both become \
+             voters"
+        );
     }
     "it is about to become a voter".to_owned()
 }
@@ -210,7 +213,7 @@ mod tests {
     fn a_learner_learns_why_it_has_no_vote() {
         let why = |candidate, voters, may_vote, max| why_no_vote(&candidate, voters, may_vote, max);
         assert!(why(Candidate { may_vote: false, ..learner(4) }, 3, 3, 5).contains("may not vote"));
-        assert!(why(learner(4), 3, 4, 5).contains("with one more node"));
+        assert!(why(learner(4), 3, 4, 5).contains("when one more node joins"));
         assert!(why(learner(6), 5, 6, 5).contains("voters_max"));
         assert!(why(learner(4), 3, 5, 4).contains("voters_max"), "four of at most four would be even");
         assert!(why(learner(4), 3, 5, 5).contains("about to"));

@@ -130,7 +130,8 @@ impl Resolver {
         match keeps {
             true => Verdict::Keep,
             false => Verdict::Down(format!(
-                "this node did not reach {names}, and its side lost by {}",
+                "this node did not reach {names}, and its side of the partition lost under the downing \
+                 strategy {}",
                 config.strategy
             )),
         }

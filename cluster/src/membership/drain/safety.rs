@@ -52,7 +52,9 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
         let (have, need) = (others.len() - unfit.len(), voters_then / 2 + 1);
         if have < need {
             let why = match others.len() < need {
-                true => "add nodes, take its vote with `store-admin cluster demote`, or stop all after `store-admin cluster prepare-shutdown`".to_owned(),
+                true => "add nodes, make this node a learner with `store-admin cluster demote`, or stop all \
+                     after `store-admin cluster prepare-shutdown`"
+                    .to_owned(),
                 false => unfit.join(", "),
             };
             return Err(format!("without this node {have} of the {need} voters needed are left: {why}"));
@@ -74,9 +76,7 @@ pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFu
                 false => replica.peers.presence_at(address, 5 * ANSWER_MS).await.map(|its| its.diskless),
             };
             let Some(is_diskless) = is_diskless else {
-                return Err(format!(
-                    "{name} does not answer; start it, or take it out with `cluster remove`"
-                ));
+                return Err(format!("{name} does not answer; start it, or remove it with `cluster remove`"));
             };
             has_disk |= !is_diskless;
             if is_diskless && voters.iter().any(|set| set.contains_key(id)) {

@@ -120,7 +120,7 @@ impl Round {
             )
         };
         match self.listed.iter().find(|address| !self.is_own(address) && !has_no_cluster(*address)) {
-            Some(address) => Err(format!("{address} has not answered that it is in no cluster")),
+            Some(address) => Err(format!("{address} has not yet confirmed that it is in no cluster")),
             None => Ok(()),
         }
     }

@@ -68,7 +68,7 @@ async fn contact(peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
     }
     match peers.call_within(address, &Call::FindCluster(Box::new(own.clone())), ANSWER_MS).await {
         Ok(Answer::FindCluster(theirs)) => Ok(*theirs),
-        Ok(_) => Err("it does not understand the probe; is it of another version?".to_owned()),
+        Ok(_) => Err("it does not understand the probe; does it run another version?".to_owned()),
         Err(error) => Err(error.to_string()),
     }
 }

@@ -22,13 +22,13 @@ pub enum RecoverError {
     #[error("the data of this node cannot be used: {0}")]
     Open(#[from] StartError),
     /// There is no node in this directory.
-    #[error("{} holds no node: name the data directory of one that was a member", path.display())]
+    #[error("{} holds no node's data: give the data directory of a node that was a member", path.display())]
     NoNode {
         /// The directory.
         path: PathBuf,
     },
     /// The name of the damaged node is not known.
-    #[error("{} does not say whose data this is: give the node's name with --name", path.display())]
+    #[error("{} does not record which node owns the data: give the node's name with --name", path.display())]
     NoName {
         /// The directory.
         path: PathBuf,
@@ -40,7 +40,7 @@ pub enum RecoverError {
         reason: String,
     },
     /// The node whose data is used must be among those that are kept.
-    #[error("the data is that of {node}, which --keep does not name: run this on a node that is kept")]
+    #[error("the data belongs to {node}, which --keep does not name: run this on a node that is kept")]
     NotKept {
         /// Whose data it is.
         node: NodeName,

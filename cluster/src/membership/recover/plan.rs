@@ -91,7 +91,7 @@ impl fmt::Display for Plan {
         writeln!(f, "cluster {} continues with the data of {} alone", self.cluster, self.with)?;
         for lost in &self.lost {
             let role = if lost.voter { "voter" } else { "learner" };
-            writeln!(f, "given up for ever: {} ({role}, node id {})", lost.name, lost.id)?;
+            writeln!(f, "permanently removed: {} ({role}, node id {})", lost.name, lost.id)?;
         }
         for name in &self.rebuild {
             writeln!(
@@ -101,12 +101,17 @@ impl fmt::Display for Plan {
             )?;
         }
         writeln!(f, "what may be lost:")?;
-        writeln!(f, "  - every write that was acknowledged after log index {}, the last here", self.last)?;
+        writeln!(
+            f,
+            "  - every write that was acknowledged after log index {}, the last one on this node",
+            self.last
+        )?;
         if self.last > self.committed {
             let first = self.committed + 1;
             writeln!(
                 f,
-                "  - nothing of index {first} to {}, but it counts now, acknowledged or not",
+                "  - nothing from log index {first} to {}: these entries become committed, even those that \
+                 were never acknowledged",
                 self.last
             )?;
         }

@@ -89,7 +89,7 @@ impl Survivor {
         drop(view);
         let after =
             |what, why: &dyn std::fmt::Display| RecoverError::AfterTheFact { what, why: why.to_string() };
-        let record = record.ok_or_else(|| after("applying it", &"the log was not applied to its end"))?;
+        let record = record.ok_or_else(|| after("applying it", &"the log was not applied completely"))?;
         write_record(&self.path, &record, plan).map_err(|error| after("writing the record", &error))?;
         store.close().map_err(|error| after("the checkpoint", &error))?;
         log.close().map_err(|error| after("closing the log", &error))?;

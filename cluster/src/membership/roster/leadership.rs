@@ -48,7 +48,8 @@ pub(crate) async fn answer(replica: &Replica, term: u64, to: Option<NodeId>) -> 
     }
     let who = if to.is_some() { "that node cannot" } else { "no other node can" };
     Answer::Failed(format!(
-        "{who} lead: a leader is a voter that runs, has the newest log and does not drain; see `store-admin cluster status`"
+        "{who} lead: the leader must be a running voter that has an up-to-date log and is not draining; see \
+         `store-admin cluster status`"
     ))
 }
 

@@ -139,7 +139,7 @@ impl Step {
         if let Some(layout) = &self.to.layout {
             layout
                 .check(&migrated)
-                .map_err(|error| format!("it makes no record of the new shape: {error}"))?;
+                .map_err(|error| format!("its result is not a record of the new shape: {error}"))?;
         }
         Ok(migrated)
     }

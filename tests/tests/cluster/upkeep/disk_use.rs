@@ -109,7 +109,7 @@ async fn nearly_full_volumes_take_deletions_and_no_records_until_a_majority_has_
     let refusal =
         retry("a write is refused", PATIENCE, || async { insert().await.err().ok_or("none".to_owned()) })
             .await;
-    assert!(refusal.to_string().contains("takes only deletions"), "{refusal}");
+    assert!(refusal.to_string().contains("only deletions are accepted"), "{refusal}");
     assert_eq!(words.delete("k").await.unwrap(), 1);
     cluster[0].node().table::<RamWord>().unwrap().insert(&RamWord::new("k", "x")).await.unwrap();
 

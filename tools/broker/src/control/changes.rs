@@ -22,7 +22,7 @@ pub(super) async fn change(broker: Arc<Broker>, change: Change, patience: Durati
     let node = &broker.node;
     require(broker.status.can_write().await == Ok(true), || {
         format!(
-            "{} has no quorum, so nothing was changed; `broker ctl status` says for whom it waits",
+            "{} has no quorum, so nothing was changed; `broker ctl status` lists the nodes it is waiting for",
             node.name()
         )
     })?;

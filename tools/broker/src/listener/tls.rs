@@ -79,7 +79,7 @@ fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
 
 fn check_expiry(certificate: &CertificateDer<'_>) -> Result<(), String> {
     let certificate =
-        Certificate::from_der(certificate).map_err(|error| format!("it is no certificate: {error}"))?;
+        Certificate::from_der(certificate).map_err(|error| format!("it is not a certificate: {error}"))?;
     let end = certificate.tbs_certificate().validity().not_after;
     if end.to_system_time() < SystemTime::now() {
         Err(format!("the certificate expired at {end}; renew it"))

@@ -218,7 +218,7 @@ impl FromStr for WhereArg {
         let (what, rest) =
             text.split_at(text.find(['=', '!', '<', '>']).filter(|at| *at > 0).ok_or_else(malformed)?);
         if what.contains(char::is_whitespace) {
-            return Err("write FIELD=VALUE without blanks before and behind the =".into());
+            return Err("write FIELD=VALUE without spaces around the =".into());
         }
         let on = match what.split_once(':') {
             None => IndexOn::Field(what.into()),
@@ -235,7 +235,7 @@ impl FromStr for WhereArg {
             (IndexOn::Field(field), (orderings, value)) => {
                 Ok(Self::Compared { field, orderings, value: value.into() })
             }
-            _ => Err(format!("{what} is compared with = alone")),
+            _ => Err(format!("{what} can only be compared with =")),
         }
     }
 }

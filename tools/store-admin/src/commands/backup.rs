@@ -16,7 +16,10 @@ use super::with_bar;
 pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
     output_file::check_free(&args.file, args.overwrite)?;
     if args.file == Path::new("-") || args.file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-        return Err(Failure::new(format_args!("{} is no file: a backup needs one", args.file.display())));
+        return Err(Failure::new(format_args!(
+            "{} is not a file: a backup must be written to a file",
+            args.file.display()
+        )));
     }
     let client = connect(global).await?;
     let options = BackupOptions { tables: args.tables.clone(), read: args.read.into() };

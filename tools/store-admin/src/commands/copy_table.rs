@@ -18,7 +18,7 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     })
     .await?;
     let Operation::Copied { records, bytes, digest, from } = outcome else {
-        return Err(Failure::new("the node ended the copy with an answer of another operation"));
+        return Err(Failure::new("the node ended the copy with a reply that belongs to another operation"));
     };
     let from = from.map(|from| format!(" from {from}")).unwrap_or_default();
     output::print(&format!(
@@ -40,7 +40,7 @@ pub(super) async fn move_copy(global: &GlobalArgs, args: &MoveCopyArgs) -> Outco
     })
     .await?;
     let Operation::Copied { records, digest, .. } = outcome else {
-        return Err(Failure::new("the node ended the move with an answer of another operation"));
+        return Err(Failure::new("the node ended the move with a reply that belongs to another operation"));
     };
     output::print(&format!(
         "{} holds {} instead of {}: {}, digest {digest} verified\n",

@@ -40,7 +40,7 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
     let (_wanted, mut given_up) = oneshot::channel::<()>();
     let writing = tokio::task::spawn_blocking(move || {
         let write_line = |line: &str| match given_up.try_recv() {
-            Err(TryRecvError::Closed) => Err(Failure::new("the dump was given up")),
+            Err(TryRecvError::Closed) => Err(Failure::new("the dump was aborted")),
             _ => target.write_line(line),
         };
         text_dump::write(&backup, write_line).map(|()| target)

@@ -111,7 +111,7 @@ fn bad_line(file: &Path, unit: &str, bad: &BadLine, written: u64) -> Failure {
     };
     let before = match written {
         0 => String::new(),
-        _ => format!(", {} of the {unit}s before were", output::records(written)),
+        _ => format!(", {} of the {unit}s before were written", output::records(written)),
     };
     Failure::new(format_args!("{} {unit} {line}: {why}; {nothing}{before}", file.display()))
 }
@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(
             message,
             "t.ndjson line 1003: field `size` is missing; nothing of lines 1001 to 1003 was written, \
-             1,000 records of the lines before were"
+             1,000 records of the lines before were written"
         );
         let bad = BadLine { first_line: 1, line: 1, why: "not JSON".into() };
         let Failure::Said(message) = bad_line(Path::new("-"), "line", &bad, 0) else { panic!("said") };

@@ -36,8 +36,8 @@ async fn break_lock(client: &AdminClient, args: &BreakArgs) -> Outcome {
         output::show(args.output.json, &lock, output::lock_text)?;
         let state = if lock.lease == LeaseState::Active { "is alive" } else { "may be alive" };
         return Err(Failure::new(format_args!(
-            "the holder on {holder} {state}, and only its writes with the token would be refused; nothing was changed: \
-             give --token {token} --yes to do it"
+            "the holder on {holder} {state}, and breaking the lock would only reject its writes that carry \
+             the token; nothing was changed: give --token {token} --yes to break it"
         )));
     }
     let shown = args.token.unwrap_or(*token);

@@ -26,7 +26,7 @@ fn not_written(args: &PutArgs, why: &str) -> Failure {
     // {"a":"b"} without quotes in a shell arrives as {a:b}.
     let lost_quotes =
         why.starts_with("not JSON") && args.record.starts_with('{') && !args.record.contains('"');
-    let hint = if lost_quotes { "; for a shell the record stands in single quotes" } else { "" };
+    let hint = if lost_quotes { "; in a shell, put the record in single quotes" } else { "" };
     Failure::new(format_args!("table {}: {why}{hint}; nothing was written", args.table))
 }
 

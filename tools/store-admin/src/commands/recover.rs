@@ -85,7 +85,7 @@ fn builder(global: &GlobalArgs, args: &RecoverArgs, damaged: &DamagedNode) -> Ou
     // A node that advertises a host name may listen at another address.
     let known = damaged.advertise().filter(|address| address.parse::<SocketAddr>().is_ok());
     let listen = args.listen.clone().or_else(|| known.map(str::to_owned)).ok_or_else(|| {
-        Failure::new("where this node listens is not known: give --listen, and --advertise if need be")
+        Failure::new("the listen address of this node is unknown: give --listen, and --advertise if needed")
     })?;
     let mut config = match &args.config {
         Some(path) => node_file::read(path)?,

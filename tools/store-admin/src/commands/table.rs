@@ -91,8 +91,8 @@ fn check_ttl(table: &TableInfo, ttl_ms: u64) -> Outcome {
         return Ok(());
     }
     Err(Failure::new(format_args!(
-        "{} holds {}, and those older than the new time to live would be deleted at once; nothing was changed: give --yes \
-         to do it",
+        "{} holds {}, and those older than the new time to live would be deleted immediately; nothing was \
+         changed: give --yes to do it",
         table.def.name,
         output::records(held),
     )))
@@ -114,8 +114,10 @@ async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
 
 fn definition_in(file: &Path) -> Outcome<(TableDef, Layout)> {
     let json = read_json(text_file::read(file)?.as_bytes());
-    json.and_then(Layout::read_definition)
-        .context(format_args!("{} is no definition as `table info --definition` prints", file.display()))
+    json.and_then(Layout::read_definition).context(format_args!(
+        "{} is not a table definition as `table info --definition` prints it",
+        file.display()
+    ))
 }
 
 /// Contradictions in the definition are found here, before anything is sent.

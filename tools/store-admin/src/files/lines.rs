@@ -65,7 +65,9 @@ impl<R: BufRead> Lines<R> {
             self.line -= 1;
         }
         if read > limit {
-            return Err(format!("the line is longer than {limit} bytes, which no record needs"));
+            return Err(format!(
+                "the line is longer than {limit} bytes, which is more than any record needs"
+            ));
         }
         Ok(read > 0)
     }

@@ -58,7 +58,7 @@ struct End {
 
 /// A temporary folder, deleted on drop, and the path of a backup in it.
 pub(crate) fn place_for_backup() -> Outcome<(TempDir, PathBuf)> {
-    let dir = tempfile::tempdir().context("cannot make a temporary directory (TMPDIR says where)")?;
+    let dir = tempfile::tempdir().context("cannot make a temporary directory (TMPDIR sets its location)")?;
     let backup = dir.path().join("tables.backup");
     Ok((dir, backup))
 }
@@ -127,7 +127,7 @@ impl<W: Write> Making<W> {
         while let Some(text) = lines.next()? {
             let line = read_json(text)
                 .and_then(serde_json::from_value)
-                .map_err(|error| format!("no line that `dump --all` writes: {}", without_line(&error)))?;
+                .map_err(|error| format!("not a line that `dump --all` writes: {}", without_line(&error)))?;
             match (line, &self.head) {
                 (Line::Dump(head), None) if head.format <= FORMAT => self.head = Some(head),
                 (Line::Dump(Head { format, .. }), None) => {
@@ -135,8 +135,10 @@ impl<W: Write> Making<W> {
                         "it is of format {format}, this build reads up to {FORMAT}: use a newer one"
                     ));
                 }
-                (Line::Dump(_), Some(_)) => return Err("a second dump begins: load each alone".into()),
-                (_, None) => return Err("the first line is not the first of what `dump --all` writes".into()),
+                (Line::Dump(_), Some(_)) => {
+                    return Err("a second dump begins here: load each dump separately".into());
+                }
+                (_, None) => return Err("the first line is not the header that `dump --all` writes".into()),
                 (Line::Table(def), Some(_)) => self.table(def)?,
                 (Line::Record(table, record), Some(_)) => self.record(&table, &record)?,
                 (Line::End(_), Some(_)) => return self.end(lines),
@@ -147,9 +149,9 @@ impl<W: Write> Making<W> {
 
     fn table(&mut self, definition: Value) -> Result<(), String> {
         let (def, layout) = Layout::read_definition(definition)
-            .map_err(|error| format!("no line that `dump --all` writes: {error}"))?;
+            .map_err(|error| format!("not a line that `dump --all` writes: {error}"))?;
         if self.writer.is_some() {
-            return Err(format!("the definition of {} comes behind the first record", def.name));
+            return Err(format!("the definition of {} comes after the first record", def.name));
         }
         if self.positions.insert(def.name.clone(), self.tables.len()).is_some() {
             return Err(format!("a second definition of {}", def.name));
@@ -165,7 +167,8 @@ impl<W: Write> Making<W> {
         let place = place.ok_or_else(|| format!("table {name} is not defined in the lines before"))?;
         if place < self.at {
             return Err(format!(
-                "this record of {name} stands apart: records come table by table, as the definitions"
+                "this record of {name} is out of order: records must be grouped by table, in the order of \
+                 the definitions"
             ));
         }
         self.at = place;
@@ -291,7 +294,7 @@ mod tests {
             (r#"["word",{"text":"b"}]"#, r#"["ward",{"text":"b"}]"#, 4, "table ward is not defined"),
             (r#"["word",{"text":"b"}]"#, r#"["private",{"id":1}]"#, 4, "local content"),
             (r#""name":"private""#, r#""name":"word""#, 3, "second definition of word"),
-            (r#"{"record":["word",{"text":"a"}]}"#, "{}", 5, "no line"),
+            (r#"{"record":["word",{"text":"a"}]}"#, "{}", 5, "not a line"),
         ] {
             let (at, why) = refused(&TEXT.replacen(from, to, 1));
             assert!(at == line && why.contains(reason), "{to}: line {at}: {why}");
@@ -311,6 +314,6 @@ mod tests {
         let mixed =
             public.replace(r#"{"record":["word",{"text":"b"}]}"#, r#"{"record":["private",{"id":1}]}"#);
         let (line, why) = refused(&mixed);
-        assert!(line == 5 && why.contains("stands apart"), "line {line}: {why}");
+        assert!(line == 5 && why.contains("is out of order"), "line {line}: {why}");
     }
 }

@@ -37,7 +37,8 @@ pub(crate) fn restore_text(report: &RestoreReport) -> String {
             table.content.clone().unwrap_or_else(|| "-".into()),
         ]);
     }
-    let what = if report.dry_run { "\nnothing was done; this is what would be, from" } else { "\nfrom" };
+    let what =
+        if report.dry_run { "\nnothing was done; this is what would be restored, from" } else { "\nfrom" };
     format!("{}{what} cluster {} at log index {}\n", tables.text(), report.cluster, report.log_index)
 }
 

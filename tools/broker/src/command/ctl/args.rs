@@ -201,7 +201,7 @@ impl Subject {
             (SubjectKind::User, _) => Ok(format!("user:{value}")),
             (SubjectKind::Address, Ok(address)) => Ok(format!("address:{}", address.to_canonical())),
             (SubjectKind::Address, Err(_)) => {
-                Err(Failure::usage(format!("{value} is no IP address; give one without port or mask")))
+                Err(Failure::usage(format!("{value} is not an IP address; give one without port or mask")))
             }
         }
     }
@@ -221,7 +221,7 @@ pub(super) enum Traced {
 /// A plain node serves alone after a leave, and a broker does not.
 fn describe_leave(command: clap::Command) -> clap::Command {
     match command.get_name() {
-        "leave" => command.about("The broker at --node sends its clients away and leaves its cluster"),
+        "leave" => command.about("The broker at --node disconnects its clients and leaves its cluster"),
         _ => command,
     }
 }

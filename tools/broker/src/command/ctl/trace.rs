@@ -27,7 +27,10 @@ pub(super) async fn run(remote: &Remote, of: Traced, mut lines_left: usize) -> O
                 note(&format!("tracing on {node} from now on"));
             }
             if captured.skipped > 0 {
-                note(&format!("warning: {node} has left out {} packets; trace less", captured.skipped));
+                note(&format!(
+                    "warning: {node} has dropped {} packets from the trace; trace fewer clients or topics",
+                    captured.skipped
+                ));
             }
             events.extend(captured.events.iter().map(|event| (node, event)));
         }

@@ -65,7 +65,7 @@ async fn a_ban_closes_and_refuses_connections_on_every_broker_until_it_is_delete
         assert_eq!(answer(n2, &ann).await, Success);
     }
     ctl(n1, "ban delete user ann").await.fails(1, "is not banned");
-    ctl(n1, "ban add address 10.0.0.0/8").await.fails(2, "no IP address");
+    ctl(n1, "ban add address 10.0.0.0/8").await.fails(2, "not an IP address");
     ctl(n1, "ban add user ann --for 5").await.fails(2, "like 90s");
     ctl(n1, "ban add user ann --for 1s").await.done();
     n2.until("the ban has expired", async || answer(n2, &ann).await == Success).await;

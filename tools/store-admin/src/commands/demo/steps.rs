@@ -152,7 +152,7 @@ async fn copy_table(nodes: &Nodes, steps: &mut Steps) -> Outcome {
         .await;
     bar.finish();
     let Operation::Copied { records, bytes, digest, .. } = copied? else {
-        return Err(Failure::new("the copy ended with an answer of another operation"));
+        return Err(Failure::new("the copy ended with a reply that belongs to another operation"));
     };
     let size = output::bytes(bytes);
     steps.saw(&format!(

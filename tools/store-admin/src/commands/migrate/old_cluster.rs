@@ -87,7 +87,7 @@ impl OldCluster {
             let Some(votes) = votes.remove(&dir.identity.node) else {
                 let path = dir.original.display();
                 return Err(Failure::new(format_args!(
-                    "{path} is of a former member of the cluster: leave it out"
+                    "{path} belongs to a former member of the cluster: leave it out"
                 )));
             };
             members.push(OldMember { dir, votes, copies: BTreeMap::new(), local: Vec::new() });

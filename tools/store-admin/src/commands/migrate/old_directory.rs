@@ -48,7 +48,7 @@ impl OldDirectory {
         let (_, json) = text.split_once('\n').unwrap_or_default();
         let identity: OldIdentity = serde_json::from_str(json).context(original.display())?;
         if identity.removed.is_some() {
-            return Err(refused("is of a node that was removed from its cluster: leave it out"));
+            return Err(refused("belongs to a node that was removed from its cluster: leave it out"));
         }
         Ok(Self { original: original.to_owned(), path, identity })
     }

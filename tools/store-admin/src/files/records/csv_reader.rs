@@ -93,7 +93,7 @@ impl<R: BufRead> CsvRows<R> {
             }
         }
         Err(format!(
-            "the row is longer than {} bytes, which no record needs; a quote may be unclosed",
+            "the row is longer than {} bytes, which is more than any record needs; a quote may be unclosed",
             self.bytes_max
         ))
     }

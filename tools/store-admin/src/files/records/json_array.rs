@@ -52,7 +52,7 @@ impl<R: BufRead> ArrayItems<R> {
             }
             text.push(byte);
         }
-        Err(format!("the item is longer than {} bytes, which no record needs", self.bytes_max))
+        Err(format!("the item is longer than {} bytes, which is more than any record needs", self.bytes_max))
     }
 }
 
@@ -63,7 +63,7 @@ impl<R: BufRead + Send> Source for ArrayItems<R> {
         }
         self.item += 1;
         if self.item == 1 && self.after_blanks()? != Some(b'[') {
-            return Err("the file does not begin with `[`, so it is no JSON array".into());
+            return Err("the file does not begin with `[`, so it is not a JSON array".into());
         }
         let text = self.text()?;
         if self.has_ended && self.after_blanks()?.is_some() {
