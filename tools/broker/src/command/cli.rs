@@ -19,9 +19,9 @@ enum Command {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
-    /// Shows three brokers at work on this machine, with real clients and a crash
+    /// Runs a demo of three brokers on this machine, with real clients and a crash
     Demo,
-    /// Shows and steers running brokers
+    /// Shows and controls running brokers
     ///
     /// --node is a broker's `node.listen`, not its MQTT port. Exit codes: 0 done; 1 refused or failed, with one
     /// `error:` line on stderr; 2 wrong usage.

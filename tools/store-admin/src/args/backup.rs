@@ -14,12 +14,12 @@ use super::values::address;
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
-    /// The file to write, on this machine; it has its name when it is complete
+    /// The file to write, on this machine; it appears under this name only when it is complete
     pub(crate) file: PathBuf,
     /// Replace the file if there is one
     #[arg(long)]
     pub(crate) overwrite: bool,
-    /// A table, once for each; all if none is named
+    /// A table to back up; repeat for several tables [default: all tables]
     #[arg(long = "table", value_name = "T")]
     pub(crate) tables: Vec<TableName>,
     /// How fresh the backup must be
@@ -41,10 +41,10 @@ pub(crate) struct BackupInfoArgs {
 pub(crate) struct RestoreArgs {
     /// A backup, on this machine; all of it is checked before anything is done
     pub(crate) file: PathBuf,
-    /// A table of the backup, once for each; all if none is named
+    /// A table to restore; repeat for several tables [default: all tables]
     #[arg(long = "table", value_name = "T")]
     pub(crate) tables: Vec<TableName>,
-    /// The name that table T of the backup gets, once for each
+    /// Restore table T of the backup under the name NEW; repeat for several tables
     #[arg(long = "into", value_name = "T=NEW")]
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
@@ -74,10 +74,10 @@ pub(crate) struct ImportArgs {
     pub(crate) output: JsonFlag,
 }
 
-/// What becomes of tables that exist and hold records; refused if nothing is said.
+/// What happens to tables that exist and hold records; without a flag the command is refused.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct ExistingFlags {
-    /// Put the restored table in the place of one that exists
+    /// Replace an existing table with the restored one
     #[arg(long)]
     pub(crate) replace: bool,
     /// Add the records to a table that exists, overwriting those under the same key

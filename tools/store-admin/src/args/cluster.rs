@@ -9,18 +9,19 @@ use super::values::address;
 /// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Prints members, leader, log positions and table states; and if the node is not ready, why and for whom
-    /// it waits
+    /// Prints members, leader, log positions and table states; and if the node is not ready, the reason and
+    /// the nodes it is waiting for
     Status(StatusArgs),
     /// The node at --node joins the cluster of PEER
     Join(JoinArgs),
     /// The node at --node leaves its cluster and serves alone
     Leave,
-    /// Takes a node out of the cluster for good; by default only one that does not answer
+    /// Removes a node from the cluster permanently; by default only one that does not answer
     Remove(RemoveArgs),
-    /// Lets a member be a voter: it becomes one when it has the newest log and the number of voters stays odd
+    /// Allows a member to vote: it becomes a voter when its log is up to date and the number of voters stays
+    /// odd
     Promote(MemberArgs),
-    /// Takes the vote of a member; it stays, and a learner that is fit takes its place as a voter
+    /// Makes a voter a learner; it stays a member, and an eligible learner replaces it as a voter
     Demote(MemberArgs),
     /// Prints the members with their status, zone, roles and version
     Members {
@@ -28,7 +29,7 @@ pub enum ClusterCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Prints whose probes each member gets answers to, and which members the node does not reach
+    /// Prints which members answer the probes of each member, and which members this node cannot reach
     Reachability {
         /// Print one JSON document
         #[arg(long)]
@@ -42,7 +43,8 @@ pub enum ClusterCommand {
         #[arg(value_name = "NAME@HOST")]
         name: Option<NodeName>,
     },
-    /// Prepares the stop of all nodes; afterwards any majority starts at once, even after a loss of power
+    /// Prepares the stop of all nodes; afterwards any majority can serve immediately after a restart, even
+    /// after a loss of power
     PrepareShutdown,
     /// Raises the feature level, once all members run the new release; afterwards there is no way back to the old one
     Upgrade,
@@ -60,7 +62,8 @@ pub struct StatusArgs {
     /// One JSON document
     #[arg(long)]
     pub(crate) json: bool,
-    /// Exits with 1, and the reason, if the node is not ready; else any answer of the node is a success
+    /// Exit with 1 and print the reason if the node is not ready; without this flag, any answer of the node
+    /// counts as success
     #[arg(long)]
     pub(crate) require_ready: bool,
 }
@@ -81,10 +84,11 @@ pub struct RemoveArgs {
     /// The node to remove
     #[arg(value_name = "NAME@HOST")]
     pub name: NodeName,
-    /// Also when the node runs; `cluster leave` at that node is the better way
+    /// Remove the node even if it is running; `cluster leave` at that node is the better way
     #[arg(long)]
     pub live: bool,
-    /// Also when too few of the other voters answer: those that do not lose their votes, and stay members
+    /// Remove the node even if too few of the other voters answer; the voters that do not answer become
+    /// learners
     #[arg(long)]
     pub force: bool,
 }
@@ -92,7 +96,7 @@ pub struct RemoveArgs {
 /// `--on-local-data`
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LocalDataChoice {
-    /// Do not join; name the tables
+    /// Refuse to join, and list the tables that hold records
     Refuse,
     /// Write them to files that `load` reads back
     Export,

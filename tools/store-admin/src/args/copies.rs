@@ -40,7 +40,7 @@ pub(crate) struct MoveCopyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
-    /// Print digests of what the records say, which are those of a backup of the same records
+    /// Print digests of the records' content, which equal the digests in a backup of the same records
     #[arg(long)]
     pub(crate) content: bool,
     #[command(flatten)]

@@ -24,15 +24,15 @@ pub(crate) enum IndexCommand {
 #[derive(Debug, Args)]
 pub(crate) struct AddIndexArgs {
     pub(crate) table: TableName,
-    /// Its name; that of the field if nothing else is said
+    /// The name of the index; by default the name of the field
     pub(crate) name: String,
-    /// Over the value of this field or path, or over several, separated by commas
+    /// Index the value of this field or path, or of several, separated by commas
     #[arg(long, value_name = "FIELD", value_delimiter = ',', conflicts_with_all = ["each", "function"])]
     pub(crate) on: Vec<String>,
-    /// Over the items of this list
+    /// Index each item of this list
     #[arg(long, value_name = "FIELD", conflicts_with = "function")]
     pub(crate) each: Option<String>,
-    /// Over what this function, which the nodes' program has registered, makes of a record
+    /// Index the result of this function, which the nodes' program must have registered
     #[arg(long, value_name = "NAME")]
     pub(crate) function: Option<String>,
     /// No two records may have the same value

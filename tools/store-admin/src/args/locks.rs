@@ -15,7 +15,7 @@ pub(crate) enum LocksCommand {
         #[command(flatten)]
         output: JsonFlag,
     },
-    /// Takes a lock from its holder, whose token becomes invalid. Shows the holder, and does it with --yes
+    /// Takes a lock from its holder, whose token becomes invalid. Without --yes, only shows the holder
     Break(BreakArgs),
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct BreakArgs {
     /// Only if the holder still has this token
     #[arg(long, value_name = "NUMBER", value_parser = values::number::<u64>)]
     pub(crate) token: Option<u64>,
-    /// Do it
+    /// Make the change, instead of only showing it
     #[arg(long)]
     pub(crate) yes: bool,
     #[command(flatten)]

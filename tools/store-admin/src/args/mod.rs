@@ -78,7 +78,7 @@ pub struct GlobalArgs {
     #[arg(long, value_name = "SECONDS", env = "STORE_TIMEOUT", default_value = "15", value_parser = values::seconds)]
     #[arg(global = true)]
     pub timeout: Duration,
-    /// Show progress on stderr although it is no terminal
+    /// Show progress on stderr even if it is not a terminal
     #[arg(long, global = true)]
     pub progress: bool,
 }
@@ -86,8 +86,8 @@ pub struct GlobalArgs {
 /// The commands, by noun.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Shows the store at work on this machine: three nodes, tables, a copy, a crash, and all copies equal in
-    /// the end
+    /// Runs a demo on this machine: starts three nodes, creates and copies tables, kills a node, and verifies
+    /// that all copies are equal
     Demo(DemoArgs),
     /// Runs a node, labels it, and prepares its stop
     #[command(subcommand)]
@@ -98,7 +98,7 @@ pub(crate) enum Command {
     /// Shows and changes who belongs to the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Shows and steers how a node finds its cluster
+    /// Shows and controls how a node finds its cluster
     #[command(subcommand)]
     Discovery(DiscoveryCommand),
     /// Shows, calls and watches services
@@ -134,7 +134,8 @@ pub(crate) enum Command {
     Delete(DeleteArgs),
     /// Prints records in key order, one JSON object per line
     Scan(ScanArgs),
-    /// Writes the records of a file (JSON lines, a JSON array or CSV), or all tables of a dump of all
+    /// Writes the records of a file (JSON lines, a JSON array or CSV), or all tables of a file from
+    /// `dump --all`
     Load(LoadArgs),
     /// Writes all records of a table, in key order, or all tables to a file
     Dump(DumpArgs),
@@ -143,16 +144,16 @@ pub(crate) enum Command {
     Watch(WatchArgs),
     /// Compares the copies of every table on all nodes at one log index
     Verify(VerifyArgs),
-    /// Writes tables, as they are at one log index, to a file, while everybody reads and writes
+    /// Writes tables, as they are at one log index, to a file, while reads and writes continue
     Backup(BackupArgs),
     /// Checks a backup and prints what it holds; needs no node
     BackupInfo(BackupInfoArgs),
-    /// Brings tables of a backup into the cluster, all at once when all are complete
+    /// Restores tables of a backup into the cluster; they appear atomically when all are complete
     Restore(RestoreArgs),
     /// Copies a table of another cluster
     Import(ImportArgs),
-    /// Continues after the majority is lost for good, or rebuilds a node with damaged data from its peers; the node must be
-    /// stopped
+    /// Recovers a cluster that has permanently lost its majority, or rebuilds a node with damaged data from
+    /// its peers; the node must be stopped
     Recover(RecoverArgs),
     /// Converts data directories or a backup of a build before release 0.1.0; the originals stay as they are
     Migrate(MigrateArgs),

@@ -16,13 +16,13 @@ pub(crate) enum NodeCommand {
     /// Sets the application's roles of the node at --node; for its vote see `cluster promote` and `demote`
     #[command(group(clap::ArgGroup::new("new").required(true).args(["roles", "none", "reset"])))]
     SetRole {
-        /// All its roles
+        /// The complete list of its roles
         #[arg(value_name = "ROLE", value_delimiter = ',')]
         roles: Vec<String>,
-        /// No role
+        /// Remove all its roles
         #[arg(long)]
         none: bool,
-        /// The roles of its settings
+        /// Return to the roles in its configuration
         #[arg(long)]
         reset: bool,
     },
@@ -31,7 +31,7 @@ pub(crate) enum NodeCommand {
     SetZone {
         /// Its failure domain
         zone: Option<String>,
-        /// The zone of its settings
+        /// Return to the zone in its configuration
         #[arg(long)]
         reset: bool,
     },
@@ -41,7 +41,8 @@ pub(crate) enum NodeCommand {
         #[arg(value_name = "HOST:PORT", value_parser = address)]
         address: String,
     },
-    /// The node at --node gives the free space in its database file back, as a new incarnation with the same data
+    /// The node at --node returns the free space in its database file to the file system, and restarts as a
+    /// new incarnation with the same data
     Compact,
     /// The node at --node takes no new work and hands over its leadership, until `undrain` or its next start
     Drain,
@@ -63,7 +64,7 @@ pub(crate) struct RunArgs {
     /// Address under which other nodes reach this one, if it is not the listen address
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(crate) advertise: Option<String>,
-    /// Directory of the node's data; made when absent
+    /// Directory of the node's data; created if it does not exist
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Keep everything in memory; after a restart the node joins again

@@ -53,7 +53,7 @@ pub(crate) struct KeyRange {
     /// Last key, excluded
     #[arg(long, value_name = "KEY")]
     pub(crate) to: Option<String>,
-    /// Only keys that start so
+    /// Only keys that start with this prefix
     #[arg(long, conflicts_with_all = ["from", "to"])]
     pub(crate) prefix: Option<String>,
 }
@@ -63,9 +63,9 @@ pub(crate) struct ScanArgs {
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) range: KeyRange,
-    /// Only records with this value in this field, or at a path such as author.city; also with !=, <, <=, > or >=.
-    /// each:FIELD=ITEM: with this item in this list; function:NAME=VALUE: for which a function that the node's program
-    /// registered for indexes gives this value. Several must all hold
+    /// Only records with this value in this field, or at a path such as author.city; also with !=, <, <=, >
+    /// or >=. each:FIELD=ITEM: with this item in this list; function:NAME=VALUE: for which a function that
+    /// the node's program registered for indexes gives this value. If repeated, all conditions must hold
     #[arg(long = "where", value_name = "FIELD=VALUE")]
     pub(crate) filters: Vec<WhereArg>,
     /// Print only these fields or paths, separated by commas
@@ -83,7 +83,7 @@ pub(crate) struct ScanArgs {
     /// From the last key to the first
     #[arg(long)]
     pub(crate) reverse: bool,
-    /// Print how the records are found instead
+    /// Print the query plan instead of the records
     #[arg(long)]
     pub(crate) explain: bool,
     #[command(flatten)]
@@ -100,27 +100,27 @@ pub(crate) struct LoadArgs {
     /// The file, or - for stdin
     #[arg(value_name = "FILE", required_unless_present = "all")]
     pub(crate) file: Option<PathBuf>,
-    /// The format of the file [default: what its first line shows]
+    /// The format of the file [default: detected from its first line]
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
-    /// Load what `dump --all` wrote, or - for stdin: every table with its definition, all of them at once when all
-    /// are complete, or none. Needs room for a backup in the temporary directory
+    /// Load what `dump --all` wrote, or - for stdin: every table with its definition, atomically when all are
+    /// complete, or none at all. Needs room for a backup in the temporary directory
     #[arg(long, value_name = "FILE.ndjson", conflicts_with = "table")]
     pub(crate) all: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) existing: ExistingTables,
 }
 
-/// What becomes of tables that exist and hold records; refused if nothing is said.
+/// What happens to tables that exist and hold records; without a flag the command is refused.
 #[derive(Debug, Args)]
 pub(crate) struct ExistingTables {
-    /// With --all: put the loaded table in the place of one that exists
+    /// With --all: replace an existing table with the loaded one
     #[arg(long, conflicts_with = "table")]
     pub(crate) replace: bool,
     /// With --all: add the records to a table that exists, overwriting those under the same key
     #[arg(long, conflicts_with_all = ["table", "replace"])]
     pub(crate) merge: bool,
-    /// With --all: the name that table T of the file gets, once for each
+    /// With --all: load table T of the file under the name NEW; repeat for several tables
     #[arg(long = "into", value_name = "T=NEW", conflicts_with = "table")]
     pub(crate) into: Vec<IntoArg>,
     /// With --all: print one JSON document

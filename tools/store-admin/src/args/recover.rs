@@ -15,11 +15,11 @@ pub(crate) struct RecoverArgs {
     /// Directory of the stopped node's data
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
-    /// The majority is lost for good: continue with this node's data; names every member that is left, this node first of
-    /// all. Shows what may be lost, and does it with --yes
+    /// Continue with this node's data after the majority is permanently lost; list every surviving member,
+    /// including this node. Without --yes, only shows what may be lost
     #[arg(long, value_name = "NAME@HOST", num_args = 1..)]
     pub(crate) keep: Vec<NodeName>,
-    /// Do it
+    /// Make the change, instead of only showing it
     #[arg(long, requires = "keep")]
     pub(crate) yes: bool,
     /// This node's data is damaged: retire it, and copy everything again from the cluster of this member
@@ -28,7 +28,7 @@ pub(crate) struct RecoverArgs {
     /// Name of the damaged node, if its identity file is damaged too
     #[arg(long, value_name = "NAME@HOST", conflicts_with = "keep")]
     pub(crate) name: Option<NodeName>,
-    /// Address to listen on while the node is rebuilt; the one under which its peers knew it, unless said otherwise
+    /// Address to listen on while the node is rebuilt; by default the address under which its peers knew it
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address, conflicts_with = "keep")]
     pub(crate) listen: Option<String>,
     /// Address under which other nodes reach this one, if it is not the listen address

@@ -18,7 +18,7 @@ pub(crate) enum ServicesCommand {
     },
     /// Calls a method, at most once, and prints its reply as JSON
     Call(CallArgs),
-    /// Prints registrations and their ends as they come, one JSON object per line
+    /// Prints registrations and unregistrations as they happen, one JSON object per line
     Watch {
         /// Only this service
         name: Option<String>,

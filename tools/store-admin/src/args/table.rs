@@ -34,7 +34,8 @@ pub(crate) enum TableCommand {
     Rename { table: TableName, to: TableName },
     /// Changes options of a table while it is in use
     Set(SetArgs),
-    /// Gives the records of a table another shape; records are read so at once, and rewritten in the background
+    /// Gives the records of a table another shape; reads return the new shape immediately, and the records
+    /// are rewritten in the background
     Transform(TransformArgs),
     /// Removes the fields and indexes that only former record versions have; their programs can no longer use the table
     Contract(DestroyArgs),
@@ -66,13 +67,13 @@ pub(crate) struct TransformArgs {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct NewShape {
-    /// A field of the new shape, once for each, in order
+    /// A field of the new shape; repeat for each field, in order
     #[arg(long = "field", value_name = "NAME:TYPE", conflicts_with_all = ["add", "drop"])]
     pub(crate) fields: Vec<FieldArg>,
-    /// A field that comes behind those that are there
+    /// A field to add after the existing ones
     #[arg(long, value_name = "NAME:TYPE")]
     pub(crate) add: Vec<FieldArg>,
-    /// A field that goes
+    /// A field to drop
     #[arg(long, value_name = "NAME")]
     pub(crate) drop: Vec<String>,
 }
@@ -82,7 +83,7 @@ pub(crate) struct SetArgs {
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) to: SetTo,
-    /// Also if a new time to live deletes records at once
+    /// Apply a new time to live even if it deletes existing records immediately
     #[arg(long)]
     pub(crate) yes: bool,
 }
@@ -91,7 +92,7 @@ pub(crate) struct SetArgs {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct SetTo {
-    /// on: writes are refused; off: they are taken
+    /// on: writes are refused; off: writes are accepted
     #[arg(long, value_name = "on|off", value_parser = on_or_off)]
     pub(crate) read_only: Option<bool>,
     /// How long after its last write a record is deleted, such as 500ms, 30s, 5m, 12h or 7d; none: never
@@ -162,7 +163,8 @@ fn time_or_none(text: &str) -> Result<OrNone<u64>, String> {
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {
-    /// A file with the definition as `table info --definition` prints it, or - for stdin; in the place of all else
+    /// A file with the definition as `table info --definition` prints it, or - for stdin; replaces all other
+    /// arguments that define the table
     #[arg(long, value_name = "FILE", conflicts_with = "Definition")]
     pub(crate) from_json: Option<PathBuf>,
     #[command(flatten)]
@@ -178,20 +180,22 @@ pub(crate) struct Definition {
     /// How nodes hold it: ram, disc or disc-only
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: CopyMode,
-    /// A field, once for each, in order; TYPE is string, u64, i64, f64, bool, bytes, TYPE?, list<TYPE>,
-    /// map<TYPE>, or another type of docs/reference/records.md, such as u8, uuid, timestamp or enum<a,b>
+    /// A field; repeat for each field, in order. TYPE is string, u64, i64, f64, bool, bytes, TYPE?,
+    /// list<TYPE>, map<TYPE>, or another type of docs/reference/records.md, such as u8, uuid, timestamp or
+    /// enum<a,b>
     #[arg(long = "field", value_name = "NAME:TYPE", required = true)]
     pub(crate) fields: Vec<FieldArg>,
-    /// A field of the key, once for each, in order
+    /// A field of the key; repeat for each key field, in order
     #[arg(long = "key", value_name = "NAME", required = true)]
     pub(crate) key: Vec<String>,
-    /// A field or path with a secondary index, or each:NAME for one over the items of a list; once for each
+    /// A field or path with a secondary index, or each:NAME for one over the items of a list; repeat for
+    /// several indexes
     #[arg(long = "index", value_name = "NAME")]
     pub(crate) indexes: Vec<IndexArg>,
     /// As --index, and no two records may have the same value
     #[arg(long = "unique-index", value_name = "NAME")]
     pub(crate) unique_indexes: Vec<IndexArg>,
-    /// Each record belongs to the node that wrote it and goes with it
+    /// Each record belongs to the node that wrote it, and is deleted when that node is gone
     #[arg(long)]
     pub(crate) owned: bool,
     /// Each node has its own content, which is not replicated

@@ -10,7 +10,7 @@ pub(crate) struct WatchArgs {
     /// The table to watch; if the node dies the watch continues at another one
     #[arg(required_unless_present = "members", conflicts_with = "members")]
     pub(crate) table: Option<TableName>,
-    /// Watch who becomes a member, starts, and goes, instead of a table
+    /// Watch members join, start and leave, instead of a table
     #[arg(long)]
     pub(crate) members: bool,
     /// Begin with the changes after this position, instead of with those from now on: the "position" of
@@ -21,7 +21,7 @@ pub(crate) struct WatchArgs {
     /// Only the record of this key, or a bag's records of it
     #[arg(long, value_name = "KEY", conflicts_with = "members", allow_negative_numbers = true)]
     pub(crate) key: Option<String>,
-    /// Only keys that start so
+    /// Only keys that start with this prefix
     #[arg(long, conflicts_with_all = ["key", "members"], allow_negative_numbers = true)]
     pub(crate) prefix: Option<String>,
 }

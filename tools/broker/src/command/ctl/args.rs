@@ -47,7 +47,7 @@ pub(super) enum Command {
     Sessions(Noun<Sessions>),
     /// Lists the subscriptions of all clients
     Subscriptions(Noun<Infallible>),
-    /// Lists which node wants which topics
+    /// Lists the topics for which each node has subscribers
     Routes(Noun<Infallible>),
     /// Lists the topics and filters that have subscribers
     Topics(Noun<Infallible>),
@@ -124,7 +124,7 @@ pub(super) enum Cluster {
         #[arg(value_name = "NAME@HOST")]
         name: NodeName,
     },
-    /// Shows and steers how the node at --node finds its cluster
+    /// Shows and controls how the node at --node finds its cluster
     #[command(subcommand)]
     Discovery(DiscoveryCommand),
 }
@@ -149,7 +149,7 @@ pub(super) enum Users {
     Add(UserName),
     /// Changes the password of a user
     Set(UserName),
-    /// Deletes a user; its connections stay
+    /// Deletes a user; its open connections are not closed
     Delete { name: String },
     /// Adds or replaces the users of a file with lines of NAME:HASH
     Import { file: PathBuf },
