@@ -18,8 +18,8 @@ pub(crate) fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
-/// Milliseconds since 1970, for reports alone: the age of records does not depend on it, see
-/// `replica::cluster_time`.
+/// Milliseconds since 1970, for reports and for the schedules of jobs. The age of records does not depend on
+/// it: see `engine::replica::cluster_time`.
 pub(crate) fn unix_ms() -> u64 {
     let since_1970 =
         || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);

@@ -86,12 +86,12 @@ impl Node {
             .unwrap_or_default()
     }
 
-    /// Whether this node leads, and a majority has followed it lately.
+    /// Whether this node is the leader, and a majority has acknowledged it recently.
     pub fn is_leader(&self) -> bool {
         self.inner.replica().is_some_and(|replica| replica.leads_a_majority())
     }
 
-    /// The member that leads, as far as this node knows. It needs no network.
+    /// The current leader, as far as this node knows. It needs no network.
     pub fn leader(&self) -> Option<NodeName> {
         let replica = self.inner.replica()?;
         let leader = replica.hearing().leader(replica.node())?;

@@ -235,8 +235,8 @@ impl NodeBuilder {
     /// Starts the node. A new node founds a cluster of one, unless it is to join another. A restarted node
     /// continues with its data, whether its peers are reachable or not: a start never waits for a majority.
     ///
-    /// With a discovery, or `form = never`, a new node returns at once and has no tables until it is in a cluster:
-    /// see [`Node::when_up`].
+    /// With a discovery, or `form = never`, the start of a new node returns immediately, and the node has no
+    /// tables until it is in a cluster: see [`Node::when_up`].
     ///
     /// # Errors
     ///

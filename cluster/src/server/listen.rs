@@ -76,8 +76,8 @@ pub(crate) async fn listen(
 }
 
 impl Node {
-    /// Listens on one more address, `IP:PORT`, until the node stops. It serves all that the first one does, for at most
-    /// 1,024 connections. Returns the address with the real port.
+    /// Listens on one more address, `IP:PORT`, until the node stops. It serves the same requests as the first
+    /// address, for at most 1,024 connections. Returns the address with the real port.
     ///
     /// # Errors
     ///

@@ -32,7 +32,7 @@ pub enum FieldType {
     F64,
     /// UTF-8 text. Rust: `String`, `Box<str>`, `Arc<str>`, [`NodeName`](crate::name::NodeName).
     String,
-    /// Any bytes. Rust: `Vec<u8>`.
+    /// Any bytes. Rust: `Vec<u8>`, `bytes::Bytes`.
     Bytes,
     /// A value or nothing. Rust: `Option<T>`. Optional values do not nest directly.
     Optional(Box<FieldType>),

@@ -19,8 +19,8 @@ use crate::node::handle::Node;
 use tabularaft_schema::TableName;
 
 impl Node {
-    /// Writes a backup of this node's tables at one log index, while reads and writes continue. The file gets its
-    /// name when it is complete.
+    /// Writes a backup of this node's tables at one log index, while reads and writes continue. The file
+    /// appears under its name only when it is complete.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -80,9 +80,9 @@ impl Node {
         take::take(Endpoint::Local(&self.inner), "the backup".to_owned(), out, options, &mut |_| {}).await
     }
 
-    /// Restores tables of a backup into this node's cluster, which may have other nodes and node names than the
-    /// cluster of the backup. The whole file is checked before anything is done; the tables appear all at once,
-    /// complete, or not at all.
+    /// Restores tables of a backup into this node's cluster, which may have other nodes and node names than
+    /// the cluster of the backup. The whole file is checked before anything is done; the tables appear
+    /// atomically and complete, or not at all.
     ///
     /// Every node holds a restored table as its definition says. Owned tables and tables with local content are
     /// created empty where they are missing.

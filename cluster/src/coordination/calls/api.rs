@@ -74,7 +74,8 @@ impl Node {
         Proxy::new(Origin { node: Some(Arc::clone(&self.inner)), connections }, target.into())
     }
 
-    /// Calls a service on several nodes at once, without waiting for any that is absent. Returns one result for each node.
+    /// Calls a service on several nodes concurrently, without waiting for any that is absent. Returns one
+    /// result for each node.
     ///
     /// # Errors
     ///
@@ -122,7 +123,8 @@ impl Node {
         })
     }
 
-    /// This node's names of nodes, beside those of the members. It is empty at the start.
+    /// This node's address book, which names nodes in addition to the cluster's members. It is empty at the
+    /// start.
     pub fn address_book(&self) -> &AddressBook {
         &self.inner.coordination.connections.book
     }

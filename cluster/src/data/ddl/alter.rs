@@ -61,7 +61,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`TableError`] if there is no such table, or a node does not follow in time.
+    /// [`TableError`] if there is no such table, or a node does not change its copy mode before the timeout.
     ///
     /// # Cancel safety
     ///

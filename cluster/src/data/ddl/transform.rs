@@ -31,10 +31,11 @@ impl Node {
     /// lists or maps, or have a default; everything else needs a migration, which is registered with [`register_migration!`](crate::schema::register_migration)
     /// in the programs of all nodes.
     ///
-    /// Returns as soon as the change is in the log. Records are read through their migration from then on, and the
-    /// leader rewrites them in the background; [`Node::transformed`] waits for the end of that. Programs with the
-    /// former type get an error that the definition differs; the leader migrates their writes in flight. A warning
-    /// in the log names the members that run one. [`Node::create_table`] changes a table beside them.
+    /// Returns as soon as the change is in the log. Records are read through their migration from then on,
+    /// and the leader rewrites them in the background; [`Node::transformed`] waits for the end of that.
+    /// Programs with the former type get an error that the definition differs; the leader migrates their
+    /// writes in flight. A warning in the log names the members that run one. [`Node::create_table`] expands
+    /// a table while such programs keep running.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {

@@ -51,7 +51,7 @@ impl Node {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped the index is built all the same, and the leader activates it some time later.
+    /// If the future is dropped the index is still built, and the leader activates it some time later.
     pub async fn add_index(&self, table: &TableName, index: IndexDef) -> Result<(), TableError> {
         self.add_index_with(table, index, &|_| {}).await
     }
@@ -92,8 +92,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// At the deadline: why the index cannot be read. At once if there is no such index, or this program lacks its
-    /// function.
+    /// At the deadline: why the index cannot be read. Immediately if there is no such index, or this program
+    /// lacks its function.
     ///
     /// # Cancel safety
     ///

@@ -54,7 +54,7 @@ impl<R: Record> Query<'_, R> {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, some first steps have happened.
+    /// If the future is dropped, the steps that were already sent may have happened.
     pub async fn delete(&self) -> Result<u64, BulkError> {
         self.in_steps(None).await
     }

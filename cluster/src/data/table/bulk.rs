@@ -26,8 +26,8 @@ pub struct BulkError {
 }
 
 impl<R: Record> Table<R> {
-    /// Inserts records in their order, and returns how many they were. Each step of up to 1,000 records happens as a
-    /// whole; other writers come between the steps.
+    /// Inserts records in their order, and returns their number. Each step of up to 1,000 records is atomic;
+    /// other writes may happen between the steps.
     ///
     /// # Errors
     ///
@@ -35,7 +35,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, some first steps have happened.
+    /// If the future is dropped, the steps that were already sent may have happened.
     pub async fn insert_many(
         &self,
         records: impl IntoIterator<Item = impl Borrow<R>>,

@@ -39,8 +39,8 @@ struct Item {
 }
 
 impl<R: Record> Table<R> {
-    /// A handle for writes that are not waited for: they return at once and happen in order, and [`NoWait::flush`]
-    /// reports those that failed.
+    /// A handle for writes that are not waited for: they return immediately and happen in order, and
+    /// [`NoWait::flush`] reports those that failed.
     ///
     /// # Panics
     ///

@@ -129,7 +129,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// As [`Table::get`]; also if the first key field is no string.
+    /// As [`Table::get`]; also if the first key field is not a string.
     pub fn prefix(&self, prefix: &str) -> Result<Records<R>, ReadError> {
         self.records(IndexBounds::prefix(&self.own.layout.key_prefix(&self.own.def, prefix)?))
     }

@@ -26,7 +26,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn min(
         &self,
         key: impl KeyFor<R::Key>,
@@ -45,7 +45,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn max(
         &self,
         key: impl KeyFor<R::Key>,
@@ -61,12 +61,12 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::NotApplicable`] if the field is no list of such items, [`Rejection::NoSuchRecord`] without record
-    /// and `otherwise`; else as [`Table::insert`].
+    /// [`Rejection::NotApplicable`] if the field is not a list of such items, [`Rejection::NoSuchRecord`] if
+    /// there is no record and `otherwise` is `None`; else as [`Table::insert`].
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn append<I: Serialize>(
         &self,
         key: impl KeyFor<R::Key>,
@@ -108,7 +108,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn update(
         &self,
         key: impl KeyFor<R::Key>,
@@ -127,7 +127,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn call<A: Serialize, V: DeserializeOwned>(
         &self,
         function: &Function<R, A, V>,
@@ -152,7 +152,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
         self.put_if(parts(record)?, |table, key| Guard::Present { table, key }).await
     }
@@ -161,11 +161,11 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::ValueDiffers`] if the record is another one, or there is none; else as [`Table::insert`].
+    /// [`Rejection::ValueDiffers`] if the stored record differs, or there is none; else as [`Table::insert`].
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
         let ((key, before), (other_key, value)) = (parts(expected)?, parts(record)?);
         if key != other_key {

@@ -28,7 +28,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
         let (key, value) = parts(record)?;
         self.write(|table| Request::one(Op::Put { table, key, value })).await.map(version)
@@ -47,7 +47,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_new(&self, record: &R) -> Result<u64, WriteError> {
         let (key, value) = parts(record)?;
         self.write(|table| Request::one(Op::InsertNew { table, key, value })).await.map(version)
@@ -69,7 +69,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
         self.put_if(parts(record)?, |table, key| Guard::Version { table, key, version: expected }).await
     }
@@ -87,7 +87,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
         let key = bytes(key.to_key());
         self.write(|table| Request::one(Op::Delete { table, key })).await.map(count)
@@ -101,7 +101,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn compare_and_delete(
         &self,
         expected: u64,
@@ -124,25 +124,26 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete_object(&self, record: &R) -> Result<bool, WriteError> {
         let (key, value) = parts(record)?;
         let done = self.write(|table| Request::one(Op::DeleteObject { table, key, value }));
         done.await.map(|committed| count(committed) > 0)
     }
 
-    /// Adds to a numeric field at the leader, so that concurrent additions never conflict. Without a record under the
-    /// key, `otherwise` is inserted first. Returns the field's new value, integers as `f64` only beyond 2⁵³.
+    /// Adds to a numeric field at the leader, so that concurrent additions never conflict. Without a record
+    /// under the key, `otherwise` is inserted first. Returns the field's new value as a [`Sum`], which is
+    /// exact for integer fields.
     ///
     /// # Errors
     ///
-    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is no number or the sum is outside of its type's range,
-    /// [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) without record and `otherwise`; else as
-    /// [`Table::insert`].
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is not a number or the sum
+    /// is outside of its type's range, [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if there
+    /// is no record and `otherwise` is `None`; else as [`Table::insert`].
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn add(
         &self,
         key: impl KeyFor<R::Key>,
@@ -161,7 +162,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Cancel safety
     ///
-    /// A write whose future is dropped may or may not happen, once at most.
+    /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn clear(&self) -> Result<u64, WriteError> {
         self.write(|table| Request::one(Op::Clear { table })).await.map(count)
     }

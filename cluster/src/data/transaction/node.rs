@@ -9,8 +9,8 @@ use crate::engine::error::ReadError;
 use crate::node::handle::Node;
 
 impl Node {
-    /// Runs a transaction over any tables: all writes of the closure happen at one moment, at which everything
-    /// that it has read is still valid, or none of them happens.
+    /// Runs a transaction over any tables: either all writes of the closure happen atomically, while
+    /// everything that it has read is still valid, or none of them happens.
     ///
     /// The closure runs in the calling thread, reads this node's newest view, and sees its own writes. It may run
     /// several times, and only the last run counts, so it must not do anything but read and write through its

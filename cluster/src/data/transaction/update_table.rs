@@ -12,8 +12,8 @@ use crate::engine::write::functions::Function;
 use crate::engine::write::{Combine, Delta, Op, Update, not_applicable};
 
 impl<R: Record> TxTable<'_, R> {
-    /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. Nothing is read for it, unless the
-    /// table has other fields or wider ranges than the record type.
+    /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. This does not read the record,
+    /// unless the table has other fields or wider ranges than the record type.
     ///
     /// # Errors
     ///

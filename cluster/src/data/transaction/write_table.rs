@@ -27,13 +27,13 @@ impl<'t, R: Record> TxTable<'t, R> {
         Self { read: ReadTable::new(Reading { copy, state: Some(state) }), state }
     }
 
-    /// As [`get`](ReadTable::get), for a record that many transactions change at once: they queue at the leader,
-    /// and each reads what the one before it leaves, instead of all trying and all but one failing.
+    /// As [`get`](ReadTable::get), for a record that many transactions change concurrently: they queue at the
+    /// leader, and each reads what the one before it leaves, instead of all trying and all but one failing.
     ///
-    /// Other writers are not blocked, and what was read is checked as usual. A transaction gets the leases on all
-    /// records that it reads for update at once, so no order is needed and no deadlock is possible. The closure
-    /// runs once to find out which records they are, and again when it has the leases. If transactions hardly ever
-    /// conflict, the first run is the only one.
+    /// Other writers are not blocked, and what was read is checked as usual. A transaction gets the leases on
+    /// all records that it reads for update in one step, so no order is needed and no deadlock is possible.
+    /// The closure runs once to find out which records they are, and again when it has the leases. If
+    /// transactions hardly ever conflict, the first run is the only one.
     ///
     /// # Errors
     ///
@@ -108,7 +108,8 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.insert(record).map(|()| true)
     }
 
-    /// Deletes the record (of a bag: all records) under the key, if there is one. Nothing is read for it.
+    /// Deletes the record (of a bag: all records) under the key, if there is one. This does not read the
+    /// record.
     ///
     /// # Errors
     ///
@@ -118,7 +119,7 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.push(Op::Delete { table: self.id(), key })
     }
 
-    /// Deletes exactly this record, of a bag or a set, if it is there. Nothing is read for it.
+    /// Deletes exactly this record, of a bag or a set, if it is there. This does not read the record.
     ///
     /// # Errors
     ///

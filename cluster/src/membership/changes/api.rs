@@ -58,8 +58,8 @@ impl Node {
         changes::leave(&self.inner).await
     }
 
-    /// Removes another node from the cluster. Its id is never used again. The removal is refused if the node runs,
-    /// or if the remaining voters that answer are no majority, unless the options allow it.
+    /// Removes another node from the cluster. Its id is never used again. The removal is refused if the node
+    /// runs, or if the remaining reachable voters are not a majority, unless the options allow it.
     ///
     /// # Errors
     ///
@@ -72,8 +72,8 @@ impl Node {
         changes::remove_member(&self.inner, name, options).await
     }
 
-    /// Lets a member be a voter from now on. It becomes one when it has the newest log, the number of voters stays
-    /// odd and there are at most `voters_max`.
+    /// Lets a member be a voter from now on. It becomes one when its log is up to date, the number of voters
+    /// stays odd and there are at most `voters_max`.
     ///
     /// # Errors
     ///
@@ -86,7 +86,7 @@ impl Node {
         changes::let_vote(&self.inner, name, true).await
     }
 
-    /// Takes a member's vote for good. A learner that is fit takes its place.
+    /// Makes a voter a learner until it is promoted again. An eligible learner replaces it.
     ///
     /// # Errors
     ///

@@ -51,10 +51,10 @@ impl Node {
         set_draining(Arc::clone(&self.inner), false).await.map(drop)
     }
 
-    /// Waits until the other voters are a quorum without this node. Those count that answer, have the newest log on
-    /// disk and all tables, and have not drained before this node. So drain first: then two nodes never count on each other.
-    /// A node that gives up its vote when it stops needs a majority of the voters that remain. The only member of a
-    /// cluster may always stop.
+    /// Waits until the other voters are a quorum without this node. A voter counts if it answers, has an
+    /// up-to-date log on disk and all tables, and has not drained before this node. So drain first: then two
+    /// nodes never count on each other. A node that gives up its vote when it stops needs a majority of the
+    /// voters that remain. The only member of a cluster may always stop.
     ///
     /// # Errors
     ///
@@ -72,12 +72,13 @@ impl Node {
     /// # Durability
     ///
     /// Each member syncs every entry from now on, so the machines may lose power in any order. Afterwards any
-    /// majority of the voters serves at once, with empty ram tables.
+    /// majority of the voters serves immediately, with empty ram tables.
     ///
     /// # Errors
     ///
-    /// [`MembershipError::Refused`] if a member does not answer, is weakly up or leaving, or votes without a disk
-    /// beside members that have one. [`MembershipError::NotDone`] names the members that are not ready after 10 s.
+    /// [`MembershipError::Refused`] if a member does not answer, is weakly up or leaving, or is a diskless
+    /// voter while other members have a disk. [`MembershipError::NotDone`] names the members that are not
+    /// ready after 10 s.
     ///
     /// # Cancel safety
     ///

@@ -56,8 +56,8 @@ impl Node {
         autocluster::form(&self.inner, cycle).await.map_err(MembershipError::Refused)
     }
 
-    /// A sentence for each node of another cluster with the same name and secret that the discovery has met lately.
-    /// It has both cluster ids, and the way out.
+    /// One message for each node that the discovery has recently found in another cluster with the same name
+    /// and secret. The message gives both cluster ids, and says how to resolve the split.
     pub fn other_clusters(&self) -> Vec<String> {
         self.inner.membership.formation.warnings()
     }

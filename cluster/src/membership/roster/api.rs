@@ -161,12 +161,14 @@ impl Node {
         set_address(Arc::clone(&self.inner), address.to_owned()).await
     }
 
-    /// Gives the free space in this node's database file back to the file system. The node restarts its store for that,
-    /// as a new incarnation with the same data, and serves nothing meanwhile. The other nodes do.
+    /// Gives the free space in this node's database file back to the file system. The node restarts its store
+    /// for that, as a new incarnation with the same data, and serves nothing meanwhile. The other nodes keep
+    /// serving.
     ///
     /// # Errors
     ///
-    /// [`MembershipError::Refused`] for a diskless node, and [`MembershipError::NotSafeToStop`] if the others are no quorum.
+    /// [`MembershipError::Refused`] for a diskless node, and [`MembershipError::NotSafeToStop`] if the other
+    /// voters are not a quorum.
     ///
     /// # Cancel safety
     ///

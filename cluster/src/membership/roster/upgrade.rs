@@ -37,7 +37,7 @@ impl Node {
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped the level may rise all the same.
+    /// If the future is dropped the level may still rise.
     pub async fn upgrade_cluster(&self) -> Result<u32, MembershipError> {
         raise(&self.inner).await.map(u32::from)
     }
