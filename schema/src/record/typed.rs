@@ -52,7 +52,7 @@ use crate::table::definition::TableDef;
 /// | `index(name = "…", function = "…")` | a secondary index over what a [registered function](crate::register_index_function) makes of a record; `unique` may follow | none |
 /// | `index(name = "…", fields(room, sent))` | a secondary index over up to four fields; a nested one is written with its type, as `home.city: String`; `unique` may follow | none |
 /// | `read_only` | writes are refused until it is changed at run time | no |
-/// | `ttl = "30s"` or `ttl_ms = 30000` | how long after its last write a record is deleted; units `ms`, `s`, `m`, `h`, `d` | never |
+/// | `ttl = "30s"` or `ttl_ms = 30000` | how long after its last write a record is deleted; for example `500ms`, `5m`, `1h30m` or `7d` | never |
 /// | `records_max = 1000`, `bytes_max = 1000000` | how much the table may hold | no limit |
 /// | `crate = "…"` | the path to this crate | `"::tabularaft::schema"` |
 ///

@@ -240,7 +240,6 @@ fn user_name(text: &str) -> Result<String, &'static str> {
 }
 
 fn seconds(text: &str) -> Result<u32, &'static str> {
-    let with_unit = |(unit, factor)| text.strip_suffix(unit)?.parse::<u32>().ok()?.checked_mul(factor);
-    let seconds = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)].into_iter().find_map(with_unit);
+    let seconds = humantime::parse_duration(text).ok().and_then(|time| time.as_secs().try_into().ok());
     seconds.filter(|seconds| *seconds > 0).ok_or("write it like 90s, 15m, 12h or 7d")
 }
