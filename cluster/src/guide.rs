@@ -24,20 +24,31 @@
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
 //! [comparison.md]: crate::guide::comparison
+//! [configuration.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md
+//! [limits.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/limits.md
+//! [errors.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/errors.md
+//! [command-line.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/command-line.md
+//! [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
+//! [compatibility.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/compatibility.md
 //!
 #![doc = include_str!("../guide/README.md")]
 
 /// [time-to-live.md]: crate::guide::time_to_live
 /// [functions.md]: crate::guide::functions
+/// [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
+/// [limits.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/limits.md
 ///
 #[doc = include_str!("../guide/tables.md")]
 pub mod tables {}
 
 /// [drain.md]: crate::guide::drain
+/// [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
 ///
 #[doc = include_str!("../guide/changing-records.md")]
 pub mod changing_records {}
 
+/// [errors.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/errors.md
+///
 #[doc = include_str!("../guide/reading-and-writing.md")]
 pub mod reading_and_writing {}
 
@@ -70,6 +81,8 @@ pub mod backup {}
 #[doc = include_str!("../guide/membership.md")]
 pub mod membership {}
 
+/// [configuration.md#discovery]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md#discovery
+///
 #[doc = include_str!("../guide/forming.md")]
 pub mod forming {}
 
@@ -102,6 +115,10 @@ pub mod broker {}
 pub mod security {}
 
 /// [security.md]: crate::guide::security
+/// [command-line.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/command-line.md
+/// [records.md#files]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md#files
+/// [configuration.md#logging]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md#logging
+/// [limits.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/limits.md
 ///
 #[doc = include_str!("../guide/operations.md")]
 pub mod operations {}
