@@ -64,7 +64,7 @@ fn a_node_that_finds_no_cluster_in_time_exits_with_1() {
 #[test]
 fn a_node_without_a_cluster_says_what_it_waits_for_until_an_operator_forms_one() {
     let mut nodes = on_loopback(2);
-    let (seeds, absent) = (static_seeds(&nodes), format!("{} has not answered", nodes[1].address));
+    let (seeds, absent) = (static_seeds(&nodes), format!("{} has not yet confirmed", nodes[1].address));
     let node = &mut nodes[0];
     node.start_with(&[&seeds, "--form=first-seed"], QUICK);
     assert_keeps_waiting(node);

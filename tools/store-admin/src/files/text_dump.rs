@@ -305,7 +305,7 @@ mod tests {
         assert_eq!(refused(headless).0, 1);
         let mut lines: Vec<&str> = TEXT.lines().collect();
         lines.swap(2, 4);
-        assert!(refused(&lines.join("\n")).1.contains("definition of private comes behind"));
+        assert!(refused(&lines.join("\n")).1.contains("definition of private comes after"));
     }
 
     #[test]
