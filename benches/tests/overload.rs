@@ -14,6 +14,7 @@ const RESIDENT_BYTES_MAX: u64 = 512 * 1024 * 1024;
 const PROGRAM: &str = env!("CARGO_BIN_EXE_cluster");
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn ten_thousand_writers_and_a_paused_follower_leave_memory_bounded_and_the_others_writing() {
     let dir = tempfile::tempdir().unwrap();
     for role in [Role::Leader, Role::Follower] {
@@ -27,6 +28,7 @@ async fn ten_thousand_writers_and_a_paused_follower_leave_memory_bounded_and_the
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn writers_beyond_what_may_wait_are_rejected_and_writing_continues_afterwards() {
     let dir = tempfile::tempdir().unwrap();
     let seen = both_paused(&small(Path::new(PROGRAM), dir.path())).await.unwrap();

@@ -18,6 +18,7 @@ fn plan(seed: u64, seconds: u64) -> Plan {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn the_replies_to_clients_of_real_processes_are_true_whatever_goes_wrong() {
     let report = plan(2, 30).run().await.unwrap_or_else(|failure| {
         panic!("{}\n{failure}; data and logs in {}", failure.trace.join("\n"), failure.dir.display())
@@ -44,11 +45,13 @@ async fn is_found(weakness: Weakness, why: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn a_leader_that_does_not_check_reads_is_found() {
     is_found(Weakness::UncheckedReads, "").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn reads_that_are_not_linearizable_are_found() {
     is_found(Weakness::StaleReads, "before this began").await;
 }

@@ -14,6 +14,7 @@ fn run(seed: u64) -> Report {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn one_seed_gives_the_same_run_each_time() {
     let (first, second) = (run(1), run(1));
     assert_eq!(first, second, "every message at the same simulated time");
@@ -21,6 +22,7 @@ fn one_seed_gives_the_same_run_each_time() {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn clusters_keep_their_promises_while_things_go_wrong() {
     for seed in 2..6 {
         let report = run(seed);
@@ -30,6 +32,7 @@ fn clusters_keep_their_promises_while_things_go_wrong() {
 
 /// The whole search, of 300 seeds for each bug, is `cargo xtask sim --mutations`.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn every_bug_that_is_put_back_is_found() {
     std::thread::scope(|scope| {
         for (bug, seed) in MUTATIONS {

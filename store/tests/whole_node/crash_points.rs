@@ -145,6 +145,7 @@ fn live(path: &Path, disk: Arc<dyn FileSystem>, known: &mut Acknowledged) -> boo
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_run_that_is_cut_off_at_any_operation_of_its_disk_leaves_what_was_acknowledged() {
     for at in 1.. {
         let dir = scratch();
@@ -167,6 +168,7 @@ fn a_run_that_is_cut_off_at_any_operation_of_its_disk_leaves_what_was_acknowledg
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_run_whose_power_fails_at_any_operation_of_its_disk_leaves_what_was_acknowledged() {
     for at in 1.. {
         let mut failed = false;

@@ -109,6 +109,7 @@ fn put_back(seed: u64, restarts: bool, bug: Option<Mutation>) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_whose_data_was_put_back_comes_back_as_a_new_member_and_acknowledges_nothing_that_is_not_in_the_log()
 {
     for seed in 0..4 {

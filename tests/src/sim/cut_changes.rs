@@ -149,12 +149,14 @@ fn leave_cut(nodes: usize, killed_after_ms: u64) -> bool {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_joiner_that_is_killed_at_any_moment_leaves_one_node_writing_or_continues_when_it_starts_again() {
     let voted = (0..260).step_by(4).filter(|killed_after_ms| joins(1, *killed_after_ms)).count();
     assert!(voted > 0 && voted < 60, "{voted} of 65 had a vote");
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_joiner_that_is_killed_at_any_moment_takes_no_majority_from_more_nodes() {
     for nodes in [2, 3, 4, 5] {
         for killed_after_ms in (nodes as u64..260).step_by(24) {
@@ -164,6 +166,7 @@ fn a_joiner_that_is_killed_at_any_moment_takes_no_majority_from_more_nodes() {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_that_is_killed_while_it_leaves_takes_no_majority_with_it() {
     let mut stayed = 0;
     for nodes in [2, 3, 4, 6] {
@@ -198,6 +201,7 @@ fn a_founder_that_is_killed_while_the_second_node_joins_continues_with_it() {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_joiner_with_a_vote_that_goes_back_to_what_it_was_is_found() {
     let bug = Some(Mutation::PromotedBeforeAnnounced);
     let found = (60..260).step_by(3).any(|killed_after_ms| join_cut(1, killed_after_ms, bug).is_err());

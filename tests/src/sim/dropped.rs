@@ -313,6 +313,7 @@ fn a_call_whose_caller_goes_away_can_be_made_again() {
 
 /// Each step by which the data is retired fails, once or several times in a row, so that the rollback fails too.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_whose_data_directory_fails_while_it_joins_runs_with_what_it_had_and_joins_later() {
     for times in [1, 3] {
         for after in 0..30 {
@@ -350,6 +351,7 @@ fn a_node_whose_data_directory_fails_while_it_joins_runs_with_what_it_had_and_jo
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_whose_data_directory_fails_while_it_leaves_leaves_in_the_end() {
     for after in 0..24 {
         let context = format!("failures after {after} steps");
@@ -370,6 +372,7 @@ fn a_node_whose_data_directory_fails_while_it_leaves_leaves_in_the_end() {
 
 /// Its machine loses power, so that it has to rejoin under a new id, and cannot retire its data at first.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_whose_data_directory_fails_while_it_rejoins_rejoins_in_the_end() {
     for after in 0..20 {
         let context = format!("failures after {after} steps");

@@ -105,6 +105,7 @@ fn fill(world: &mut World, by: Host, records: u64) {
 
 /// The follower that needs a copy has the lower id, so it would be the first candidate.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn writes_return_soon_when_the_leader_dies_while_a_follower_is_behind() {
     let mut terms = 0;
     for killed_after_ms in (0..1_200).step_by(150) {

@@ -69,6 +69,7 @@ fn completed_by_the_next() -> u64 {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_removal_whose_leader_dies_is_completed_by_the_next_one_or_has_not_begun() {
     let (mut completed, mut removed, mut stayed) = (0, 0, 0);
     for killed_after_ms in (0..40).step_by(2) {
@@ -98,6 +99,7 @@ fn a_removal_whose_leader_dies_is_completed_by_the_next_one_or_has_not_begun() {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_whose_leader_dies_while_it_leaves_has_left() {
     for killed_after_ms in (0..40).step_by(4) {
         let mut world = formed(killed_after_ms, 4);
@@ -117,6 +119,7 @@ fn a_node_whose_leader_dies_while_it_leaves_has_left() {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_join_in_the_middle_of_which_somebody_dies_comes_to_be() {
     for dies in [LEADER, OTHER] {
         for killed_after_ms in (0..120).step_by(8) {

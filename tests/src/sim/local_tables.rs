@@ -83,6 +83,7 @@ fn private_records_of_one_cluster_are_not_seen_in_the_next_whatever_the_ids_of_t
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn private_records_are_back_when_a_join_is_undone() {
     let mut undone = 0;
     for after in 0..40 {

@@ -41,6 +41,7 @@ impl Kept {
 
 /// Counts everything that the library logs at the level `info`, as a program that embeds it would see it.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_dead_peer_is_logged_at_once_and_then_once_a_minute_with_its_name_and_address() {
     let kept = Kept::default();
     let _here = tracing_subscriber::fmt()

@@ -81,6 +81,7 @@ fn large_records_are_sent_once_over_slow_links_and_nobody_is_elected_meanwhile()
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_follower_that_is_behind_catches_up_over_a_slow_link() {
     let mut world = form_narrow(2);
     let before = terms(&world)[0];

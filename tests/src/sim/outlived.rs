@@ -94,6 +94,7 @@ fn outlive(seed: u64, bug: Option<Mutation>) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_learner_that_outlives_all_voters_holds_what_they_hold_and_nothing_that_they_forgot() {
     let outcomes: Vec<_> = (0..6).map(|seed| outlive(seed, None)).collect();
     assert!(outcomes.iter().all(Option::is_some), "the nodes do not agree: {outcomes:?}");
@@ -101,12 +102,14 @@ fn a_learner_that_outlives_all_voters_holds_what_they_hold_and_nothing_that_they
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_learner_that_proves_nothing_differs_from_the_voters() {
     let outcomes: Vec<_> = (0..6).map(|seed| outlive(seed, Some(Mutation::DivergenceUnchecked))).collect();
     assert!(outcomes.iter().any(Option::is_none), "the test finds nothing: {outcomes:?}");
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_learner_that_is_ahead_with_lost_entries_answers_no_linearizable_read_and_confirms_no_write() {
     let mut runs_ahead = 0;
     for seed in 0..6 {

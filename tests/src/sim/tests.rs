@@ -120,6 +120,7 @@ fn a_node_that_is_killed_while_it_comes_back_after_a_crash_comes_back_again() {
 /// The leader removes its former id from the cluster, and then loses contact to the others before it can add a new
 /// one.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_node_that_is_killed_while_its_place_is_replaced_comes_back_again() {
     for killed_after_ms in (20..220).step_by(10) {
         let mut world = form(killed_after_ms);
@@ -146,6 +147,7 @@ fn a_node_that_is_killed_while_its_place_is_replaced_comes_back_again() {
 
 /// All processes die while the fourth node joins, and one of the other machines loses what it had not synced.
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_cluster_that_dies_while_a_node_joins_continues_although_another_ones_machine_had_crashed() {
     for killed_after_ms in (0..160).step_by(4) {
         let mut world = form_of(killed_after_ms, 3, 4);

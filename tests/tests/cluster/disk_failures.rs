@@ -216,6 +216,7 @@ impl Drop for SmallDisk {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_process_on_a_disk_that_is_really_full_says_so_and_comes_back_when_there_is_space() {
     let Some(disc) = SmallDisk::mount() else {
         return skipped_without("right to mount a file system (root has it)");

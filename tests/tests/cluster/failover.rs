@@ -55,6 +55,7 @@ async fn writes_continue_after_the_leader_is_killed_and_nothing_acknowledged_is_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn every_leader_in_turn_may_die_while_others_write() {
     let mut cluster = cluster_with_tables().await;
     let mut writers = vec![Writers::start::<DiscEvent, DiscCount>(&cluster, &[0, 1, 2])];

@@ -26,6 +26,7 @@ fn leader_term(node: &NodeProcess) -> LeaderTerm {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn records_of_4_mib_travel_over_slow_links_while_the_leader_stays() {
     let dir = tempfile::tempdir().unwrap();
     let config = dir.path().join("config.toml");

@@ -70,12 +70,14 @@ async fn balances_agree(configuration: Configuration, mode: CopyMode, form: Form
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn balances_agree_after_one_driver_met_nobody() {
     balances_agree(REPLICA, CopyMode::Ram, Form::ReadModifyWrite).await;
     balances_agree(REPLICA, CopyMode::Disc, Form::ReadModifyWrite).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn balances_agree_after_all_drivers_changed_one_branch() {
     balances_agree(CONFLICT, CopyMode::Ram, Form::ReadModifyWrite).await;
     balances_agree(CONFLICT, CopyMode::Disc, Form::ReadModifyWrite).await;
@@ -86,6 +88,7 @@ async fn balances_agree_after_all_drivers_changed_one_branch() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn balances_agree_after_drivers_spread_over_many_branches() {
     balances_agree(DISTRIBUTED, CopyMode::Ram, Form::ReadModifyWrite).await;
     balances_agree(DISTRIBUTED, CopyMode::Disc, Form::ReadModifyWrite).await;
@@ -123,6 +126,7 @@ async fn sessions_match(mode: CopyMode) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn session_rows_match_the_subscribers_bits_and_the_servers_counters() {
     sessions_match(CopyMode::Ram).await;
     sessions_match(CopyMode::Disc).await;

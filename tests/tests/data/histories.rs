@@ -22,6 +22,7 @@ fn accept(txns: &[Txn], committed_min: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn a_history_without_faults_is_strictly_serializable() {
     let cluster = TestCluster::start(3).await;
     let appenders = Appenders::start(&cluster, History::begin("quiet"), 4).await;
@@ -31,6 +32,7 @@ async fn a_history_without_faults_is_strictly_serializable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn a_history_in_which_leaders_are_killed_is_strictly_serializable() {
     let mut cluster = TestCluster::start(3).await;
     let appenders = Appenders::start(&cluster, History::begin("kills"), 4).await;
@@ -51,6 +53,7 @@ async fn a_history_in_which_leaders_are_killed_is_strictly_serializable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn a_history_in_which_links_break_is_strictly_serializable() {
     let cluster = TestCluster::start(3).await;
     let appenders = Appenders::start(&cluster, History::begin("partitions"), 4).await;

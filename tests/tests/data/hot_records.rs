@@ -95,6 +95,7 @@ async fn records_that_are_wanted_in_opposite_order_are_no_deadlock() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn a_queue_continues_when_callers_give_up_and_nodes_and_leaders_die() {
     let mut cluster = cluster().await;
     let (stop, counted) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));

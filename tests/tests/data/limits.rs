@@ -64,6 +64,7 @@ fn entry_bytes(node: &Node, after: u64) -> Vec<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn many_small_changes_of_a_large_record_make_no_large_entry_and_none_is_refused() {
     let cluster = TestCluster::builder(3).config(calm).start().await;
     cluster.create::<Book>().await;
@@ -82,6 +83,7 @@ async fn many_small_changes_of_a_large_record_make_no_large_entry_and_none_is_re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn deletions_name_large_records_and_do_not_hold_them() {
     let mut cluster = TestCluster::builder(3).config(calm).start().await;
     cluster.create::<Page>().await;
@@ -110,6 +112,7 @@ async fn deletions_name_large_records_and_do_not_hold_them() {
 
 /// All at once: the settings allow records and transactions of 8 MiB.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn whatever_is_just_within_a_limit_is_written_copied_and_read() {
     let largest = 8 * MIB;
     let mut cluster = TestCluster::builder(2)

@@ -151,6 +151,7 @@ fn filters() -> Vec<Filter> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn every_filter_finds_what_looking_at_all_records_finds() {
     let cluster = TestCluster::start(1).await;
     set::check(&set::filled(&cluster).await);

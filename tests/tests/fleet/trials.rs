@@ -39,6 +39,7 @@ fn a_rolling_restart_of_five_nodes_fails_and_loses_no_write() {
 
 /// SV-1, SV-5, SV-7, SV-9, LK-1, LK-6
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn names_calls_and_locks_stay_correct_while_the_holder_is_paused_and_killed() {
     let mut driver = on_processes(2_400, None).unwrap();
     println!("{}", trials::faults(&mut driver, 0, &[Fault::Kill], 0).unwrap());

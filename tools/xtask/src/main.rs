@@ -7,6 +7,7 @@ mod check;
 mod fix;
 mod flips;
 mod fuzz;
+mod long_tests;
 mod releases;
 mod step;
 mod tidy;
@@ -21,6 +22,7 @@ usage: cargo xtask COMMAND
           benches/compare, whose peers take minutes to build
   tidy    the house rules alone: fast enough for an editor's save hook. --folders: prints which
           folder of the libraries imports from which
+  trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
   compat  [fixtures|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   fix     formats, and applies what the lints suggest
@@ -42,6 +44,7 @@ fn main() -> ExitCode {
         ["check", rest @ ..] => check::run(rest),
         ["tidy"] => tidy::run(),
         ["tidy", "--folders"] => tidy::print_folders(),
+        ["trials", words @ ..] => long_tests::run(words),
         ["compat", words @ ..] => releases::compat(words),
         ["upgrade", words @ ..] => releases::upgrade(words),
         ["fix"] => fix::run(),

@@ -22,6 +22,7 @@ fn hooks(logs: &[HookLog]) -> Vec<String> {
 
 /// EK-52
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn a_hung_node_is_unreachable_to_all_within_3_s_and_returns_as_the_same_incarnation() {
     // Of 12 nodes, two do not watch it themselves.
     for nodes in [2, 12] {

@@ -22,6 +22,7 @@ fn calls(fleet: &Fleet, name: &str) -> String {
 
 /// EK-37, AT-7, DI-2
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn expect_forms_exactly_one_cluster_under_faults() {
     for seed in [0, 3] {
         trials::formation(seed).unwrap();

@@ -14,6 +14,7 @@ fn zone(name: &str) -> LabelOverride {
 
 /// ME-1, AK-6
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn all_subscribers_see_the_same_versions_under_faults() {
     for seed in 0..2 {
         trials::membership(seed).unwrap();

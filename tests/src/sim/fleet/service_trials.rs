@@ -142,12 +142,14 @@ mod tests {
 
     /// SV-1, SV-4, SV-5, SV-7, SV-8, SV-9, LK-1, LK-2, LK-6, SG-3, EK-61
     #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
     fn the_history_of_names_calls_and_locks_is_correct_under_faults() {
         passes(|driver| trials::faults(driver, 0, &[Fault::Partition], 20));
     }
 
     /// SV-1, SV-5, SV-8, SV-9, LK-1, LK-2
     #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
     fn each_checker_catches_its_weakened_build() {
         for (bug, ..) in trials::WEAKENED {
             catch(0, bug).unwrap();
@@ -156,12 +158,14 @@ mod tests {
 
     /// LK-4
     #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
     fn the_lease_of_a_dead_holder_ends_although_the_leader_changes_each_second() {
         passes(|driver| trials::leaders(driver, 0, 5));
     }
 
     /// LK-4, LK-8
     #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
     fn held_locks_survive_the_death_of_the_leader() {
         // One gap has no spread, so its limit is not checked.
         timings::failover(&mut Driver::new(Simulated::new(0), LEASE_MS), 1, 200).unwrap();
@@ -169,6 +173,7 @@ mod tests {
 
     /// SG-1, SG-2, SG-3, AT-3
     #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
     fn the_gaps_of_a_singleton_are_bounded_and_no_two_instances_have_a_valid_token() {
         passes(|driver| trials::singleton(driver, 1));
     }

@@ -14,6 +14,7 @@ fn stop_together(fleet: &mut Fleet, hosts: &[Host]) {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn any_number_of_voters_that_give_up_their_votes_may_stop_together() {
     for (nodes, stopping) in
         [(3, &[1, 2][..]), (3, &[0, 1]), (4, &[0, 1, 2]), (5, &[1, 2, 3, 4]), (5, &[0, 2, 4])]
@@ -33,6 +34,7 @@ fn any_number_of_voters_that_give_up_their_votes_may_stop_together() {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn the_cluster_writes_through_joint_stops_hung_disks_failed_lookups_and_drifted_settings() {
     for seed in 0..2 {
         super::upkeep_trial::run(seed).unwrap();

@@ -58,6 +58,7 @@ async fn the_status_names_a_view_that_the_application_holds_for_long() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn a_running_node_gives_space_back_on_request_and_keeps_all_records() {
     let cluster = TestCluster::builder(3).config(|config| config.checkpoint_bytes = 200_000).start().await;
     cluster.create::<DiscOnlyWord>().await;

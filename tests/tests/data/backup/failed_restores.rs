@@ -43,6 +43,7 @@ async fn a_damaged_foreign_newer_or_short_file_is_refused_and_nothing_changes() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn an_interrupted_restore_shows_nothing_of_its_table_and_the_next_one_clears_up() {
     let backed_up = BackedUp::words(20_000).await;
     let cluster = elsewhere(3).await;

@@ -119,6 +119,7 @@ fn check(node: &tabularaft::Node, (key, indexed, others): &(Typed, Typed, Vec<Ty
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
 async fn what_a_random_table_accepts_reads_back_equal_by_every_path() {
     let dir = tempfile::tempdir().unwrap();
     let node = tabularaft::Node::builder("n1@localhost")

@@ -74,6 +74,7 @@ fn let_work(processes: &mut [Process], is_mixed: bool) {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn three_processes_go_to_the_next_version_and_back_and_forth_and_contract_under_load() {
     let dir = tempfile::tempdir().unwrap();
     let mut processes = vec![Process::start(1, 0, dir.path(), None)];

@@ -321,6 +321,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
     fn each_kind_of_break_is_found() {
         let released = api(RELEASED);
         for (then, now, expected) in [

@@ -68,6 +68,7 @@ async fn a_retained_message_expires_once_and_does_not_take_its_successor_along()
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn after_all_nodes_were_killed_the_first_message_already_reaches_the_restored_sessions() {
     let mut cluster = Cluster::start("").await;
     let mut durable = Options::durable("durable").connect(&cluster[0]).await;

@@ -131,6 +131,7 @@ fn received_bytes(broker: &Broker) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn no_client_notices_a_fourth_node_that_is_killed_while_it_copies_and_then_joins() {
     let Some(mut cluster) = Cluster::start_on_machines(traffic::SETTINGS).await else { return };
     let mut writer = cluster[0].client("writer").await;
@@ -160,6 +161,7 @@ async fn no_client_notices_a_fourth_node_that_is_killed_while_it_copies_and_then
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn no_message_is_lost_when_the_leader_is_restarted_again_and_again() {
     let mut cluster = Cluster::start(traffic::SETTINGS).await;
     let traffic = Traffic::start(&cluster, size(40, 200), PATIENCE).await;

@@ -49,6 +49,7 @@ async fn assert_refuses_all(broker: &Broker) {
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn with_refuse_the_clients_of_a_node_that_is_cut_off_continue_at_the_majority() {
     let Some(mut cluster) = Cluster::start_on_machines(traffic::SETTINGS).await else { return };
     let traffic = Traffic::start(&cluster, 20, PATIENCE).await;
@@ -68,6 +69,7 @@ async fn with_refuse_the_clients_of_a_node_that_is_cut_off_continue_at_the_major
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn with_refuse_three_lone_nodes_serve_nobody_and_lose_nothing() {
     let Some(cluster) = Cluster::start_on_machines(traffic::SETTINGS).await else { return };
     let traffic = Traffic::start(&cluster, 20, PATIENCE).await;
@@ -133,6 +135,7 @@ fn routes_of(filter: &str, brokers: &[Broker]) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn with_serve_local_a_node_that_was_purged_while_cut_off_asserts_its_rows_again() {
     let Some(cluster) = Cluster::start_on_machines(&(short_grace() + SERVE_LOCAL)).await else { return };
     let mut residents = populate(&cluster).await;
@@ -153,6 +156,7 @@ async fn with_serve_local_a_node_that_was_purged_while_cut_off_asserts_its_rows_
 }
 
 #[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
 async fn with_serve_local_three_lone_nodes_serve_their_own_and_settle_a_duplicate_id_afterwards() {
     let Some(cluster) = Cluster::start_on_machines(SERVE_LOCAL).await else { return };
     let (mut residents, mut twins) = (populate(&cluster).await, Vec::new());
