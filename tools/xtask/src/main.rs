@@ -7,7 +7,6 @@ mod check;
 mod fix;
 mod flips;
 mod fuzz;
-mod long_tests;
 mod releases;
 mod step;
 mod tidy;
@@ -44,7 +43,7 @@ fn main() -> ExitCode {
         ["check", rest @ ..] => check::run(rest),
         ["tidy"] => tidy::run(),
         ["tidy", "--folders"] => tidy::print_folders(),
-        ["trials", words @ ..] => long_tests::run(words),
+        ["trials", words @ ..] => trials::long_tests(words),
         ["compat", words @ ..] => releases::compat(words),
         ["upgrade", words @ ..] => releases::upgrade(words),
         ["fix"] => fix::run(),

@@ -1,7 +1,11 @@
 //! `cargo xtask sim`, `chaos`, `form`, `soak` and `services`: seeds of simulated clusters and faults on real ones,
-//! optimised, since a run is mostly computing, and with overflow checks.
+//! optimised, since a run is mostly computing, and with overflow checks. And `cargo xtask trials`: the long tests, which
+//! `cargo test` ignores.
 
 use crate::step;
+
+/// A test with this attribute is a trial, in whichever test program it is.
+const MARK: &str = "#[ignore = \"`cargo xtask trials` runs it\"]";
 
 /// Passes the arguments on to a program of the test package, which documents them.
 pub(crate) fn run(program: &str, words: &[&str]) -> Result<(), String> {
@@ -15,4 +19,41 @@ pub(crate) fn form(words: &[&str]) -> Result<(), String> {
     let build = ["build", "--quiet", "--profile", "simulation", "--package", "tabularaft-tests"];
     step::run(step::cargo(&build).args(["--bin", "store-admin-under-test", "--bin", "form"]))?;
     run("form", words)
+}
+
+/// Runs the trials whose names contain one of `words`, or all of them, with the build of `cargo test --workspace`.
+pub(crate) fn long_tests(words: &[&str]) -> Result<(), String> {
+    let found = step::git(&step::root(), &["grep", "--untracked", "-hF", "-A1", MARK, "--", "*.rs"])?;
+    let mut names = names(&found)?;
+    names.retain(|name| words.is_empty() || words.iter().any(|word| name.contains(word)));
+    if names.is_empty() {
+        return Err(format!("no trial has {} in its name", words.join(" or ")));
+    }
+    step::run(
+        step::cargo(&["test", "--workspace", "--tests", "--no-fail-fast", "--", "--ignored"]).args(names),
+    )
+}
+
+/// The names of the functions that follow the mark.
+fn names(source: &str) -> Result<Vec<&str>, String> {
+    let lines = source.split(MARK).skip(1).map(|rest| rest.lines().nth(1).unwrap_or_default());
+    lines
+        .map(|line| {
+            let name = line.split_once("fn ").and_then(|(_, rest)| rest.split_once('('));
+            name.map(|(name, _)| name)
+                .ok_or_else(|| format!("{MARK} must stand directly above a function: {line}"))
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_trial_is_found_by_its_mark_and_never_silently_left_out() {
+        let source = format!("{MARK}\nfn first() {{\n--\n    {MARK}\n    async fn second() -> Outcome {{\n");
+        assert_eq!(names(&source).unwrap(), ["first", "second"]);
+        assert!(names(&format!("{MARK}\n#[test]\n")).unwrap_err().contains("directly above"));
+    }
 }
