@@ -93,6 +93,7 @@ pub mod __private {
     pub use crate::layout::path::FieldPath;
     pub use crate::logical::integer::Integer;
     pub use crate::logical::logical_type::{LogicalType, Named};
+    pub use crate::logical::scalars::parse_duration;
     pub use crate::module::registry::{Registration, boot_all};
     pub use crate::record::declaration::{Declaration, Fit};
     pub use crate::record::derive_support::migrate_records;

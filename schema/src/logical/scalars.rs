@@ -76,6 +76,22 @@ fn socket(bytes: &[u8]) -> Option<SocketAddr> {
     }
 }
 
+/// A duration as `humantime` reads it, such as `500ms`, `0.25s` or `1h30m`.
+#[must_use]
+pub fn parse_duration(text: &str) -> Option<Duration> {
+    let term = |term: &[u8]| {
+        let term = std::str::from_utf8(term).ok()?;
+        // `humantime` refuses more milliseconds than 64 bits of nanoseconds hold.
+        let ms = term.strip_suffix("ms").and_then(|number| number.parse().ok());
+        ms.map(Duration::from_millis).or_else(|| humantime::parse_duration(term).ok())
+    };
+    // The terms are added here, because `humantime` panics at a sum of exactly 2^64 seconds.
+    let continues = |left: &u8, right: &u8| !right.is_ascii_digit() || matches!(left, b'0'..=b'9' | b'.');
+    let mut terms = text.trim().as_bytes().chunk_by(continues).map(term);
+    let first = terms.next()??;
+    terms.try_fold(first, |sum, term| sum.checked_add(term?))
+}
+
 impl LogicalType {
     /// Whether the values are stored as bytes of this module, and written as text.
     pub(crate) const fn is_scalar(&self) -> bool {
@@ -122,12 +138,29 @@ impl LogicalType {
                 time_bytes(time.timestamp(), time.timestamp_subsec_nanos())
             }
             Self::Duration => {
-                let duration = humantime::parse_duration(text).ok()?;
+                let duration = parse_duration(text)?;
                 duration_bytes(duration.as_secs(), duration.subsec_nanos())
             }
             Self::SocketAddr => socket_bytes(text.parse().ok()?),
             _ => ip_bytes(text.parse().ok()?),
         };
         self.holds_scalar(&bytes).then_some(bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_are_sums_of_terms_and_one_that_overflows_is_refused() {
+        for (text, ms) in [("500ms", 500), ("0.25s", 250), ("1h30m", 5_400_000), ("7d 1s", 604_801_000)] {
+            assert_eq!(parse_duration(text), Some(Duration::from_millis(ms)), "{text}");
+        }
+        assert_eq!(parse_duration("18446744073709551615ms"), Some(Duration::from_millis(u64::MAX)));
+        assert_eq!(parse_duration("18446744073709551615.999999999s"), Some(Duration::MAX));
+        for wrong in ["", "30", "s", "-1s", "1 2s", "5x", "18446744073709551615s 1000ms"] {
+            assert_eq!(parse_duration(wrong), None, "{wrong}");
+        }
     }
 }

@@ -154,9 +154,8 @@ fn time_or_none(text: &str) -> Result<OrNone<u64>, String> {
     if text == "none" {
         return Ok(OrNone(None));
     }
-    // `humantime` counts nanoseconds in 64 bits, which holds fewer milliseconds than the option does.
-    let ms = text.strip_suffix("ms").and_then(|number| number.parse().ok());
-    let ms = ms.or_else(|| humantime::parse_duration(text).ok()?.as_millis().try_into().ok());
+    let ms =
+        tabularaft::schema::__private::parse_duration(text).and_then(|time| time.as_millis().try_into().ok());
     let problem = || format!("{text} is neither a duration such as 500ms, 30s, 5m, 12h or 7d, nor `none`");
     ms.map(Some).map(OrNone).ok_or_else(problem)
 }

@@ -240,6 +240,7 @@ fn user_name(text: &str) -> Result<String, &'static str> {
 }
 
 fn seconds(text: &str) -> Result<u32, &'static str> {
-    let seconds = humantime::parse_duration(text).ok().and_then(|time| time.as_secs().try_into().ok());
+    let seconds =
+        tabularaft::schema::__private::parse_duration(text).and_then(|time| time.as_secs().try_into().ok());
     seconds.filter(|seconds| *seconds > 0).ok_or("write it like 90s, 15m, 12h or 7d")
 }
