@@ -100,6 +100,9 @@ mod tests {
             ("cluster/src/admin/state.rs", "use crate::engine::replica::Replica;"),
             ("cluster/src/admin/client.rs", "impl NodeShared {\n}"),
             ("cluster/src/misc/thing.rs", ""),
+            ("cluster/src/admin/mod.rs", ""),
+            ("cluster/src/engine/mod.rs", ""),
+            ("cluster/src/node/mod.rs", ""),
         ]);
         let found: Vec<String> = findings(&tree).iter().map(ToString::to_string).collect();
         let expected = [
