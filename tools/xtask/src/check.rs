@@ -53,7 +53,8 @@ fn format() -> Result<(), String> {
 /// repository, and a check must give the same result for the same commit.
 fn dependencies() -> Result<(), String> {
     let check = ["check", "--hide-inclusion-graph", "licenses", "bans", "sources"];
-    let compare = ["deny", "--manifest-path", COMPARE, "--config", "deny.toml"];
+    // It finds `deny.toml` in the folders above the manifest.
+    let compare = ["deny", "--manifest-path", COMPARE];
     step::run(step::cargo(&["deny"]).args(check))
         .and_then(|()| step::run(step::cargo(&compare).args(check)))
         .map_err(|problem| {
