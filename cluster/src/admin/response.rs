@@ -125,6 +125,6 @@ where
     let reporter = node.admin.operations.begin(phase);
     let id = reporter.id();
     let work = work(Arc::clone(node), reporter.clone());
-    tokio::spawn(async move { reporter.finish(work.await) });
+    node.executor().spawn(async move { reporter.finish(work.await) });
     Ok(AdminReply::Started(id))
 }

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use tabularaft_store::{BackupPart, BackupSource, View};
 
 use super::operations::Operations;
+use crate::base::executor::Executor;
 use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.
@@ -21,17 +22,15 @@ pub(crate) struct AdminState {
     pub(super) backups: ViewLeases<Arc<Mutex<HeldBackup>>>,
 }
 
-impl Default for AdminState {
-    fn default() -> Self {
+impl AdminState {
+    pub(crate) fn new(executor: &Executor) -> Self {
         Self {
             operations: Operations::default(),
-            scans: ViewLeases::new(SCANS_MAX),
-            backups: ViewLeases::new(BACKUPS_MAX),
+            scans: ViewLeases::new(SCANS_MAX, executor.clone()),
+            backups: ViewLeases::new(BACKUPS_MAX, executor.clone()),
         }
     }
-}
 
-impl AdminState {
     /// Releases a backup that its client has stopped reading.
     pub(crate) fn forget_backup(&self, backup: u64) {
         self.backups.close(backup);

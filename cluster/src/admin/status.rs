@@ -146,7 +146,17 @@ fn warnings(node: &NodeShared) -> Vec<String> {
     let has_left = node.storage.identity().is_some_and(|identity| identity.left);
     let left = has_left
         .then(|| "this node has left its cluster, and serves alone without that cluster's data".to_owned());
-    down.into_iter().chain(prepared).chain(left).chain(node.membership.formation.warnings()).collect()
+    let failed = node.runtimes().failed.borrow().clone().into_iter().map(|task| {
+        format!(
+            "the task `{task}` of this node has panicked; restart the node, and report the panic from its log"
+        )
+    });
+    down.into_iter()
+        .chain(prepared)
+        .chain(left)
+        .chain(failed)
+        .chain(node.membership.formation.warnings())
+        .collect()
 }
 
 fn without_cluster(node: &NodeShared) -> ClusterStatus {

@@ -1,9 +1,11 @@
-//! Time, randomness, text and the seams of the simulation. This layer imports from no other.
+//! Time, randomness, tasks, text and the seams of the simulation. This layer imports from no other.
 
 pub(crate) mod backoff;
 pub(crate) mod example;
+pub(crate) mod executor;
 pub(crate) mod progress;
 pub(crate) mod runtime;
+pub(crate) mod runtimes;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub mod simulation;

@@ -18,6 +18,13 @@ pub(crate) fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
+/// Whether the clock of the current runtime stands still, as in a simulation.
+pub(crate) fn is_paused() -> bool {
+    let (before, real) = (now(), Instant::now());
+    while Instant::now() == real {}
+    now() == before
+}
+
 /// Milliseconds since 1970, for reports and for the schedules of jobs. The age of records does not depend on
 /// it: see `engine::replica::cluster_time`.
 pub(crate) fn unix_ms() -> u64 {
@@ -108,7 +115,8 @@ pub(crate) fn random_fraction() -> f64 {
     (random_u64() >> 11) as f64 / (1_u64 << 53) as f64
 }
 
-/// Starts blocking work on a thread of its own. It continues when the handle is dropped.
+/// Starts blocking work on a thread of its own. It continues when the handle is dropped. The thread is one of the current
+/// runtime, which waits for it at its end.
 pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     if simulation::is_running() {
         // A thread would run at its own pace.

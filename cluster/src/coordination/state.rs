@@ -7,9 +7,9 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
 
 use crate::base::runtime;
+use crate::base::runtimes::Tasks;
 use crate::coordination::calls::connections::ServiceConnections;
 use crate::coordination::locks::session::LockSession;
 use crate::coordination::locks::watchers::LockWatchers;
@@ -33,8 +33,8 @@ pub(crate) struct Coordination {
     pub(crate) sessions_changed: watch::Sender<()>,
     pub(crate) started: Once,
     pub(crate) session_started: Once,
-    /// `None` once the node has stopped.
-    tasks: Mutex<Option<JoinSet<()>>>,
+    /// They run until the node stops.
+    pub(crate) tasks: Tasks,
 }
 
 impl Coordination {
@@ -50,7 +50,7 @@ impl Coordination {
             lock_watchers: LockWatchers::default(),
             started: Once::new(),
             session_started: Once::new(),
-            tasks: Mutex::new(Some(JoinSet::new())),
+            tasks: Tasks::new(&transport.runtimes),
         }
     }
 
@@ -66,16 +66,8 @@ impl Coordination {
         [calls, tasks.timeout(runtime::ms(config.lease_ms()) + Duration::from_secs(2))]
     }
 
-    /// Runs the task until the node stops.
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        if let Some(tasks) = self.tasks.lock().as_mut() {
-            while tasks.try_join_next().is_some() {}
-            tasks.spawn(task);
-        }
-    }
-
     pub(crate) fn is_closed(&self) -> bool {
-        self.tasks.lock().is_none()
+        self.tasks.have_ended()
     }
 
     pub(crate) fn wake_all(&self) {
@@ -88,8 +80,7 @@ impl Coordination {
     pub(crate) async fn close(&self) {
         self.services.close();
         self.services.calls.finish().await;
-        let tasks = self.tasks.lock().take();
-        tasks.unwrap_or_default().shutdown().await;
+        self.tasks.end().await;
         self.owned.clear();
 
         self.wake_all();

@@ -1,6 +1,7 @@
 //! The lifecycle of a node over its incarnations: events for subscribers, and hooks that prepare or reject a
 //! change.
 
+use std::ops::RangeBounds;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::{broadcast, watch};
 
 use super::reason::Reason;
+use crate::base::executor::Executor;
 use crate::base::progress::Progress;
 use crate::node::any_record::AnyRecord;
 use crate::node::shutdown_hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};
@@ -84,6 +86,12 @@ pub enum Lifecycle {
     },
     /// The node is no longer down.
     Resumed,
+    /// A task that the node relies on has panicked, which is a bug of Tabularaft. Its work is not done until the node is
+    /// restarted. The status of the node has a warning from now on.
+    TaskFailed {
+        /// Its name.
+        task: String,
+    },
 }
 
 /// Hooks that run before the replica stops: the first error stops the change, and nothing was touched.
@@ -102,6 +110,8 @@ pub(crate) struct LifecycleHub {
     pub(crate) reboot: Vec<(String, RebootHook)>,
     events: broadcast::Sender<Lifecycle>,
     pub(crate) shutdown: ShutdownPlan,
+    /// Where the hooks run.
+    pub(crate) application: Executor,
     services: Arc<Mutex<Services>>,
     /// The first phases of the shutdown hooks have begun, and the reboot hooks have not since.
     pub(crate) are_stopped: watch::Sender<bool>,
@@ -124,6 +134,7 @@ impl LifecycleHub {
             reboot: Vec::new(),
             events: broadcast::channel(EVENTS_KEPT).0,
             shutdown: ShutdownPlan::default(),
+            application: Executor::default(),
             services: Arc::default(),
             are_stopped: watch::Sender::new(false),
             is_rebooting: watch::Sender::new(false),
@@ -154,7 +165,10 @@ impl LifecycleHub {
     pub(crate) async fn prepare(&self, reason: Reason) -> Result<(), HookFailed> {
         self.emit(Lifecycle::Preparing(reason));
         for (name, hook) in &self.prepare {
-            let ended = run_hook(HOOK_TIMEOUT, async { hook(reason).await }).await.and_then(|ended| ended);
+            let hook = Arc::clone(hook);
+            let ended = run_hook(&self.application, HOOK_TIMEOUT, async move { hook(reason).await })
+                .await
+                .and_then(|ended| ended);
             ended.map_err(|why| HookFailed { hook: name.clone(), why })?;
         }
         Ok(())
@@ -167,12 +181,20 @@ impl LifecycleHub {
         }
     }
 
+    pub(crate) async fn run_shutdown_hooks(
+        &self,
+        phases: impl RangeBounds<ShutdownPhase>,
+        reason: Reason,
+    ) -> Vec<HookFailed> {
+        self.shutdown.run(&self.application, phases, reason).await
+    }
+
     /// Runs the first three phases of the shutdown hooks, unless they have run.
     pub(crate) async fn stop_services(&self, reason: Reason) -> Vec<HookFailed> {
         if self.are_stopped.send_replace(true) {
             return Vec::new();
         }
-        let failed = self.shutdown.run(..=ShutdownPhase::HandOver, reason).await;
+        let failed = self.run_shutdown_hooks(..=ShutdownPhase::HandOver, reason).await;
         // The reboot hooks follow later. A leave and a shutdown run the prepare hooks themselves.
         if matches!(reason, Reason::Drain | Reason::Down) {
             self.prepare_regardless(reason).await;
@@ -217,7 +239,10 @@ impl LifecycleHub {
         self.are_stopped.send_replace(false);
         for (name, hook) in &self.reboot {
             self.is_rebooting.send_replace(true);
-            if let Err(why) = run_hook(HOOK_TIMEOUT, async { hook(reason).await }).await {
+            let hook = Arc::clone(hook);
+            if let Err(why) =
+                run_hook(&self.application, HOOK_TIMEOUT, async move { hook(reason).await }).await
+            {
                 tracing::warn!(hook = %name, why, "a reboot hook has failed");
             }
         }

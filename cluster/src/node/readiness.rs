@@ -137,7 +137,8 @@ async fn why_unled(replica: &Replica) -> Option<String> {
         Hearing::Silence => {
             let leader = replica.leadership.borrow().leader();
             if let Some((id, address)) = leader
-                && let Some(presence) = replica.peers.presence_at(&address, PROBE_MS).await
+                && let Some(presence) =
+                    replica.peers.presence_at(&address, replica.config.patience_ms(PROBE_MS)).await
                 && presence.node == id
                 && presence.leads
             {
@@ -173,5 +174,5 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
 
 pub(crate) async fn is_reachable(replica: &Replica, address: &str) -> bool {
     let connected = replica.peers.connect(address, Lane::Calls, None);
-    matches!(runtime::within(runtime::ms(PROBE_MS), connected).await, Some(Ok(_)))
+    matches!(runtime::within(runtime::ms(replica.config.patience_ms(PROBE_MS)), connected).await, Some(Ok(_)))
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::task::JoinHandle;
 
@@ -44,17 +45,29 @@ impl NodeShared {
     pub(crate) fn begin_shutdown(self: &Arc<Self>, cause: StopCause) -> JoinHandle<()> {
         self.stopping.send_replace(true);
         let node = Arc::clone(self);
-        tokio::spawn(async move {
+        self.executor().spawn(async move {
             let _cycle = node.cycle.lock().await;
             if node.stopped.borrow().is_none() {
-                (node.wiring.stop)(
-                    &node,
-                    cause == StopCause::Shutdown && node.config.membership.leave_on_shutdown,
-                )
-                .await;
+                let leaves = cause == StopCause::Shutdown && node.config.membership.leave_on_shutdown;
+                let stopping = Arc::clone(&node);
+                // Those who wait for the stop learn of it even if a step panics.
+                node.runtimes()
+                    .lasting("stop", async move { (stopping.wiring.stop)(&stopping, leaves).await }.boxed())
+                    .await;
                 node.stopped.send_replace(Some(cause));
             }
         })
+    }
+
+    /// Keeps the node running until it is stopped, whether the application has a handle or not, and reports its failed tasks.
+    pub(crate) async fn stay_alive(self: Arc<Self>) {
+        let (mut failed, mut reported) = (self.runtimes().failed.subscribe(), 0);
+        while let Ok(tasks) = failed.wait_for(|tasks| tasks.len() > reported).await {
+            for task in tasks.iter().skip(reported) {
+                self.lifecycle.emit(Lifecycle::TaskFailed { task: (*task).to_owned() });
+            }
+            reported = tasks.len();
+        }
     }
 
     /// Whether the node was stopped for good, or is about to be.

@@ -11,10 +11,11 @@ use tabularaft_discovery::LocalNode;
 use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
 use tokio::sync::{Mutex as AsyncMutex, watch};
-use tokio::task::JoinSet;
 
 use super::reason::StopCause;
+use crate::base::executor::Executor;
 use crate::base::runtime;
+use crate::base::runtimes::{Runtimes, Tasks};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
 use crate::engine::config::node::NodeConfig;
@@ -48,7 +49,7 @@ pub(crate) struct NodeShared {
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) stopped: watch::Sender<Option<StopCause>>,
     /// The tasks that outlive the incarnations.
-    pub(crate) tasks: Mutex<JoinSet<()>>,
+    pub(crate) tasks: Tasks,
     pub(crate) wiring: &'static Wiring,
     // The state of each higher layer. These four are the only imports that point upwards.
     pub(crate) record_types: RecordTypes,
@@ -60,6 +61,15 @@ pub(crate) struct NodeShared {
 }
 
 impl NodeShared {
+    pub(crate) fn runtimes(&self) -> &Runtimes {
+        &self.transport.runtimes
+    }
+
+    /// The node's own runtime, for work that ends by itself.
+    pub(crate) fn executor(&self) -> Executor {
+        self.runtimes().own.clone()
+    }
+
     /// The current replica; `None` while the node restarts.
     pub(crate) fn replica(&self) -> Option<Arc<Replica>> {
         self.replica.load_full()

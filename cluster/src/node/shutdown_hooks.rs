@@ -9,6 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::base::text::duration_text;
 use crate::node::reason::Reason;
@@ -85,18 +86,28 @@ impl ShutdownHook {
         Self { timeout, ..self }
     }
 
-    async fn run(&self, reason: Reason) -> Option<HookFailed> {
-        let why =
-            run_hook(self.timeout, async { (self.run)(reason).await }).await.and_then(|ended| ended).err()?;
+    async fn run(&self, application: &Executor, reason: Reason) -> Option<HookFailed> {
+        let run = Arc::clone(&self.run);
+        let why = run_hook(application, self.timeout, async move { run(reason).await })
+            .await
+            .and_then(|ended| ended)
+            .err()?;
         tracing::warn!(hook = self.name, why, "a shutdown hook has failed");
         Some(HookFailed { hook: self.name.clone(), why })
     }
 }
 
-/// Runs code of the application. Neither its panic nor its delay stops the node.
-pub(crate) async fn run_hook<T>(timeout: Duration, hook: impl Future<Output = T>) -> Result<T, String> {
-    match runtime::within(timeout, std::panic::AssertUnwindSafe(hook).catch_unwind()).await {
-        Some(ended) => ended.map_err(|_| "it panicked".to_owned()),
+/// Runs code of the application on the application's runtime. The node neither shares its panic, nor waits for it beyond the
+/// timeout, even if it blocks. It is aborted then, and when this future is dropped.
+pub(crate) async fn run_hook<T: Send + 'static>(
+    application: &Executor,
+    timeout: Duration,
+    hook: impl Future<Output = T> + Send + 'static,
+) -> Result<T, String> {
+    match runtime::within(timeout, application.spawn_owned(hook)).await {
+        Some(ended) => ended.map_err(|error| {
+            if error.is_panic() { "it panicked" } else { "its runtime has ended" }.to_owned()
+        }),
         None => Err(format!("it did not end within {}", duration_text(timeout))),
     }
 }
@@ -130,6 +141,7 @@ impl ShutdownPlan {
 
     pub(crate) async fn run(
         &self,
+        application: &Executor,
         phases: impl RangeBounds<ShutdownPhase>,
         reason: Reason,
     ) -> Vec<HookFailed> {
@@ -138,7 +150,7 @@ impl ShutdownPlan {
             let due: Vec<_> = batch
                 .iter()
                 .filter(|hook| phases.contains(&hook.phase))
-                .map(|hook| hook.run(reason))
+                .map(|hook| hook.run(application, reason))
                 .collect();
             failed.extend(futures::future::join_all(due).await.into_iter().flatten());
         }

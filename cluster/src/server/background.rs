@@ -7,7 +7,6 @@ use std::sync::{Arc, Weak};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use tracing::Instrument as _;
 
 use crate::coordination::locks::expiry::{LockSweep, SessionExpiry};
 use crate::data::ddl::declare::Ranges;
@@ -95,7 +94,7 @@ fn spawn_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>, now: &[When]) {
             When::Leading => while_leading(node, own, run).boxed(),
             When::Raft | When::Member | When::HeldBack => run(node, own),
         };
-        replica.spawn(task.instrument(tracing::debug_span!("task", name)));
+        replica.tasks.spawn(name, task);
     }
 }
 

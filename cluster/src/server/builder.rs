@@ -11,6 +11,7 @@ use tabularaft_schema::NodeName;
 
 use crate::base::example::example;
 use crate::base::runtime;
+use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::boot_tables;
@@ -27,12 +28,16 @@ use crate::membership::formation::autocluster;
 use crate::membership::formation::autocluster::AppReady;
 use crate::node::handle::Node;
 use crate::node::lifecycle::LifecycleHub;
-use crate::node::reason::Reason;
+use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
+use crate::server::contained::Contained;
 use crate::transport::{Secret, TransportConfig};
+use tracing::Instrument;
+
+const WORKER_THREADS_MAX: usize = 256;
 
 /// A node that is being started. If it is dropped before it is up, it shuts the node down: a join under way holds
 /// the data directory and the listener.
@@ -40,9 +45,8 @@ struct Starting(Option<Arc<NodeShared>>);
 
 impl Drop for Starting {
     fn drop(&mut self) {
-        if let (Some(node), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) {
-            node.stopping.send_replace(true);
-            drop(runtime.spawn(async move { node.shutdown().await }));
+        if let Some(node) = self.0.take() {
+            drop(node.begin_shutdown(StopCause::Shutdown));
         }
     }
 }
@@ -68,6 +72,7 @@ pub struct NodeBuilder {
     lease: Option<Arc<dyn Lease>>,
     shutdown_hooks: Vec<ShutdownHook>,
     app_ready: Mutex<Option<AppReady>>,
+    worker_threads: Option<usize>,
 }
 
 impl Node {
@@ -98,6 +103,7 @@ impl NodeBuilder {
             lease: None,
             shutdown_hooks: Vec::new(),
             app_ready: Mutex::default(),
+            worker_threads: None,
         }
     }
 
@@ -232,11 +238,21 @@ impl NodeBuilder {
         self
     }
 
+    /// How many threads of its own the node runs on, at most 256. Default: as many as the application's runtime has, from 2 to 8.
+    /// With 0 it runs on the application's runtime, where code that blocks can cost it its leadership and its locks.
+    pub fn worker_threads(mut self, threads: usize) -> Self {
+        self.worker_threads = Some(threads);
+        self
+    }
+
     /// Starts the node. A new node founds a cluster of one, unless it is to join another. A restarted node
     /// continues with its data, whether its peers are reachable or not: a start never waits for a majority.
     ///
     /// With a discovery, or `form = never`, the start of a new node returns immediately, and the node has no
     /// tables until it is in a cluster: see [`Node::when_up`].
+    ///
+    /// Handlers, singletons and hooks run on the runtime that polls this future. If that runtime ends, so does the node, as
+    /// if it were killed.
     ///
     /// # Errors
     ///
@@ -252,11 +268,46 @@ impl NodeBuilder {
 
     /// The body of an `async fn` is compiled again in each crate that awaits it, and this one reaches the whole
     /// node. Behind a box it is compiled once; see decision 0030.
-    fn start_boxed(self) -> BoxFuture<'static, Result<Node, StartError>> {
-        Box::pin(self.open())
+    fn start_boxed(mut self) -> BoxFuture<'static, Result<Node, StartError>> {
+        Box::pin(async move {
+            let runtimes = self.start_runtimes().map_err(StartError::Configuration)?;
+            let opening = Box::pin(self.open());
+            let mut started = match runtimes.has_threads() {
+                true => match runtimes.own.spawn_owned(opening.in_current_span()).await {
+                    Ok(started) => started?,
+                    Err(error) => match error.try_into_panic() {
+                        Ok(panic) => std::panic::resume_unwind(panic),
+                        Err(error) => return Err(StartError::Raft(error.to_string())),
+                    },
+                },
+                false => opening.await?,
+            };
+            Ok(Node { inner: started.0.take().expect("only a drop takes the node") })
+        })
     }
 
-    async fn open(mut self) -> Result<Node, StartError> {
+    /// Starts the node's threads, and keeps the code of the application off them.
+    fn start_runtimes(&mut self) -> Result<Runtimes, String> {
+        crate::base::text::in_range(
+            "worker_threads",
+            self.worker_threads.unwrap_or(0),
+            0,
+            WORKER_THREADS_MAX,
+        )?;
+        let runtimes = Runtimes::start(self.worker_threads).map_err(|error| {
+            format!("the threads of the node cannot be started: {error}; raise the limits of the process")
+        })?;
+        let application = || runtimes.application.clone();
+        self.discovery =
+            self.discovery.take().map(|inner| Arc::new(Contained { inner, application: application() }) as _);
+        self.lease =
+            self.lease.take().map(|inner| Arc::new(Contained { inner, application: application() }) as _);
+        self.lifecycle.application = application();
+        self.transport.runtimes = runtimes.clone();
+        Ok(runtimes)
+    }
+
+    async fn open(mut self) -> Result<Starting, StartError> {
         self.config.discovery.form = self.form.or(self.config.discovery.form);
         self.config.validate()?;
 
@@ -288,23 +339,23 @@ impl NodeBuilder {
             crate::base::runtime::blocking(move || NodeStorage::open(owner, config, dir.as_deref(), seams));
         let storage = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
         let inner = crate::server::listen::listen(&self, name, storage, coordination).await?;
-        let mut starting = Starting(Some(Arc::clone(&inner)));
+        let starting = Starting(Some(Arc::clone(&inner)));
         if let Err(error) = self.bring_up(&inner).await {
             inner.shutdown().await;
             return Err(error);
         }
         self.spawn_tasks(&inner);
-        starting.0 = None;
-        Ok(Node { inner })
+        Ok(starting)
     }
 
     /// Starts the tasks that outlive the incarnations.
     fn spawn_tasks(self, inner: &Arc<NodeShared>) {
-        let (mut tasks, node) = (inner.tasks.lock(), || Arc::downgrade(inner));
-        tasks.spawn(resolver::run(node(), self.lease));
-        tasks.spawn(autocluster::run(node(), self.local_data, self.app_ready.lock().take()));
+        let (tasks, node) = (&inner.tasks, || Arc::downgrade(inner));
+        tasks.spawn("node", Arc::clone(inner).stay_alive());
+        tasks.spawn("downing", resolver::run(node(), self.lease));
+        tasks.spawn("discovery", autocluster::run(node(), self.local_data, self.app_ready.lock().take()));
         if let Some(ms) = self.config.discovery.give_up_ms {
-            tasks.spawn(autocluster::give_up(node(), runtime::ms(ms)));
+            tasks.spawn("discovery deadline", autocluster::give_up(node(), runtime::ms(ms)));
         }
     }
 

@@ -10,6 +10,8 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::feature_level;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
+use crate::base::executor::Executor;
+use crate::base::runtimes::Tasks;
 use crate::coordination::services::server::ServicesSession;
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
@@ -44,7 +46,8 @@ pub(crate) async fn listen(
         .map_err(StartError::Configuration)?;
     let join_checks =
         JoinChecks::new(config, transport, &builder.join_checks).map_err(StartError::Configuration)?;
-    let admission = Arc::new(PeerAdmission::default());
+    let runtimes = &builder.transport.runtimes;
+    let admission = Arc::new(PeerAdmission { executor: runtimes.own.clone(), ..PeerAdmission::default() });
     let transport = transport.clone();
     let listener =
         Listener::bind(&builder.listen, transport.clone(), admission.clone(), admission.clone()).await?;
@@ -60,13 +63,13 @@ pub(crate) async fn listen(
         membership: MembershipState::new(formation, join_checks),
         coordination,
         stopped: watch::Sender::new(None),
-        tasks: Mutex::default(),
+        tasks: Tasks::new(runtimes),
         hint: builder.join.clone(),
         storage,
         lifecycle: builder.lifecycle.clone(),
         cycle: Arc::new(AsyncMutex::new(())),
         stopping: watch::Sender::new(false),
-        admin: crate::admin::AdminState::default(),
+        admin: crate::admin::AdminState::new(&runtimes.own),
         record_types: RecordTypes::default(),
         replica: ArcSwapOption::empty(),
         listeners: Mutex::new(vec![listener]),
@@ -96,12 +99,19 @@ fn add_listener<'a>(
     address: &'a str,
 ) -> BoxFuture<'a, Result<SocketAddr, StartError>> {
     Box::pin(async move {
-        let admission =
-            Arc::new(PeerAdmission { node: Mutex::new(Arc::downgrade(node)), faults: Arc::default() });
-        let listener = Listener::bind(address, node.transport.clone(), admission.clone(), admission).await?;
+        let stopping = || StartError::Configuration("this node is stopping".to_owned());
+        let admission = Arc::new(PeerAdmission {
+            node: Mutex::new(Arc::downgrade(node)),
+            executor: node.executor(),
+            faults: Arc::default(),
+        });
+        let (address, transport) = (address.to_owned(), node.transport.clone());
+        // A socket belongs to the runtime that binds it.
+        let binding = async move { Listener::bind(&address, transport, admission.clone(), admission).await };
+        let listener = node.executor().spawn_owned(binding).await.map_err(|_| stopping())??;
         let (bound, mut listeners) = (listener.local_addr(), node.listeners.lock());
         if node.is_stopping() {
-            return Err(StartError::Configuration("this node is stopping".to_owned()));
+            return Err(stopping());
         }
         listeners.push(listener);
         Ok(bound)
@@ -112,6 +122,7 @@ fn add_listener<'a>(
 #[derive(Default)]
 struct PeerAdmission {
     node: Mutex<Weak<NodeShared>>,
+    executor: Executor,
     /// Decides what is logged about the messages of connected peers.
     faults: Arc<FaultLog>,
 }
@@ -196,11 +207,13 @@ impl SessionFactory for PeerAdmission {
         match peer.lane {
             Lane::Raft | Lane::Heartbeats => {
                 let raft = move || replica().and_then(|replica| replica.raft().cloned());
-                Box::new(RaftSession::open(faults, raft))
+                Box::new(RaftSession::open(&self.executor, faults, raft))
             }
             Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name)),
-            Lane::Bulk => Box::new(BulkSession::open(replica)),
-            Lane::Calls | Lane::Probes => Box::new(CallsSession::open(node, peer, faults)),
+            Lane::Bulk => Box::new(BulkSession::open(self.executor.clone(), replica)),
+            Lane::Calls | Lane::Probes => {
+                Box::new(CallsSession::open(self.executor.clone(), node, peer, faults))
+            }
         }
     }
 }

@@ -4,6 +4,7 @@
 pub(crate) mod advertise;
 pub(crate) mod background;
 pub(crate) mod builder;
+mod contained;
 #[cfg(feature = "test-hooks")]
 #[doc(hidden)]
 pub mod decoders;

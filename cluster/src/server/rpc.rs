@@ -7,6 +7,7 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::base::executor::Executor;
 use crate::engine::replica::Replica;
 use crate::engine::replica::description::describe;
 use crate::engine::replica::read_index::read_index;
@@ -25,6 +26,7 @@ use crate::transport::{Peer, Reply, Role, Session};
 const BATCHES_WAITING_MAX: usize = 64;
 
 pub(crate) struct CallsSession {
+    executor: Executor,
     node: Weak<NodeShared>,
     peer: Peer,
     /// Write batches, in the order of their arrival.
@@ -33,10 +35,10 @@ pub(crate) struct CallsSession {
 }
 
 impl CallsSession {
-    pub(crate) fn open(node: Weak<NodeShared>, peer: Peer, faults: PeerFaults) -> Self {
+    pub(crate) fn open(executor: Executor, node: Weak<NodeShared>, peer: Peer, faults: PeerFaults) -> Self {
         let (batches, waiting) = mpsc::channel(BATCHES_WAITING_MAX);
-        tokio::spawn(forward(node.clone(), peer.cluster_id, waiting));
-        Self { node, peer, batches, faults }
+        executor.spawn(forward(node.clone(), peer.cluster_id, waiting));
+        Self { executor, node, peer, batches, faults }
     }
 }
 
@@ -55,7 +57,7 @@ impl Session for CallsSession {
             }
             Call::Admin(request) => {
                 let node = self.node.clone();
-                tokio::spawn(async move {
+                self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
                         reply.send_encoded(&Answer::Admin(crate::admin::serve(&node, &request).await));
                     }
@@ -63,7 +65,7 @@ impl Session for CallsSession {
             }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
-                tokio::spawn(async move {
+                self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
                         reply.send_encoded(&answer(&node, cluster_id, call).await);
                     }
@@ -87,7 +89,7 @@ async fn forward(
         if replica.work.send(Work::Batch { batch, reply: answered }).await.is_err() {
             continue;
         }
-        tokio::spawn(async move {
+        replica.peers.runtimes().own.spawn(async move {
             reply.send_encoded(&Answer::Write(that_fit(answer.await.unwrap_or_default())));
         });
     }
@@ -178,7 +180,7 @@ fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId,
     // A node that is excluded from Raft since its machine crashed finds out by itself.
     if replica.node() == removed && replica.raft().is_some() {
         let (node, notified, peers) = (Arc::clone(node), Arc::downgrade(replica), other_members(replica));
-        tokio::spawn(async move { accept_removal(&node, notified, peers, at).await });
+        node.executor().spawn(async move { accept_removal(&node, notified, peers, at).await });
     }
     Answer::Done
 }

@@ -17,13 +17,12 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
-    let (reason, hooks) = (Reason::Shutdown, &node.lifecycle.shutdown);
-    let mut tasks = std::mem::take(&mut *node.tasks.lock());
-    tasks.shutdown().await;
-    node.lifecycle.stop_services(reason).await;
-    hooks.run(ShutdownPhase::Leave..=ShutdownPhase::Leave, reason).await;
+    let (reason, hooks) = (Reason::Shutdown, &node.lifecycle);
+    node.tasks.end().await;
+    hooks.stop_services(reason).await;
+    hooks.run_shutdown_hooks(ShutdownPhase::Leave..=ShutdownPhase::Leave, reason).await;
     if node.replica().is_some() {
-        node.lifecycle.prepare_regardless(reason).await;
+        hooks.prepare_regardless(reason).await;
     }
     node.coordination.close().await;
     crate::coordination::locks::keeper::end_session(node).await;
@@ -31,7 +30,7 @@ pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
         leave_or_stay(node, &replica, leaves).await;
     }
     node.membership.formation.withdraw(&node.local_node()).await;
-    hooks.run(ShutdownPhase::Flush..=ShutdownPhase::Flush, reason).await;
+    hooks.run_shutdown_hooks(ShutdownPhase::Flush..=ShutdownPhase::Flush, reason).await;
     if node.replica().is_some() {
         node.stop_replica().await;
     }
@@ -41,7 +40,7 @@ pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
         listener.shutdown().await;
     }
     node.storage.close();
-    hooks.run(ShutdownPhase::Close.., reason).await;
+    hooks.run_shutdown_hooks(ShutdownPhase::Close.., reason).await;
 }
 
 async fn leave_or_stay(node: &NodeShared, replica: &Replica, leaves: bool) {
@@ -49,7 +48,9 @@ async fn leave_or_stay(node: &NodeShared, replica: &Replica, leaves: bool) {
     let reports =
         has_peers && !replica.is_shutting_down() && changes::address_exchange::is_connected(replica);
     if reports && leaves {
-        match runtime::within(LEAVE_TIMEOUT, changes::be_removed(node, replica)).await {
+        match runtime::within(replica.config.patience(LEAVE_TIMEOUT), changes::be_removed(node, replica))
+            .await
+        {
             Some(Ok(())) => {
                 return node.storage.mark_removed("removed from the cluster, which it has left".to_owned());
             }
@@ -59,7 +60,8 @@ async fn leave_or_stay(node: &NodeShared, replica: &Replica, leaves: bool) {
     }
     let is_dispensable = node.storage.is_diskless() && changes::give_vote_back(replica).await;
     if reports {
-        runtime::within(STATUS_TIMEOUT, replica.set_own_status(MemberStatus::Down)).await;
+        runtime::within(replica.config.patience(STATUS_TIMEOUT), replica.set_own_status(MemberStatus::Down))
+            .await;
     }
     if reports && is_dispensable {
         changes::withdraw_diskless(replica).await;
@@ -67,7 +69,7 @@ async fn leave_or_stay(node: &NodeShared, replica: &Replica, leaves: bool) {
     // Later the node receives no messages, so it would neither vote for its successor nor learn of it.
     if replica.is_leading() {
         runtime::within(
-            HAND_OVER_TIMEOUT,
+            replica.config.patience(HAND_OVER_TIMEOUT),
             crate::membership::roster::leadership::hand_over(replica, |_, _| true),
         )
         .await;

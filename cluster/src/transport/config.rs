@@ -7,11 +7,12 @@ use tabularaft_discovery::dial::Resolutions;
 use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
-#[cfg(any(test, feature = "test-hooks"))]
 use super::Links;
 use super::Secret;
 use super::known_addresses::KnownAddresses;
 use super::network::Network;
+#[cfg(any(test, feature = "test-hooks"))]
+use crate::base::runtimes::Runtimes;
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
 /// Nothing that a node sends to others, or appends to its log, may be larger.
@@ -68,13 +69,17 @@ pub(crate) struct TransportConfig {
     pub(crate) links: Option<Arc<Links>>,
     /// A network in place of the operating system's, for simulations. Default: none.
     pub(crate) network: Option<Arc<dyn Network>>,
+    /// The tasks of connections run on `own`. Default: the runtime of the caller.
+    pub(crate) runtimes: Runtimes,
 }
 
 impl TransportConfig {
     /// For the services lane. Mailboxes limit its unanswered requests: a limit per connection would let a service that hangs
-    /// block all others.
+    /// block all others. Its tasks run beside the callers and handlers, so that a call wakes no further thread.
     pub(crate) fn for_services(&self) -> Self {
-        Self { max_unanswered: usize::MAX, counts_requests: false, ..self.clone() }
+        let mut config = Self { max_unanswered: usize::MAX, counts_requests: false, ..self.clone() };
+        config.runtimes.own = self.runtimes.application.clone();
+        config
     }
 }
 
@@ -110,6 +115,7 @@ impl Default for TransportConfig {
             #[cfg(any(test, feature = "test-hooks"))]
             links: None,
             network: None,
+            runtimes: Runtimes::default(),
         }
     }
 }

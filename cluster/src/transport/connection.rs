@@ -21,10 +21,10 @@ use super::outbox::{Order, Outbox};
 use super::parts::Incoming;
 use super::pending::{self, Calls, PendingCall};
 use super::socket::{self, Stream};
-use super::task::OwnedTask;
 use super::window::Window;
 use super::writer::Side;
 use super::{Closed, ConnectError, Hello, PeerIdentity, RequestError, TransportConfig};
+use crate::base::executor::OwnedTask;
 use crate::base::runtime;
 
 /// A connection to one peer on one lane. Clones share it; it is closed when the last one is dropped.
@@ -35,7 +35,7 @@ pub(crate) struct Connection {
 
 /// A connection with the tasks that work for it.
 struct Link {
-    _reader: OwnedTask,
+    reader: OwnedTask,
     calls: Arc<Calls>,
     peer: Accepted,
     message_bytes_max: usize,
@@ -97,14 +97,14 @@ impl Connection {
         let reading = pending::read_replies(reader, incoming, Arc::clone(&calls));
         let writing = writer.run(outbox, Side::Client, config.close_timeout);
         let link = Link {
-            _reader: OwnedTask::spawn(span.clone(), reading),
+            reader: config.runtimes.own.spawn_owned(reading.instrument(span.clone())),
             calls,
             peer,
             message_bytes_max: config.message_bytes_max,
             in_order: Waiters::default(),
             in_any_order: Waiters::default(),
         };
-        tokio::spawn(writing.instrument(span));
+        config.runtimes.own.spawn(writing.instrument(span));
         Self { link: Arc::new(link) }
     }
 
@@ -223,7 +223,8 @@ impl Connection {
 
     /// Whether the connection has ended, or is about to.
     pub(crate) fn is_closed(&self) -> bool {
-        self.link.calls.outbox.has_ended()
+        // The tasks of a client end with the runtime of the call that has dialed.
+        self.link.calls.outbox.has_ended() || self.link.reader.is_finished()
     }
 
     /// Closes the connection for all its clones, after what is queued has been written.

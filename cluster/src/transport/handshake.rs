@@ -26,7 +26,7 @@ use super::newcomers::{Slot, Stage};
 use super::preamble::Preamble;
 use super::reader::FrameReader;
 use super::record::{Opener, Protection, Sealer};
-use super::socket::Stream;
+use super::socket::{self, Stream};
 use super::writer::FrameWriter;
 use super::{Admission, Closed, ConnectError, Hello, Refusal, Secret, TransportConfig, noise};
 use crate::base::runtime;
@@ -54,6 +54,13 @@ impl Halves {
             reader: FrameReader::new(read, opener, stall_timeout),
             writer: FrameWriter::new(write, Sealer::new(protection)),
         }
+    }
+
+    /// From now on the current runtime polls the socket.
+    pub(crate) fn on_this_runtime(mut self) -> io::Result<Self> {
+        (self.reader.source, self.writer.sink) =
+            socket::on_this_runtime(self.reader.source, self.writer.sink)?.into_inner();
+        Ok(self)
     }
 }
 

@@ -5,19 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
+use tokio::sync::oneshot;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::{Instrument, debug, debug_span, info_span, warn};
 
 use crate::base::backoff::Backoff;
+use crate::base::executor::OwnedTask;
 use crate::transport::fault_log::{FaultLog, Report};
+use futures::FutureExt;
 
 use super::error::HandshakeError;
 use super::handshake::{self, Arrival};
 use super::newcomers::{Displaced, Newcomers, Slot};
 use super::socket::{self, Acceptor, Stream};
-use super::task::OwnedTask;
-use super::{Admission, Closed, Hello, SessionFactory, TransportConfig, TransportError, served};
+use super::{Admission, Closed, Hello, Lane, SessionFactory, TransportConfig, TransportError, served};
 use crate::base::runtime;
 
 /// The pause after a failed accept, as when the process has no file descriptors left; it doubles up to the maximum.
@@ -85,8 +87,10 @@ impl Listener {
             permits,
             rejected: FaultLog::default(),
         });
-        let accepting = accept_all(socket, shared, orders.subscribe());
-        let accepting = OwnedTask::spawn(info_span!("listener", %addr), accepting);
+        let runtimes = shared.config.runtimes.clone();
+        let accepting =
+            accept_all(socket, shared, orders.subscribe()).instrument(info_span!("listener", %addr));
+        let accepting = runtimes.own.spawn_owned(runtimes.lasting("listener", accepting.boxed()));
         Ok(Self { addr, orders, accepting })
     }
 
@@ -114,7 +118,7 @@ impl Listener {
     /// Dropping the future closes what is left at once.
     pub(crate) async fn shutdown(self) {
         self.orders.send_modify(|orders| orders.stop = true);
-        self.accepting.join().await;
+        let _ = self.accepting.await;
     }
 }
 
@@ -141,7 +145,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
                     let span = debug_span!("peer", %remote);
                     let newcomer = shared.newcomers.admit(remote.ip());
                     let connection = serve_socket(stream, remote, Arc::clone(&shared), newcomer, orders.clone());
-                    connections.spawn(connection.instrument(span));
+                    shared.config.runtimes.own.spawn_in(&mut connections, connection.instrument(span));
                 }
                 Err(error) => {
                     warn!(%error, "cannot accept a connection");
@@ -186,12 +190,37 @@ async fn serve_socket(
                     () = admitted_no_more(shared.admission.as_ref(), &hello, changed) => {}
                 }
             };
-            served::serve(arrival, remote, shared.service.as_ref(), &shared.config, over).await;
+            match hello.lane {
+                Lane::Services => serve_calls(arrival, remote, &shared, over).await,
+                _ => served::serve(arrival, remote, shared.service.as_ref(), &shared.config, over).await,
+            }
         }
         Err(why) => {
             report(&shared.rejected, remote, &why);
             shared.admission.rejected(remote, &why);
         }
+    }
+}
+
+/// Serves a connection of the services lane on the application's runtime, which may be blocked.
+async fn serve_calls(
+    mut arrival: Arrival,
+    remote: SocketAddr,
+    shared: &Arc<Shared>,
+    over: impl Future<Output = ()>,
+) {
+    let ((end, ended), listener) = (oneshot::channel::<()>(), Arc::clone(shared));
+    let serving = async move {
+        arrival.halves = match arrival.halves.on_this_runtime() {
+            Ok(halves) => halves,
+            Err(error) => return warn!(%error, "cannot serve a connection"),
+        };
+        served::serve(arrival, remote, listener.service.as_ref(), &listener.config, ended.map(drop)).await;
+    };
+    let mut serving = shared.config.runtimes.application.spawn_owned(serving.in_current_span());
+    if runtime::unless(over, &mut serving).await.is_none() {
+        drop(end);
+        runtime::within(2 * shared.config.close_timeout, serving).await;
     }
 }
 

@@ -47,7 +47,6 @@ mod secret;
 mod served;
 mod session;
 mod socket;
-mod task;
 mod window;
 mod writer;
 
@@ -86,4 +85,3 @@ pub(crate) use reply::Reply;
 pub(crate) use secret::derived_key;
 pub use secret::{Secret, SecretError};
 pub(crate) use session::{Session, SessionFactory};
-pub(crate) use task::OwnedTask;

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tracing::debug_span;
+use tracing::{Instrument, debug_span};
 
+use crate::base::executor::OwnedTask;
 use crate::base::runtime;
 
-use super::task::OwnedTask;
 use super::{ConnectError, Connection, Hello, Lane, TransportConfig};
 
 /// Makes the hello for a new connection on this lane to the node with this id. Called for each dial, since the
@@ -146,7 +146,10 @@ impl Pool {
             State::Connected(connection) => Some(connection),
             State::Dialing { .. } | State::Failed { .. } => None,
         });
-        futures::future::join_all(closing.map(|connection| async move { connection.close().await })).await;
+        let closed =
+            futures::future::join_all(closing.map(|connection| async move { connection.close().await }));
+        // The writers have a deadline of their own, but the application may block their runtime.
+        runtime::within(2 * self.shared.config.close_timeout, closed).await;
     }
 
     /// Looks at the slot of the address and lane, and starts to dial if there is no connection or attempt.
@@ -160,11 +163,14 @@ impl Pool {
                 State::Connected(connection) if !connection.is_closed() && is_wanted(connection, wants) => {
                     return Step::Done(Ok(connection.clone()));
                 }
-                State::Dialing { outcome, .. } => return Step::Wait(outcome.clone()),
+                // An attempt ends without an outcome if its runtime does.
+                State::Dialing { outcome, .. } if outcome.has_changed().is_ok() => {
+                    return Step::Wait(outcome.clone());
+                }
                 State::Failed { until, last } if *until > runtime::now() => {
                     return Step::Done(Err(backing_off(addr, *until, last)));
                 }
-                State::Connected(_) | State::Failed { .. } => {}
+                State::Connected(_) | State::Dialing { .. } | State::Failed { .. } => {}
             }
         }
         slots.forget_unwanted(runtime::now(), self.shared.config.backoff_max);
@@ -172,7 +178,8 @@ impl Pool {
         let attempt = slots.last_attempt;
         let (sender, outcome) = watch::channel(None);
         let dialing = dial(Arc::clone(&self.shared), key.clone(), attempt, wants, sender);
-        let task = OwnedTask::spawn(debug_span!("dial", addr, %lane), dialing);
+        let task =
+            self.shared.config.runtimes.own.spawn_owned(dialing.instrument(debug_span!("dial", addr, %lane)));
         let state = State::Dialing { attempt, outcome: outcome.clone(), _task: task };
         slots.by_key.insert(key, Slot { state, failures });
         Step::Wait(outcome)

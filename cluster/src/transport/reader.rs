@@ -19,7 +19,7 @@ const READ_BYTES_MAX: usize = 128 * 1024;
 
 /// Reads records and returns frames. All state is in `self`, so dropping a read in the middle loses nothing.
 pub(crate) struct FrameReader {
-    source: ReadHalf,
+    pub(super) source: ReadHalf,
     /// Holds bytes back when a test disturbs the link.
     gate: Option<Gate>,
     opener: Opener,

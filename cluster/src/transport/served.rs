@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tracing::Span;
+use tracing::Instrument;
 
 use super::frame::{Frame, FrameKind};
 use super::handshake::{Arrival, Halves};
@@ -13,7 +13,6 @@ use super::links::Gate;
 use super::outbox::{Order, Outbox};
 use super::parts::Incoming;
 use super::reader::FrameReader;
-use super::task::OwnedTask;
 use super::writer::Side;
 use super::{Closed, Peer, Reply, Session, SessionFactory, TransportConfig};
 
@@ -31,7 +30,7 @@ pub(crate) async fn serve(
     reader.open_up(gate);
     let outbox = Arc::new(Outbox::new(config, None));
     let writing = writer.run(Arc::clone(&outbox), Side::Server, config.close_timeout);
-    let writer = OwnedTask::spawn(Span::current(), writing);
+    let writer = config.runtimes.own.spawn_owned(writing.in_current_span());
     let mut session = service.open(Peer {
         identity: hello.from,
         cluster_id: hello.cluster_id,
@@ -51,7 +50,7 @@ pub(crate) async fn serve(
     };
     tracing::debug!(%why, "connection ended");
     session.closed(&why);
-    writer.join().await;
+    let _ = writer.await;
     drop(permit);
 }
 

@@ -1,10 +1,11 @@
 //! The operating system's sockets, behind a trait, so that a simulation can put its own network there.
 
-use std::{io, net::SocketAddr, time::Duration};
+use std::{any::Any, io, net::SocketAddr, time::Duration};
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
+    net::tcp::{OwnedReadHalf, OwnedWriteHalf},
     net::{TcpListener, TcpStream},
 };
 
@@ -29,10 +30,16 @@ const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
 pub(crate) type Stream = tokio::io::Join<ReadHalf, WriteHalf>;
 
 /// What reads from a socket.
-pub(crate) type ReadHalf = Box<dyn AsyncRead + Send + Unpin>;
+pub(crate) type ReadHalf = Box<dyn Source>;
 
 /// What writes to a socket.
-pub(crate) type WriteHalf = Box<dyn AsyncWrite + Send + Unpin>;
+pub(crate) type WriteHalf = Box<dyn Sink>;
+
+pub(crate) trait Source: AsyncRead + Any + Send + Unpin {}
+impl<T: AsyncRead + Any + Send + Unpin> Source for T {}
+
+pub(crate) trait Sink: AsyncWrite + Any + Send + Unpin {}
+impl<T: AsyncWrite + Any + Send + Unpin> Sink for T {}
 
 /// A bound socket.
 pub(crate) enum Acceptor {
@@ -110,6 +117,18 @@ impl Acceptor {
             }
         }
     }
+}
+
+/// Registers a socket of the operating system with the current runtime, in place of the one that has accepted it.
+pub(crate) fn on_this_runtime(read: ReadHalf, write: WriteHalf) -> io::Result<Stream> {
+    if !(&*read as &dyn Any).is::<OwnedReadHalf>() {
+        return Ok(tokio::io::join(read, write));
+    }
+    let read = (read as Box<dyn Any>).downcast::<OwnedReadHalf>().ok();
+    let halves = read.zip((write as Box<dyn Any>).downcast::<OwnedWriteHalf>().ok());
+    let stream =
+        halves.and_then(|(read, write)| read.reunite(*write).ok()).expect("the halves are of one socket");
+    TcpStream::from_std(stream.into_std()?).map(tcp_stream)
 }
 
 fn tcp_stream(stream: TcpStream) -> Stream {

@@ -22,7 +22,7 @@ const GAP_BYTES: usize = 512;
 
 /// Seals frames into records and writes them, all that wait with one system call.
 pub(crate) struct FrameWriter {
-    sink: WriteHalf,
+    pub(super) sink: WriteHalf,
     sealer: Sealer,
     /// The gap, and the frame bytes of the record that is being filled.
     plain: Vec<u8>,

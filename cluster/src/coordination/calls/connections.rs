@@ -10,6 +10,7 @@ use tabularaft_schema::NodeName;
 use tokio::sync::watch;
 
 use super::book::AddressBook;
+use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::transport::{
     ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,
@@ -22,6 +23,8 @@ const ADDRESSES_KEPT: usize = 1_024;
 pub(crate) struct ServiceConnections {
     pub(super) book: AddressBook,
     pub(crate) pool: Pool,
+    /// Sends the messages that their callers do not wait for.
+    pub(super) executor: Executor,
     links: Mutex<BTreeMap<String, Arc<PeerLink>>>,
 }
 
@@ -85,6 +88,7 @@ impl ServiceConnections {
         Self {
             book: AddressBook(watch::Sender::default()),
             pool: Pool::new(config.for_services(), greeting, Arc::new(|_, _| ())),
+            executor: config.runtimes.application,
             links: Mutex::default(),
         }
     }

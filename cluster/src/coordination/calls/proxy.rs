@@ -172,7 +172,7 @@ impl Proxy {
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime.
+    /// For the proxy of a [`Client`](super::Client), outside of a tokio runtime.
     pub fn try_send<Q: Serialize, R, E>(
         &self,
         method: Method<Q, R, E>,
@@ -252,8 +252,10 @@ impl Proxy {
             drop(room);
         });
         // Tasks start in any order, so the first poll is here.
+        let executor = &self.caller.destination.origin.connections.executor;
+        let _its_timers = executor.enter();
         if sending.as_mut().now_or_never().is_none() {
-            tokio::spawn(sending);
+            executor.spawn(sending);
         }
         Ok(())
     }

@@ -173,7 +173,7 @@ impl Lock {
         let ticket = session.ticket(self.delay.as_millis() as u64);
         let ((answer, queued), (release, released)) = (oneshot::channel(), oneshot::channel());
         let (lock, own) = (self.clone(), Arc::clone(&session));
-        self.node.coordination.spawn(async move {
+        self.node.coordination.tasks.spawn("lock request", async move {
             runtime::unless(own.ended(), lock.hold(ticket, waits, answer, released)).await;
         });
         match queued.await {

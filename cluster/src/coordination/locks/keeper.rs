@@ -36,7 +36,9 @@ const TRUSTED: f64 = 0.9;
 /// From now on the node has a session whenever it has a quorum.
 pub(crate) fn start(node: &Arc<NodeShared>) {
     use_system_tables(node);
-    node.coordination.session_started.call_once(|| node.coordination.spawn(run(Arc::clone(node))));
+    node.coordination
+        .session_started
+        .call_once(|| node.coordination.tasks.spawn("lock session", run(Arc::clone(node))));
 }
 
 /// Gives up all locks, before the node stops or leaves. If that is not committed in time, they pass on after their lease.
@@ -44,7 +46,7 @@ pub(crate) async fn end_session(node: &NodeShared) {
     let Some(session) = node.coordination.session.lock().take() else { return };
     session.end();
     node.coordination.wake_all();
-    runtime::within(END_TIMEOUT, change(node, session.id, SessionChange::Expire)).await;
+    runtime::within(node.config.patience(END_TIMEOUT), change(node, session.id, SessionChange::Expire)).await;
 }
 
 /// Changes a session of this node, whatever its version. Returns whether that had an effect.
@@ -117,10 +119,12 @@ async fn keep(node: &NodeShared, record: &SessionRecord) {
 
 /// Until when the session is certain to be valid; `None`: it has ended.
 async fn confirm(node: &NodeShared, record: &SessionRecord) -> Option<Instant> {
+    // A node that lags by less than this keeps its session: two such reads and a pause fit into the trusted time.
+    let patience = runtime::ms((record.grace_ms / 3).max(node.config.election_ms));
     loop {
         let began = runtime::now();
-        let is_newest =
-            node.replica()?.catch_up().await.is_some() || simulation::has(Mutation::LeaseUnconfirmed);
+        let is_newest = node.replica()?.catch_up_within(patience).await.is_some()
+            || simulation::has(Mutation::LeaseUnconfirmed);
         let is_confirmed = match logged(node, record)?.suspended {
             true => change(node, record.id, SessionChange::Resume).await == Ok(true),
             false => is_newest,

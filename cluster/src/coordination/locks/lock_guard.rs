@@ -57,11 +57,11 @@ impl LockGuard {
     ///
     /// As that of `work`.
     pub async fn while_held<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let mut lost = std::pin::pin!(self.lost());
-        let ended = std::future::poll_fn(|context| {
-            if self.session.is_valid() { lost.as_mut().poll(context) } else { std::task::Poll::Ready(()) }
-        });
-        runtime::unless(ended, work).await
+        Arc::clone(&self.session).while_valid(runtime::unless(self.lost(), work)).await.flatten()
+    }
+
+    pub(crate) fn session(&self) -> &Arc<LockSession> {
+        &self.session
     }
 
     /// Releases the lock, and waits until that is committed or the session has ended.

@@ -1,6 +1,8 @@
 //! A session as its own node sees it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::Poll;
 use std::time::Instant;
 
 use parking_lot::Mutex;
@@ -30,6 +32,13 @@ impl LockSession {
     pub(super) fn is_valid(&self) -> bool {
         let valid_until = self.valid_until.lock();
         runtime::now() < *valid_until
+    }
+
+    /// Runs `work`, and checks the lease before each poll; `None` if it has ended. The end of the session does not wake it.
+    pub(crate) async fn while_valid<T>(self: Arc<Self>, work: impl Future<Output = T>) -> Option<T> {
+        let has_ended =
+            std::future::poll_fn(|_| if self.is_valid() { Poll::Pending } else { Poll::Ready(()) });
+        runtime::unless(has_ended, work).await
     }
 
     pub(super) fn valid_until(&self) -> Instant {

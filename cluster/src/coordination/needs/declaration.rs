@@ -65,10 +65,6 @@ impl Node {
     ///
     /// [`RegisterError::Invalid`] outside the limits of [`Component`].
     ///
-    /// # Panics
-    ///
-    /// Outside of a tokio runtime.
-    ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
     /// # let node = tabularaft::Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;

@@ -1,5 +1,6 @@
 //! The calls that wait for one service, and those that run.
 
+use crate::base::executor::Executor;
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -54,8 +55,8 @@ impl Mailbox {
         fits
     }
 
-    pub(super) fn push(self: &Arc<Self>, bytes: usize, call: CallFuture) {
-        self.change(|state| state.waiting.push_back((bytes, call)));
+    pub(super) fn push(self: &Arc<Self>, executor: &Executor, bytes: usize, call: CallFuture) {
+        self.change(executor, |state| state.waiting.push_back((bytes, call)));
     }
 
     /// How many calls run, how many wait, and how many were refused.
@@ -64,14 +65,14 @@ impl Mailbox {
         (state.running, state.waiting.len(), state.overloaded)
     }
 
-    fn finish(self: &Arc<Self>, bytes: usize) {
-        self.change(|state| {
+    fn finish(self: &Arc<Self>, executor: &Executor, bytes: usize) {
+        self.change(executor, |state| {
             (state.running, state.admitted, state.bytes) =
                 (state.running - 1, state.admitted - 1, state.bytes - bytes)
         });
     }
 
-    fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+    fn change(self: &Arc<Self>, executor: &Executor, change: impl FnOnce(&mut State)) {
         let mut state = self.state.lock();
         change(&mut state);
         if !state.waiting.is_empty()
@@ -79,7 +80,7 @@ impl Mailbox {
             && !std::mem::replace(&mut state.is_starting, true)
         {
             drop(state);
-            tokio::spawn(Arc::clone(self).start_calls());
+            executor.spawn(Arc::clone(self).start_calls(executor.clone()));
         }
     }
 
@@ -92,19 +93,25 @@ impl Mailbox {
     }
 
     /// Each call runs here until it first waits, and in a task of its own from then on.
-    async fn start_calls(self: Arc<Self>) {
+    async fn start_calls(self: Arc<Self>, executor: Executor) {
         while let Some((bytes, mut call)) = self.next() {
-            // With a used-up budget tokio would make a handler wait before it has queued for a mutex, and the next one pass it.
-            if futures::poll!(tokio::task::unconstrained(&mut call)).is_ready() {
-                self.finish(bytes);
+            let mut polled = futures::poll!(&mut call);
+            // The calls before may have used up tokio's budget. Then this one has stopped before it has queued for a mutex, and
+            // the next one would pass it. If it uses up a whole budget too, it has asked to yield.
+            if polled.is_pending() && !tokio::task::coop::has_budget_remaining() {
+                tokio::task::yield_now().await;
+                polled = futures::poll!(&mut call);
+            }
+            if polled.is_ready() {
+                self.finish(&executor, bytes);
             } else {
-                let mailbox = Arc::clone(&self);
-                tokio::spawn(async move {
+                let (mailbox, own) = (Arc::clone(&self), executor.clone());
+                executor.spawn(async move {
                     call.await;
-                    mailbox.finish(bytes);
+                    mailbox.finish(&own, bytes);
                 });
             }
-            tokio::task::consume_budget().await;
+            tokio::task::coop::consume_budget().await;
         }
     }
 }

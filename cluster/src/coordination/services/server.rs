@@ -133,7 +133,7 @@ pub(crate) fn deliver(
                     runtime::now() - arrived,
                 );
             };
-            return service.mailbox.push(bytes, Box::pin(call));
+            return service.mailbox.push(&node.runtimes().application, bytes, Box::pin(call));
         }
     };
     responder.send(Err(error), Duration::ZERO);

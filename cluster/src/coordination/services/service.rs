@@ -26,7 +26,8 @@ pub(super) type Handler =
 /// Handlers with one mailbox. A clone is the same service, for another name on the same node.
 ///
 /// Calls start in the order of their arrival: each handler runs until it first waits, and then the next one starts. So
-/// a handler must not block. It is dropped at its caller's deadline; spawn work that must not stop half-way.
+/// a handler that blocks holds up its service. It runs on the application's runtime, and is dropped at its caller's deadline;
+/// spawn work that must not stop half-way.
 #[derive(Clone)]
 pub struct Service {
     pub(super) settings: Arc<ServiceBuilder>,

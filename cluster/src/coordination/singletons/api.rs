@@ -1,14 +1,16 @@
 //! The methods of a node that start, list and move singletons.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use futures::{FutureExt, TryFutureExt};
 use tabularaft_schema::{NodeName, Record};
 use tokio::sync::watch;
 
 use super::context::SingletonContext;
+use super::instance::SingletonTask;
 use super::placement::SingletonInfo;
-use super::supervisor::{SingletonTask, Supervisor};
+use super::supervisor::Supervisor;
 use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::create_system_table;
@@ -99,10 +101,6 @@ impl Node {
     ///
     /// [`RegisterError::NameTaken`] if this node has a singleton of this name.
     ///
-    /// # Panics
-    ///
-    /// Outside of a tokio runtime.
-    ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
     /// # let node = tabularaft::Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
@@ -124,7 +122,7 @@ impl Node {
     {
         self.supervise(
             singleton.into(),
-            Box::new(move |context| task(context).map_err(|error| error.to_string()).boxed()),
+            Arc::new(move |context| task(context).map_err(|error| error.to_string()).boxed()),
         )
     }
 
@@ -150,7 +148,8 @@ impl Node {
         crate::coordination::locks::keeper::start(&self.inner);
         self.inner
             .coordination
-            .spawn(Supervisor { node: self.clone(), record, task, withdrawn }.run(candidacy));
+            .tasks
+            .spawn("singleton", Supervisor { node: self.clone(), record, task, withdrawn }.run(candidacy));
         Ok(SingletonHandle(Some(handle)))
     }
 

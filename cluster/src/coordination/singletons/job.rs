@@ -9,6 +9,7 @@ use tabularaft_schema::Record;
 
 use super::api::{Singleton, SingletonHandle};
 use super::context::SingletonContext;
+use super::instance::contained;
 use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::create_system_table;
@@ -19,7 +20,6 @@ use crate::engine::system::read;
 use crate::engine::system::records::JobRecord;
 use crate::engine::write::{Guard, Op, Request};
 use crate::node::handle::Node;
-use crate::node::shutdown_hooks::run_hook;
 
 const PERIOD_MS_MAX: u128 = 366 * 86_400_000;
 /// The time of day may jump, so it is read again after this time.
@@ -134,7 +134,7 @@ fn run(
                 record(&context, due_unix_ms).await?;
             }
             let run = async { task(JobRun { due_unix_ms, context: context.clone() }).await };
-            if let Err(why) | Ok(Err(why)) = run_hook(Duration::MAX, run).await {
+            if let Err(why) = contained(run).await {
                 tracing::warn!(job = context.name, due_unix_ms, why, "a run of a job has failed");
             }
             if schedule.repeats_interrupted {

@@ -5,6 +5,7 @@
 
 pub(crate) mod api;
 pub(crate) mod context;
+mod instance;
 pub(crate) mod job;
 pub(crate) mod local;
 pub(crate) mod placement;

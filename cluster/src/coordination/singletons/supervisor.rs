@@ -3,30 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::context::SingletonContext;
+use super::instance::{SingletonTask, end_service, restart_until_stopped};
 use super::placement::SingletonInfo;
-use crate::base::backoff::Backoff;
+use crate::base::executor::OwnedTask;
 use crate::base::runtime;
 use crate::coordination::locks::lock_guard::LockGuard;
 use crate::coordination::registry::owned::OwnedRecord;
 use crate::coordination::registry::start::own;
-use crate::coordination::services::registration::withdraw_name;
 use crate::engine::system::read::name_key;
 use crate::engine::system::records::{SingletonRecord, singleton_lock};
 use crate::node::handle::Node;
-use crate::node::shutdown_hooks::run_hook;
 
-/// The pause before a task starts again doubles from the minimum to the maximum. A run that lasts longer resets it.
-const BACKOFF_MIN: Duration = Duration::from_millis(100);
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
-/// How long a hand-over waits for its release. Without a quorum that would take the whole lease.
+const RETRY: Duration = Duration::from_millis(100);
+/// How long a hand-over waits for the end of its task, and for its release. Without a quorum that would take the whole lease.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
-
-pub(super) type SingletonTask =
-    Box<dyn Fn(SingletonContext) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 pub(super) struct Supervisor {
     pub(super) node: Node,
@@ -63,16 +56,24 @@ impl Supervisor {
             if *self.withdrawn.borrow() {
                 return;
             }
-            let _running = self.node.inner.coordination.singletons.running.subscribe();
+            let running = self.node.inner.coordination.singletons.running.subscribe();
             match runtime::unless(self.displaced(), lock.request(true)).await {
-                Some(Ok(guard)) => self.run_instance(guard).await,
-                Some(Err(_)) => runtime::sleep(BACKOFF_MIN).await,
+                Some(Ok(guard)) => {
+                    let instance = self.run_instance(guard).await;
+                    drop(running);
+                    // A task that blocks outlives its lock. No second one starts beside it.
+                    if !instance.is_finished() {
+                        let _ = instance.await;
+                    }
+                }
+                Some(Err(_)) => runtime::sleep(RETRY).await,
                 None => {}
             }
         }
     }
 
-    async fn run_instance(&self, guard: LockGuard) {
+    /// Returns the task, which is aborted.
+    async fn run_instance(&self, guard: LockGuard) -> OwnedTask<Option<()>> {
         let (singleton, (stop, stopping)) = (&self.record.name, watch::channel(false));
         let context = SingletonContext {
             node: self.node.clone(),
@@ -87,40 +88,24 @@ impl Supervisor {
             stop.send_replace(true);
             runtime::sleep(runtime::ms(self.node.inner.config.lease_ms())).await;
         };
-        match guard.while_held(runtime::unless(overdue, self.restart_until_stopped(&context))).await {
-            Some(Some(())) => tracing::info!(singleton, "a singleton has stopped on this node"),
+        let instance = Arc::clone(guard.session())
+            .while_valid(restart_until_stopped(Arc::clone(&self.task), context.clone()));
+        let mut instance = self.node.inner.runtimes().application.spawn_owned(instance);
+        match guard.while_held(runtime::unless(overdue, &mut instance)).await {
+            Some(Some(Ok(Some(())))) => tracing::info!(singleton, "a singleton has stopped on this node"),
             Some(None) => {
                 tracing::warn!(singleton, "a singleton has not stopped within the lease, and is dropped")
             }
-            None => tracing::warn!(singleton, "a singleton has lost its lock, and is dropped"),
+            _ => tracing::warn!(singleton, "a singleton has lost its lock, and is dropped"),
         }
-        drop((stop, self.end_service(&context)));
-        runtime::within(RELEASE_TIMEOUT, guard.release()).await;
-    }
-
-    async fn restart_until_stopped(&self, context: &SingletonContext) {
-        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
-        while !*context.stopping.borrow() {
-            let began = runtime::now();
-            let ended = run_hook(Duration::MAX, async { (self.task)(context.clone()).await }).await;
-            self.end_service(context).await;
-            if runtime::now() - began > BACKOFF_MAX {
-                backoff.reset();
-            }
-            let pause = backoff.pause();
-            if let Err(why) | Ok(Err(why)) = ended {
-                tracing::warn!(singleton = context.name, why, ?pause, "the task of a singleton has failed");
-            }
-            runtime::within(pause, context.stopping()).await;
+        let patience = self.node.inner.config.patience(RELEASE_TIMEOUT);
+        instance.abort();
+        if !instance.is_finished() && runtime::within(patience, &mut instance).await.is_none() {
+            tracing::warn!(singleton, "the task of a singleton blocks, and continues without its lock");
         }
-    }
-
-    /// Refuses new calls at once. The future waits for the others, and ends them if it is dropped.
-    fn end_service(&self, context: &SingletonContext) -> impl Future<Output = ()> + use<> {
-        if self.node.inner.coordination.services.is_of_singleton(&context.name) {
-            drop(withdraw_name(&self.node.inner, &context.name));
-        }
-        context.calls.finish()
+        drop((stop, end_service(&context)));
+        runtime::within(patience, guard.release()).await;
+        instance
     }
 
     /// `None`: that is not known at the moment, so nothing starts and nothing stops.

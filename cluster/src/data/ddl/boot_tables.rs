@@ -65,7 +65,7 @@ pub(crate) async fn update_tables(node: &Arc<NodeShared>, wanted: Vec<Wanted>, h
     };
     let waits = wanted.iter().any(is_needed);
     drop(view);
-    let updating = tokio::spawn(update_until_done(Arc::downgrade(node), wanted));
+    let updating = node.executor().spawn(update_until_done(Arc::downgrade(node), wanted));
     if waits {
         runtime::within(node.config.write_timeout(), runtime::unless(node.stopping(), updating)).await;
     }

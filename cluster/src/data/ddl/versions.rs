@@ -59,7 +59,11 @@ pub(crate) async fn of_members(
             false => {
                 replica
                     .peers
-                    .call_within(&address, &Call::RecordTypes { table: table.clone() }, ANSWER_MS)
+                    .call_within(
+                        &address,
+                        &Call::RecordTypes { table: table.clone() },
+                        replica.config.patience_ms(ANSWER_MS),
+                    )
                     .await
             }
         };

@@ -54,7 +54,11 @@ pub(super) async fn of_members(
 }
 
 async fn ask(replica: &Replica, address: &str, table: TableId) -> Vec<IndexReport> {
-    match replica.peers.call_within(address, &Call::Indexes { table }, ANSWER_MS).await {
+    match replica
+        .peers
+        .call_within(address, &Call::Indexes { table }, replica.config.patience_ms(ANSWER_MS))
+        .await
+    {
         Ok(Answer::Indexes(reports)) => reports,
         _ => Vec::new(),
     }

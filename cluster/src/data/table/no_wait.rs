@@ -42,10 +42,6 @@ impl<R: Record> Table<R> {
     /// A handle for writes that are not waited for: they return immediately and happen in order, and
     /// [`NoWait::flush`] reports those that failed.
     ///
-    /// # Panics
-    ///
-    /// Outside of a tokio runtime, on which the writes run.
-    ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
     /// # use serde::{Deserialize, Serialize};
@@ -68,7 +64,7 @@ impl<R: Record> Table<R> {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
         let failures = Arc::new(Mutex::new(FlushError::default()));
         let writer = Writer { table: self.clone(), failures: Arc::clone(&failures) };
-        tokio::spawn(writer.run(waiting));
+        self.node.executor().spawn(writer.run(waiting));
         NoWait { table: self.clone(), room: Arc::new(Semaphore::new(WAITING_MAX)), queue, failures }
     }
 }

@@ -32,7 +32,8 @@ pub struct NodeConfig {
     pub heartbeat_ms: u64,
     /// How long followers wait for a *hung* leader before an election, plus a random time of up to a third of it. A
     /// leader whose process is gone is detected by its broken connection, without waiting. Default 1,200, at least
-    /// 3 × `heartbeat_ms` and more than 3 × the round trip between nodes.
+    /// 3 × `heartbeat_ms` and more than 3 × the round trip between nodes. Above the default, the other waits for nodes grow
+    /// with it.
     pub election_ms: u64,
     /// The largest record with its key. Default 1 MiB, at most 8 MiB. A table may set another limit.
     pub record_bytes_max: u32,
@@ -90,7 +91,7 @@ impl Default for NodeConfig {
             voter: true,
             voters_max: 5,
             heartbeat_ms: 300,
-            election_ms: 1_200,
+            election_ms: ELECTION_MS_DEFAULT,
             record_bytes_max: 1024 * 1024,
             write_timeout_ms: 10_000,
             checkpoint_bytes: 64 * 1024 * 1024,
@@ -114,6 +115,7 @@ impl Default for NodeConfig {
     }
 }
 
+const ELECTION_MS_DEFAULT: u64 = 1_200;
 /// The upper limit of `record_bytes_max` and `transaction_bytes_max`.
 const RECORD_BYTES_LIMIT: u32 = 8 * 1024 * 1024;
 
@@ -181,6 +183,16 @@ impl NodeConfig {
 
     pub(crate) fn lease_ms(&self) -> u64 {
         self.lock_lease_ms.unwrap_or(self.election_ms.saturating_mul(4).max(10_000))
+    }
+
+    /// The time to wait for other nodes, where `default` suits the default `election_ms`. It grows with that setting, which says
+    /// how slow the network and the machines are.
+    pub(crate) fn patience(&self, default: Duration) -> Duration {
+        Duration::from_millis(self.patience_ms(default.as_millis() as u64))
+    }
+
+    pub(crate) fn patience_ms(&self, default_ms: u64) -> u64 {
+        default_ms.saturating_mul(self.election_ms.max(ELECTION_MS_DEFAULT)) / ELECTION_MS_DEFAULT
     }
 
     /// A segment is reserved at once and deleted as a whole, so it is a fraction of what the log holds.

@@ -19,6 +19,7 @@ use super::state_machine::StateMachine;
 use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, position};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
+use crate::engine::config::node::NodeConfig;
 use crate::engine::error::ReadError;
 
 /// How long a majority may take to agree to a membership change.
@@ -175,8 +176,8 @@ impl RaftHandle {
         }
     }
 
-    pub(crate) async fn has_newest_log(&self, node: NodeId) -> bool {
-        self.wait_for_log_on(node, NEWEST_ENTRY_MS).await.is_ok()
+    pub(crate) async fn has_newest_log(&self, node: NodeId, config: &NodeConfig) -> bool {
+        self.wait_for_log_on(node, config.patience_ms(NEWEST_ENTRY_MS)).await.is_ok()
     }
 
     /// Makes these the voters, with at most one joint-consensus change. Removed voters remain as learners. This

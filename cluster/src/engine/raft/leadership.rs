@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use super::types::{Metrics, TypeConfig};
 use crate::base::{runtime, simulation};
 use crate::engine::rpc::client::Peers;
+use openraft::errors::Fatal;
 
 /// Which node currently decides writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,6 +110,11 @@ pub(super) async fn watch(
         };
         if changed.is_err() {
             leadership.send_replace(Leadership::UNKNOWN);
+            // openraft owns the task of its core, so this task reports the panic in its place.
+            assert!(
+                !matches!(raft.is_initialized().await, Err(Fatal::Panicked)),
+                "the task of Raft has panicked"
+            );
             return;
         }
     }

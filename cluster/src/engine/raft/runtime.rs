@@ -32,6 +32,7 @@ impl AsyncRuntime for RaftRuntime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
+        // openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
         // openraft's tasks log to the subscriber of the task that starts them.
         TokioRuntime::spawn(future.with_current_subscriber())
     }

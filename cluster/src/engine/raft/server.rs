@@ -12,6 +12,7 @@ use super::handle::RaftHandle;
 use super::hearing::LeaderReport;
 use super::message::{RaftAnswer, RaftMessage, TransferRefusal};
 use super::types::TypeConfig;
+use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::engine::rpc::message::GROUP;
 use crate::transport::fault_log::PeerFaults;
@@ -28,9 +29,13 @@ pub(crate) struct RaftSession {
 
 impl RaftSession {
     /// `raft` returns the current handle, which changes when the node begins another incarnation.
-    pub(crate) fn open(faults: PeerFaults, raft: impl Fn() -> Option<RaftHandle> + Send + 'static) -> Self {
+    pub(crate) fn open(
+        executor: &Executor,
+        faults: PeerFaults,
+        raft: impl Fn() -> Option<RaftHandle> + Send + 'static,
+    ) -> Self {
         let (messages, waiting) = mpsc::channel(WAITING_MAX);
-        tokio::spawn(serve(raft, waiting, faults.clone()));
+        executor.spawn(serve(raft, waiting, faults.clone()));
         Self { messages, faults }
     }
 }

@@ -112,7 +112,11 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
 async fn descriptions(replica: &Replica) -> (Vec<(String, Description)>, bool) {
     let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
     let asked = others.map(|member| async move {
-        match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
+        match replica
+            .peers
+            .call_within(&member.address, &Call::Describe, replica.config.patience_ms(ANSWER_MS))
+            .await
+        {
             Ok(Answer::Describe(description)) => Ok((member.address, *description)),
             _ => Err(member.id),
         }

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
 use crate::base::runtime;
+use crate::base::runtimes::Tasks;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::{StartError, WriteError};
@@ -90,7 +91,7 @@ pub(crate) struct Replica {
     raft: OnceLock<(RaftHandle, ReadIndex)>,
     /// What [`Replica::start_raft`] starts Raft with; taken once.
     idle: Mutex<Option<Idle>>,
-    tasks: Mutex<JoinSet<()>>,
+    pub(crate) tasks: Tasks,
     /// Held by the leader while it changes the members: nodes join and leave one at a time.
     pub(crate) membership: tokio::sync::Mutex<()>,
     pub(crate) crash_state: CrashState,
@@ -126,9 +127,9 @@ impl Replica {
         });
         let leader = LeaderClient { peers: Arc::clone(&peers), leadership: leadership.clone() };
         let (hot_records, leasing) = HotRecords::new(LockClient { leader, sequencer: work.clone() });
-        let mut tasks = JoinSet::new();
-        tasks.spawn(proposing);
-        tasks.spawn(leasing);
+        let tasks = Tasks::new(peers.runtimes());
+        tasks.spawn("proposer", proposing);
+        tasks.spawn("row locks", leasing);
         Arc::new(Self {
             name,
             incarnation,
@@ -137,8 +138,8 @@ impl Replica {
             store,
             log,
             storage,
+            sources: Arc::new(ViewLeases::new(COPIES_MAX, peers.runtimes().own.clone())),
             peers,
-            sources: Arc::new(ViewLeases::new(COPIES_MAX)),
             held_views: HeldViews::default(),
             pending_sync: Mutex::default(),
             drained_at: Mutex::default(),
@@ -159,7 +160,7 @@ impl Replica {
                 contradicted_by: contradicted_tx,
                 work: waiting,
             })),
-            tasks: Mutex::new(tasks),
+            tasks,
             membership: tokio::sync::Mutex::new(()),
             crash_state: CrashState::default(),
             matrix: watch::Sender::default(),
@@ -233,16 +234,13 @@ impl Replica {
             },
             is_out_of_space: Arc::clone(&self.is_out_of_space),
             proofs: JoinSet::new(),
+            executor: self.peers.runtimes().own.clone(),
         };
         let _ = self.raft.set((raft, read_index));
-        self.spawn(watching);
-        self.spawn(answering);
-        self.spawn(sequencer.run());
+        self.tasks.spawn("raft", watching);
+        self.tasks.spawn("read index", answering);
+        self.tasks.spawn("sequencer", sequencer.run());
         Ok(true)
-    }
-
-    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.lock().spawn(task);
     }
 
     pub(crate) fn node(&self) -> NodeId {
@@ -305,7 +303,7 @@ impl Replica {
     /// Asks a majority whether this node still leads.
     pub(crate) async fn proves_leadership(&self) -> bool {
         let Some(raft) = self.raft().filter(|_| self.is_leading()) else { return false };
-        matches!(runtime::within(PROOF_TIMEOUT, raft.read_index()).await, Some(Ok(_)))
+        matches!(runtime::within(self.config.patience(PROOF_TIMEOUT), raft.read_index()).await, Some(Ok(_)))
     }
 
     pub(crate) fn table_id(&self, name: &TableName) -> Result<TableId, WriteError> {
@@ -328,7 +326,7 @@ impl Replica {
 
     /// As [`Replica::write`], for a background task, which tries again at its next run.
     pub(crate) async fn write_for_task(&self, request: Request) -> Result<Committed, WriteError> {
-        self.write(request, runtime::now() + TASK_WRITE_TIMEOUT).await
+        self.write(request, runtime::now() + self.config.patience(TASK_WRITE_TIMEOUT)).await
     }
 
     /// As [`Replica::write_for_task`], for what this node has decided because it leads. Writes are forwarded, and the
@@ -386,7 +384,7 @@ impl Replica {
         }
         let mut leadership = self.leadership.clone();
         let handed_over = leadership.wait_for(|leadership| leadership.leader().is_some());
-        let _ = runtime::within(HAND_OVER_TIMEOUT, handed_over).await;
+        let _ = runtime::within(self.config.patience(HAND_OVER_TIMEOUT), handed_over).await;
     }
 
     /// Raft has stopped, but entries that it has committed may still be being applied. Another replica may be
@@ -410,8 +408,7 @@ impl Replica {
             raft.stop().await;
             self.wait_for_last_apply().await;
         }
-        let mut tasks = std::mem::take(&mut *self.tasks.lock());
-        if runtime::within(STOP_TIMEOUT, tasks.shutdown()).await.is_none() {
+        if runtime::within(STOP_TIMEOUT, self.tasks.end()).await.is_none() {
             tracing::warn!("tasks of the replica did not end in time");
         }
     }

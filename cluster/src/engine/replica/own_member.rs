@@ -10,13 +10,13 @@ use std::time::Duration;
 use tabularaft_store::{Incarnation, LogIndex, Member, MemberChange, MemberStatus, View};
 
 const RETRY_MS: u64 = 200;
-const CATCH_UP_MS: u64 = 1_000;
+const CATCH_UP_MS_MIN: u64 = 1_000;
 
 impl Replica {
     /// Announces that this incarnation has begun. For a joining node it also means that it is a permanent member,
     /// and may become a voter.
     pub(crate) fn announce(self: &Arc<Self>) {
-        self.spawn(announce(Arc::downgrade(self)));
+        self.tasks.spawn("announcement", announce(Arc::downgrade(self)));
     }
 
     /// Waits until this node has applied the entry that announces this incarnation.
@@ -40,7 +40,11 @@ impl Replica {
 
     /// Applies all that is committed now, and returns its index. `None` without a quorum.
     pub(crate) async fn catch_up(&self) -> Option<LogIndex> {
-        self.read_index()?.wait(runtime::now() + runtime::ms(CATCH_UP_MS)).await.ok()
+        self.catch_up_within(runtime::ms(self.config.election_ms.max(CATCH_UP_MS_MIN))).await
+    }
+
+    pub(crate) async fn catch_up_within(&self, limit: Duration) -> Option<LogIndex> {
+        self.read_index()?.wait(runtime::after(limit)).await.ok()
     }
 
     pub(crate) async fn set_own_status(&self, status: MemberStatus) -> Result<(), MembershipError> {

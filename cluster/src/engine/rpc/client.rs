@@ -10,6 +10,7 @@ use tabularaft_store::{Incarnation, Store, SystemState, View};
 use tokio::sync::watch;
 
 use crate::base::runtime;
+use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::learned_addresses::{ADDRESSES_MAX, LearnedAddresses, NodeAddress};
@@ -94,6 +95,10 @@ impl Peers {
     pub(crate) fn anonymous(&self, cluster_id: Option<u128>) -> Self {
         let introduction = Introduction { cluster_id, ..self.introduction.anonymous() };
         Self::new(self.config.clone(), introduction, None)
+    }
+
+    pub(crate) fn runtimes(&self) -> &Runtimes {
+        &self.config.runtimes
     }
 
     /// The cluster that this node introduces itself with.

@@ -8,6 +8,7 @@ use tabularaft_store::{LogIndex, StoreError, TableView, View};
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
+use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::replica::Replica;
@@ -20,19 +21,23 @@ const CHUNK_BYTES_MAX: u32 = 1024 * 1024;
 
 /// Answers each request with the node's current replica.
 pub(crate) struct BulkSession {
+    executor: Executor,
     replica: Box<dyn Fn() -> Option<Arc<Replica>> + Send>,
 }
 
 impl BulkSession {
-    pub(crate) fn open(replica: impl Fn() -> Option<Arc<Replica>> + Send + 'static) -> Self {
-        Self { replica: Box::new(replica) }
+    pub(crate) fn open(
+        executor: Executor,
+        replica: impl Fn() -> Option<Arc<Replica>> + Send + 'static,
+    ) -> Self {
+        Self { executor, replica: Box::new(replica) }
     }
 }
 
 impl Session for BulkSession {
     fn request(&mut self, payload: Bytes, reply: Reply) {
         let replica = (self.replica)();
-        tokio::spawn(async move {
+        self.executor.spawn(async move {
             let answer = match (replica, message::decode(&payload)) {
                 (Some(replica), Ok(call)) => answer(replica, call).await,
                 (None, Ok(_)) => BulkAnswer::Failed("this node is restarting".to_owned()),

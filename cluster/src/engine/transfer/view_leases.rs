@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tabularaft_store::{LogIndex, View};
 
+use crate::base::executor::{Executor, OwnedTask};
 use crate::base::runtime;
-use crate::transport::OwnedTask;
 
 /// A view that was not used for this long is released.
 pub(crate) const IDLE: Duration = Duration::from_secs(60);
@@ -16,6 +16,7 @@ pub(crate) const IDLE: Duration = Duration::from_secs(60);
 /// The held views by token, at most `limit` at once: each keeps overwritten records, in memory and on disk.
 pub(crate) struct ViewLeases<T = Arc<View>> {
     limit: usize,
+    executor: Executor,
     held: Arc<Mutex<BTreeMap<u64, Held<T>>>>,
 }
 
@@ -26,8 +27,8 @@ struct Held<T> {
 }
 
 impl<T: Clone + Send + 'static> ViewLeases<T> {
-    pub(crate) fn new(limit: usize) -> Self {
-        Self { limit, held: Arc::default() }
+    pub(crate) fn new(limit: usize, executor: Executor) -> Self {
+        Self { limit, executor, held: Arc::default() }
     }
 
     /// Holds the view and returns its token, or `None` when `limit` views are held already.
@@ -37,7 +38,7 @@ impl<T: Clone + Send + 'static> ViewLeases<T> {
         if held.len() >= self.limit {
             return None;
         }
-        let expiry = OwnedTask::spawn(tracing::Span::none(), expire(Arc::downgrade(&self.held), token));
+        let expiry = self.executor.spawn_owned(expire(Arc::downgrade(&self.held), token));
         held.insert(token, Held { view, used: runtime::now(), _expiry: expiry });
         Some(token)
     }
@@ -87,7 +88,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_view_that_is_no_longer_used_is_released_without_a_further_request() {
-        let (leases, view) = (ViewLeases::new(1), Arc::new(()));
+        let (leases, view) = (ViewLeases::new(1, Executor::default()), Arc::new(()));
         let token = leases.hold(Arc::clone(&view)).unwrap();
         for _ in 0..3 {
             runtime::sleep(IDLE / 2).await;

@@ -21,6 +21,7 @@ use super::replies::{EntryIndex, PendingOutcome, PendingReply};
 use super::request::{Committed, Request};
 use super::send_attempts::Attempts;
 use super::size::ENTRY_BYTES;
+use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
@@ -48,6 +49,7 @@ pub(crate) struct Sequencer {
     pub(crate) is_out_of_space: Arc<AtomicBool>,
     /// Tasks that confirm that this node led, each with the replies that depend on it.
     pub(crate) proofs: JoinSet<()>,
+    pub(crate) executor: Executor,
 }
 
 /// What the sequencer knows while it leads one term.
@@ -341,7 +343,7 @@ impl Sequencer {
         }
         let (raft, term) = (self.raft.clone(), state.of.term);
         while self.proofs.try_join_next().is_some() {}
-        self.proofs.spawn(async move {
+        self.executor.spawn_in(&mut self.proofs, async move {
             let led = raft.read_index().await.is_ok_and(|at| at.term == term);
             let is_true = led && is_applied.await.is_ok();
             if is_true {

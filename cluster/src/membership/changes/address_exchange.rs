@@ -65,7 +65,9 @@ async fn ask(replica: &Replica, hints: &[String]) -> bool {
     let mut reported = known.clone();
     reported.push(replica.own_address());
     let call = Call::Addresses(reported);
-    let asked = to_ask.iter().map(|address| replica.peers.call_within(address, &call, ANSWER_MS));
+    let asked = to_ask
+        .iter()
+        .map(|address| replica.peers.call_within(address, &call, replica.config.patience_ms(ANSWER_MS)));
     for answer in futures::future::join_all(asked).await {
         match answer {
             Ok(Answer::Addresses(addresses)) => {

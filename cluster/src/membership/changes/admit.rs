@@ -29,7 +29,7 @@ pub(crate) async fn admit(
     if !replica.is_leading() {
         return Err(RaftError::NotLeader);
     }
-    if let Err(why) = reach(replica, &name, &address, REACH_MS).await {
+    if let Err(why) = reach(replica, &name, &address, replica.config.patience_ms(REACH_MS)).await {
         return Ok(Answer::Failed(format!("the leader cannot reach {name} at {address}: {why}")));
     }
     let raft = leading(replica)?;

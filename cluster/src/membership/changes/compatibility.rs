@@ -82,7 +82,9 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     let Some((_, leader)) = leader else {
         return CheckReply::NotReady("it knows no leader with a majority at the moment".to_owned());
     };
-    if let Err(why) = reach(replica, &request.name, &request.address, REACH_MS).await {
+    if let Err(why) =
+        reach(replica, &request.name, &request.address, replica.config.patience_ms(REACH_MS)).await
+    {
         return CheckReply::Unreachable { why };
     }
     CheckReply::Welcome { cluster_id: cluster.id, leader }

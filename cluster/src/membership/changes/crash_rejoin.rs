@@ -71,7 +71,8 @@ impl Copying {
         if runtime::now() >= begins_by && !replica.sources.are_in_use() {
             return false;
         }
-        let described = replica.peers.call_within(leader, &Call::Describe, ANSWER_MS).await;
+        let described =
+            replica.peers.call_within(leader, &Call::Describe, replica.config.patience_ms(ANSWER_MS)).await;
         let Ok(Answer::Describe(described)) = described else { return false };
         let view = replica.store.view();
         let is_here = |table: TableId| view.table(table).is_some_and(|copy| copy.is_ready());
@@ -142,6 +143,6 @@ async fn ask(replica: &Replica) -> Heard {
 /// What the node at this address reports about itself. `None` if it knows no voters: it is still starting.
 async fn account(replica: &Replica, id: NodeId, address: String) -> Option<(NodeId, String, Presence)> {
     let address = replica.peers.address_of(id).unwrap_or(address);
-    let presence = replica.peers.presence_at(&address, ANSWER_MS).await?;
+    let presence = replica.peers.presence_at(&address, replica.config.patience_ms(ANSWER_MS)).await?;
     (!presence.electorate.sets.is_empty()).then_some((id, address, presence))
 }

@@ -28,8 +28,10 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Watches the storage of a replica. Recovery runs in a task of its own, because it stops the replica, and this
 /// task with it.
 pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
-    if let Some(disk_failure) = failed(&replica).await {
-        tokio::spawn(recover(node, replica, disk_failure));
+    if let Some(disk_failure) = failed(&replica).await
+        && let Some(running) = node.upgrade()
+    {
+        running.executor().spawn(recover(node, replica, disk_failure));
     }
 }
 

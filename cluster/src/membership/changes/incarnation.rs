@@ -82,7 +82,10 @@ pub(crate) fn start_replica<'a>(
             tracing::warn!(
                 "this machine crashed or its disk failed: acknowledged entries may be lost, so this node does not vote yet"
             );
-            replica.spawn(crash_rejoin::resolve(Arc::downgrade(node), Arc::downgrade(&replica)));
+            replica.tasks.spawn(
+                "crash recovery",
+                crash_rejoin::resolve(Arc::downgrade(node), Arc::downgrade(&replica)),
+            );
         } else {
             node.start_raft(&replica, true).await?;
             replica.announce();

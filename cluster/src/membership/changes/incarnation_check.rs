@@ -133,7 +133,7 @@ impl Reconcile for IncarnationCheck {
             && !simulation::has(Mutation::CopiesTrusted)
             && let Some(address) = self.asked_next.next_of(other_members(replica))
         {
-            let found = ask(&replica.peers, replica, &address, ANSWER_MS).await;
+            let found = ask(&replica.peers, replica, &address, replica.config.patience_ms(ANSWER_MS)).await;
             let found = found.filter(|found| self.is_held_back || *found != IncarnationStatus::Current);
             if let (Some(found), Some(node)) = (found, self.node.upgrade()) {
                 accept_later(&node, Arc::downgrade(replica), found);

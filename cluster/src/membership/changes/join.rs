@@ -97,13 +97,13 @@ pub(crate) fn join_cluster<'a>(
         }
         let exports = local_data == LocalData::Export && !holdings.is_empty();
         let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports };
-        let node = Arc::clone(node);
+        let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let joined = run_join(&node, joining).await;
             drop(cycle);
             joined
         });
-        tokio::spawn(change).await.unwrap_or(Err(JoinError::Stopped))
+        executor.spawn(change).await.unwrap_or(Err(JoinError::Stopped))
     })
 }
 
@@ -270,9 +270,11 @@ async fn commit_join(node: &Arc<NodeShared>, retired: Option<&Retired>) -> Resul
 /// Announces the member and asks for its vote. If no leader gives it now, the leader does so later.
 async fn announce_and_ask_for_vote(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) {
     replica.announce();
-    replica.announced(LAST_STEPS_TIMEOUT).await;
+    replica.announced(replica.config.patience(LAST_STEPS_TIMEOUT)).await;
     let vote = Call::JoinVote { node: replica.node() };
-    if let Err(why) = replica.leader().call(&vote, &joining.members(), LAST_STEPS_TIMEOUT).await {
+    if let Err(why) =
+        replica.leader().call(&vote, &joining.members(), replica.config.patience(LAST_STEPS_TIMEOUT)).await
+    {
         tracing::info!(%why, name = %node.name, "this node has no vote yet");
     }
 }

@@ -36,13 +36,13 @@ pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), Membersh
         if replica.store.view().system().members.len() <= 1 {
             return Err(MembershipError::NotInCluster);
         }
-        let node = Arc::clone(node);
+        let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let left = go(&node, replica).await;
             drop(cycle);
             left
         });
-        tokio::spawn(change).await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string())))
+        executor.spawn(change).await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string())))
     })
 }
 
@@ -166,7 +166,12 @@ pub(crate) async fn give_vote_back(replica: &Replica) -> bool {
     {
         return !votes.contains(&replica.node());
     }
-    let taken = ask_own_leader(replica, &Call::TakeVote { node: replica.node() }, GIVE_BACK_TIMEOUT).await;
+    let taken = ask_own_leader(
+        replica,
+        &Call::TakeVote { node: replica.node() },
+        replica.config.patience(GIVE_BACK_TIMEOUT),
+    )
+    .await;
     taken
         .inspect_err(
             |why| tracing::warn!(%why, "this node stops with its vote, and will rejoin under another id"),
@@ -191,7 +196,7 @@ pub(crate) async fn withdraw_diskless(replica: &Replica) {
     }
     let options = RemoveOptions { live: true, force: false };
     let call = Call::Remove { node: replica.node(), options, reason: RemovalReason::Left };
-    match ask_own_leader(replica, &call, WITHDRAWAL_TIMEOUT).await {
+    match ask_own_leader(replica, &call, replica.config.patience(WITHDRAWAL_TIMEOUT)).await {
         Ok(_) | Err(LeaderError::Removed) => {}
         Err(why) => tracing::warn!(%why, "this node stops, and may still be a member"),
     }

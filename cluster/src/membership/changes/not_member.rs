@@ -38,7 +38,7 @@ pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
     }
     rejoins.last = Some(now);
     drop(rejoins);
-    let node = Arc::clone(node);
+    let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move {
         let joined = changes::join(&node, &peer, LocalData::Discard, Reason::Rejoin).await;
         let mut rejoins = node.membership.rejoins.lock();
@@ -57,13 +57,13 @@ pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
             }
         }
     });
-    tokio::spawn(change);
+    executor.spawn(change);
 }
 
 /// The cluster has removed the node of this replica. The node keeps its data, and does not vote. This runs in a
 /// task of its own: the change ends the replica that learned of the removal, and the tasks of that replica.
 pub(crate) fn become_removed_later(node: &Arc<NodeShared>, notified: Weak<Replica>, at: LogIndex) {
-    let node = Arc::clone(node);
+    let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move {
         let Some(_cycle) = lock_membership(&node, &notified).await else { return };
         node.storage.mark_removed(format!("removed from the cluster at log index {at}"));
@@ -71,14 +71,14 @@ pub(crate) fn become_removed_later(node: &Arc<NodeShared>, notified: Weak<Replic
         node.membership.formation.note_membership_change();
         (node.wiring.run_again)(&node).await;
     });
-    tokio::spawn(change);
+    executor.spawn(change);
 }
 
 /// As [`NodeShared::become_removed_later`], for what a member reports about this incarnation.
 pub(crate) fn accept_later(node: &Arc<NodeShared>, notified: Weak<Replica>, status: IncarnationStatus) {
-    let node = Arc::clone(node);
+    let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move { accept(&node, notified, status).await });
-    tokio::spawn(change);
+    executor.spawn(change);
 }
 
 async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: IncarnationStatus) {

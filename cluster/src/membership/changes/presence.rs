@@ -53,7 +53,7 @@ pub(super) async fn reach(
 
 /// Answers [`Call::Reach`].
 pub(crate) async fn answer_reach(replica: &Replica, name: &NodeName, address: &str) -> Answer {
-    match reach(replica, name, address, 3 * PROBE_MS).await {
+    match reach(replica, name, address, 3 * replica.config.patience_ms(PROBE_MS)).await {
         Ok(()) => Answer::Done,
         Err(why) => Answer::Failed(format!("{} does not reach {name} at {address}: {why}", replica.name)),
     }
@@ -68,7 +68,7 @@ pub(super) async fn is_alive(replica: &Replica, node: NodeId, address: &str) -> 
 /// As [`is_alive`], but dials for a while: after a failed attempt the pool refuses further ones for a moment,
 /// and a node that has just restarted must not count as dead.
 pub(super) async fn is_alive_after_retries(replica: &Replica, node: NodeId, address: &str) -> bool {
-    let deadline = runtime::now() + runtime::ms(RETRIES_MS);
+    let deadline = runtime::now() + runtime::ms(replica.config.patience_ms(RETRIES_MS));
     let connected = replica.peers.connect_until(address, Lane::Calls, Some(node), deadline).await;
     connected.is_ok() && is_alive(replica, node, address).await
 }
@@ -87,5 +87,5 @@ async fn asked_for_presence(replica: &Replica, node: NodeId, address: &str) -> O
         let answer = connection.start(Call::Presence.encode()?, Order::Any).await?.await?;
         message::decode::<Answer>(&answer)
     };
-    runtime::until(runtime::now() + runtime::ms(PROBE_MS), asked).await?.ok()
+    runtime::until(runtime::now() + runtime::ms(replica.config.patience_ms(PROBE_MS)), asked).await?.ok()
 }

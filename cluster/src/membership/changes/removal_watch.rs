@@ -87,7 +87,7 @@ fn removed_in_own_log(replica: &Replica) -> Option<LogIndex> {
 /// The log index of this node's removal, if the member at this address reports one.
 async fn reported_removal(replica: &Replica, address: &str) -> Option<LogIndex> {
     let connected = replica.peers.connect(address, Lane::Calls, None);
-    let answer = runtime::within(runtime::ms(ANSWER_MS), connected).await?;
+    let answer = runtime::within(runtime::ms(replica.config.patience_ms(ANSWER_MS)), connected).await?;
     PeerError::from(answer.err()?).removed_at()
 }
 

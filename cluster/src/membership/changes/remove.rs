@@ -118,7 +118,7 @@ async fn dismiss(
 /// Best effort: a node that is not notified learns of its removal when its next connection is refused.
 async fn notify_removed(replica: &Replica, node: NodeId, address: &str) {
     let call = Call::Removed { node, at: replica.store.view().applied_index() };
-    let notified = replica.peers.call_within(address, &call, NOTIFY_MS).await;
+    let notified = replica.peers.call_within(address, &call, replica.config.patience_ms(NOTIFY_MS)).await;
     if let Err(error) = notified {
         tracing::debug!(%error, "a removed node was not notified");
     }

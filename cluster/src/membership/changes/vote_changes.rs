@@ -101,7 +101,7 @@ pub(super) async fn transfer_leadership(
     drop(one_at_a_time);
     let mut leadership = replica.leadership.clone();
     let replaced = leadership.wait_for(|leadership| leadership.leader().is_some());
-    let _ = runtime::within(runtime::ms(HANDED_OVER_MS), replaced).await;
+    let _ = runtime::within(runtime::ms(replica.config.patience_ms(HANDED_OVER_MS)), replaced).await;
     Ok(not_leader(replica))
 }
 
@@ -194,7 +194,7 @@ pub(crate) async fn consider(replica: &Replica, node: NodeId) -> Result<Answer, 
     let raft = leading(replica)?;
     // The node may have applied its announcement before this leader has.
     let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_announced);
-    replica.wait_until(runtime::ms(ANNOUNCEMENT_MS), is_known).await;
+    replica.wait_until(runtime::ms(replica.config.patience_ms(ANNOUNCEMENT_MS)), is_known).await;
     let _one_at_a_time = replica.membership.lock().await;
     adjust(replica, raft)
         .await
@@ -346,7 +346,7 @@ async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
                 .await
                 .filter(|its| !its.crash_recovering)?
                 .stopping;
-        (votes || (!stops && raft.has_newest_log(*node).await)).then_some((*node, stops))
+        (votes || (!stops && raft.has_newest_log(*node, &replica.config).await)).then_some((*node, stops))
     });
     let mut able = Able::default();
     for (node, stops) in futures::future::join_all(asked).await.into_iter().flatten() {

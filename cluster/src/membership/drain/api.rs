@@ -165,7 +165,7 @@ fn set_draining(
     node: Arc<NodeShared>,
     draining: bool,
 ) -> BoxFuture<'static, Result<Vec<HookFailed>, MembershipError>> {
-    let change = tokio::spawn(async move {
+    let change = node.executor().spawn(async move {
         let cycle = node.cycle.lock().await;
         if node.is_stopping() {
             return Err(MembershipError::Refused("this node is stopping".to_owned()));
@@ -177,7 +177,7 @@ fn set_draining(
             node.lifecycle.rebooted(Reason::Drain).await;
         }
         // The members should stop sending work first. But neither the hooks nor the lock wait long for a quorum.
-        let reported = runtime::within(REPORT_TIMEOUT, report_draining(&node)).await;
+        let reported = runtime::within(node.config.patience(REPORT_TIMEOUT), report_draining(&node)).await;
         let failed = if draining { node.lifecycle.stop_services(Reason::Drain).await } else { Vec::new() };
         drop(cycle);
         // The last nodes of a cluster that shuts down have no quorum, and need none.

@@ -73,7 +73,11 @@ pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFu
         {
             let is_diskless = match *id == replica.node() {
                 true => Some(node.storage.is_diskless()),
-                false => replica.peers.presence_at(address, 5 * ANSWER_MS).await.map(|its| its.diskless),
+                false => replica
+                    .peers
+                    .presence_at(address, 5 * replica.config.patience_ms(ANSWER_MS))
+                    .await
+                    .map(|its| its.diskless),
             };
             let Some(is_diskless) = is_diskless else {
                 return Err(format!("{name} does not answer; start it, or remove it with `cluster remove`"));
@@ -108,7 +112,11 @@ async fn why_unfit(
         Some(_) => match once_synced(replica, id, member, index).await {
             Err(()) => "waits for an fsync",
             Ok(its) if member.draining && its.drained_at.is_none_or(|at| (at, id) < own_order) => "drains",
-            Ok(_) => match replica.peers.call_within(&member.address, &Call::Describe, ANSWER_MS).await {
+            Ok(_) => match replica
+                .peers
+                .call_within(&member.address, &Call::Describe, replica.config.patience_ms(ANSWER_MS))
+                .await
+            {
                 Ok(Answer::Describe(held)) if held.tables.iter().all(|table| !table.loading) => return None,
                 _ => "loads tables",
             },
@@ -126,9 +134,14 @@ async fn once_synced(
 ) -> Result<Reported, ()> {
     let ask = || async {
         let member = KnownMember { id, name: member.name.clone(), address: member.address.clone() };
-        let its = details::of_other(replica, member, ANSWER_MS).await;
+        let its = details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS)).await;
         if its.first_pending.is_some_and(|pending| pending <= index.0) { Err(()) } else { Ok(its) }
     };
-    runtime::retry_until(runtime::after(runtime::ms(ANSWER_MS)), runtime::ms(SYNC_PAUSE_MS), |()| true, ask)
-        .await
+    runtime::retry_until(
+        runtime::after(runtime::ms(replica.config.patience_ms(ANSWER_MS))),
+        runtime::ms(SYNC_PAUSE_MS),
+        |()| true,
+        ask,
+    )
+    .await
 }

@@ -18,7 +18,7 @@ impl Node {
     }
 
     /// Ends the attempt that is under way, and begins no other until [`Node::resume_discovery`] or the end of the
-    /// process. A join that already copies tables is completed.
+    /// process. A join that already copies tables is completed. Other nodes do not wait for this one to form the cluster.
     pub fn pause_discovery(&self) {
         self.control_discovery(Control::Pause, DiscoveryPhase::Paused);
         self.inner.membership.formation.interrupt.notify_waiters();

@@ -84,7 +84,10 @@ async fn wait_for_application(node: &Arc<NodeShared>, app_ready: AppReady) {
         .formation
         .status
         .send_modify(|status| status.waiting_for = Some("the application is not ready".to_owned()));
-    if runtime::within(timeout, app_ready).await.is_none() {
+    if !matches!(
+        runtime::within(timeout, node.runtimes().application.spawn_owned(app_ready)).await,
+        Some(Ok(()))
+    ) {
         let why = format!("the application was not ready within {}", duration_text(timeout));
         tracing::warn!(why, "the discovery waits no longer");
         if node.config.discovery.require_app_ready {
@@ -110,7 +113,7 @@ pub(super) fn form(
     cycle: OwnedMutexGuard<()>,
 ) -> BoxFuture<'static, Result<(), String>> {
     let node = Arc::clone(node);
-    let formed = tokio::spawn(async move {
+    let formed = node.executor().spawn(async move {
         let _cycle = cycle;
         if !node.storage.is_new() {
             return Err("this node is or was a member of a cluster, and forms no other one".to_owned());
@@ -205,6 +208,9 @@ impl Attempt<'_> {
         let cycle = Arc::clone(&node.cycle).try_lock_owned().map_err(|_| JoinError::Busy.to_string())?;
         // From here on this node does not answer "no cluster"; see `probe::answer`.
         may_form()?;
+        if formation.is_paused() {
+            return Err("an operator has ended the attempt".to_owned());
+        }
         formation.enter(DiscoveryPhase::Forming);
         form(node, cycle).await
     }

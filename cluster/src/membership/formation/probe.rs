@@ -119,7 +119,8 @@ fn state(node: &NodeShared) -> ProbedState {
             Form::Ordinal => ordinal(&node.name) == Some(0),
             Form::Alone | Form::Expect(_) => true,
         };
-        return ProbedState::NoCluster { is_candidate: may_form && node.config.voter };
+        let is_candidate = may_form && node.config.voter && !node.membership.formation.is_paused();
+        return ProbedState::NoCluster { is_candidate };
     }
     ProbedState::Unavailable
 }

@@ -97,6 +97,10 @@ impl Formation {
         self.discovery.is_some()
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        *self.control.lock() == Control::Pause
+    }
+
     /// Whether a probe has ever met a member of a cluster.
     pub(crate) fn has_met_cluster(&self) -> bool {
         self.known.lock().has_met_cluster

@@ -226,7 +226,7 @@ async fn restart(
     cycle: OwnedMutexGuard<()>,
     change: impl FnOnce(&NodeShared) + Send + 'static,
 ) -> Result<(), MembershipError> {
-    let restarted = tokio::spawn(async move {
+    let restarted = node.executor().spawn(async move {
         let _cycle = cycle;
         let prepared = node.lifecycle.prepare(Reason::Restart).await;
         prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
@@ -247,7 +247,9 @@ async fn check_leads_here(replica: &Replica, address: &str) -> Result<(), Member
     let call = Call::Reach { name: replica.name.clone(), address: address.to_owned() };
     let answer = async {
         for member in other_members(replica) {
-            if let Ok(answer) = replica.peers.call_within(&member, &call, REACH_MS).await {
+            if let Ok(answer) =
+                replica.peers.call_within(&member, &call, replica.config.patience_ms(REACH_MS)).await
+            {
                 return answer;
             }
         }

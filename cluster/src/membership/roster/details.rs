@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tabularaft_store::{Incarnation, feature_level};
-use tokio::runtime::Handle;
 
 use crate::engine::replica::Replica;
 use crate::engine::replica::log_purge::is_nearly_full;
@@ -56,7 +55,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         feature_level_max: Some(node.transport.feature_level.into()),
         oldest_view: replica.and_then(|replica| replica.held_views.oldest(&replica.store)),
         fsync_pending_ms: replica.and_then(Replica::disk_hung_for).map(|waited| waited.as_millis() as u64),
-        tasks: Handle::try_current().ok().map(|runtime| runtime.metrics().num_alive_tasks() as u64),
+        tasks: Some(node.runtimes().alive_tasks() as u64),
     };
     Reported {
         details,

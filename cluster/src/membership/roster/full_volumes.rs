@@ -32,7 +32,7 @@ impl Reconcile for FullVolumes {
 }
 
 async fn majority_has_space(node: &NodeShared, replica: &Replica) -> bool {
-    let reports = details::of_all(node, replica, ASK_MS).await;
+    let reports = details::of_all(node, replica, replica.config.patience_ms(ASK_MS)).await;
     let full: Vec<_> = reports.iter().filter(|it| it.is_nearly_full).filter_map(|it| it.of).collect();
     replica
         .electorate()

@@ -25,7 +25,10 @@ pub(crate) fn request(replica: &Replica, to: Option<NodeId>) -> BoxFuture<'_, Re
             .await
             .ok_or_else(|| MembershipError::Refused("this node has no contact with a quorum".to_owned()))?;
         let call = Call::TransferLeader { term: replica.term(), to };
-        replica.leader().call(&call, &other_members(replica), TRANSFER_TIMEOUT).await?;
+        replica
+            .leader()
+            .call(&call, &other_members(replica), replica.config.patience(TRANSFER_TIMEOUT))
+            .await?;
         Ok(())
     })
 }
@@ -75,7 +78,9 @@ pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Mem
     });
     while let Some((&node, member)) = others.pop() {
         let presence = presence_of(replica, node, &member.address).await;
-        if presence.is_some_and(|presence| presence.can_vote()) && raft.has_newest_log(node).await {
+        if presence.is_some_and(|presence| presence.can_vote())
+            && raft.has_newest_log(node, &replica.config).await
+        {
             let _no_change_of_voters = replica.membership.lock().await;
             replica.hand_over_to(raft, node).await;
             return true;

@@ -35,7 +35,9 @@ pub(crate) async fn log_at_start(node: Weak<NodeShared>, replica: Weak<Replica>)
         let Ok(()) = applied.changed().await else { return };
     }
     let Some((node, replica)) = node.upgrade().zip(replica.upgrade()) else { return };
-    for warning in warnings(&node, &details::of_all(&node, &replica, ANSWER_MS).await) {
+    for warning in
+        warnings(&node, &details::of_all(&node, &replica, replica.config.patience_ms(ANSWER_MS)).await)
+    {
         tracing::warn!("{warning}");
     }
 }
@@ -48,7 +50,10 @@ pub(crate) async fn voters_max(replica: &Replica, voters: usize) -> usize {
         return own;
     }
     let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
-    let others = join_all(others.map(|member| details::of_other(replica, member, ANSWER_MS))).await;
+    let others = join_all(
+        others.map(|member| details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS))),
+    )
+    .await;
     let theirs = |member: &Reported| member.settings.as_ref()?.get("voters_max")?.parse::<usize>().ok();
     others.iter().map(|member| theirs(member).unwrap_or(voters)).fold(own, usize::max)
 }

@@ -33,7 +33,7 @@ pub struct NodeDetails {
     pub oldest_view: Option<HeldView>,
     /// For how long an fsync of its log has not returned, if its disk counts as hung.
     pub fsync_pending_ms: Option<u64>,
-    /// How many tasks are alive on its runtime, those of the application included.
+    /// How many tasks are alive on its runtimes, those of the application included.
     pub tasks: Option<u64>,
 }
 

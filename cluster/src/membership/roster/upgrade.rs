@@ -50,7 +50,7 @@ fn raise(node: &NodeShared) -> BoxFuture<'_, Result<u8, MembershipError>> {
         if present >= level {
             return Ok(present);
         }
-        let members = details::of_all(node, &replica, ANSWER_MS).await;
+        let members = details::of_all(node, &replica, replica.config.patience_ms(ANSWER_MS)).await;
         let obstacles: Vec<String> = members.iter().filter_map(|member| obstacle(member, level)).collect();
         if !obstacles.is_empty() {
             return Err(MembershipError::Refused(format!(

@@ -1,0 +1,187 @@
+//! The two runtimes of a node, and its lasting tasks; see decision 0038.
+
+use std::io;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+use tracing::Instrument;
+
+use crate::base::executor::Executor;
+use crate::base::runtime;
+
+/// By default a node has as many threads as the application's runtime, within these limits. With two, a long apply does not
+/// delay heartbeats.
+const THREADS_MIN: usize = 2;
+const THREADS_MAX: usize = 8;
+/// How long the end of the application's runtime waits for the node's threads.
+const END_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The node's threads end with the last clone, or with the application's runtime.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Runtimes {
+    /// Runs the node. No future of the application is polled here.
+    pub(crate) own: Executor,
+    /// The runtime on which the node was started. It runs handlers, singletons and hooks, and the connections of calls.
+    pub(crate) application: Executor,
+    /// The names of the lasting tasks that have panicked, in order.
+    pub(crate) failed: watch::Sender<Vec<&'static str>>,
+    /// `None`: both runtimes are the same.
+    threads: Option<Arc<oneshot::Sender<()>>>,
+}
+
+impl Runtimes {
+    /// Starts the node's threads beside the current runtime.
+    pub(crate) fn start(threads: Option<usize>) -> io::Result<Self> {
+        let current = Handle::current();
+        let threads =
+            threads.unwrap_or_else(|| current.metrics().num_workers().clamp(THREADS_MIN, THREADS_MAX));
+        let application = Executor::from(current);
+        // Two runtimes would not agree on the time.
+        if threads == 0 || runtime::is_paused() {
+            return Ok(Self { own: application.clone(), application, ..Self::default() });
+        }
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(threads)
+            .thread_name("tabularaft")
+            .enable_all()
+            .build()?;
+        let (own, (in_use, unused)) = (runtime.handle().clone().into(), oneshot::channel());
+        let mut threads = Threads(Some(runtime));
+        application.spawn(async move {
+            let _ = unused.await;
+            threads.end_in_background();
+        });
+        Ok(Self { own, application, threads: Some(Arc::new(in_use)), ..Self::default() })
+    }
+
+    pub(crate) fn has_threads(&self) -> bool {
+        self.threads.is_some()
+    }
+
+    /// On both runtimes together.
+    pub(crate) fn alive_tasks(&self) -> usize {
+        self.application.alive_tasks() + if self.has_threads() { self.own.alive_tasks() } else { 0 }
+    }
+
+    /// A task that the node relies on, whose panic is reported.
+    pub(crate) fn lasting(
+        &self,
+        name: &'static str,
+        task: BoxFuture<'static, ()>,
+    ) -> impl Future<Output = ()> + use<> {
+        let failed = self.failed.clone();
+        let reported = async move {
+            if AssertUnwindSafe(task).catch_unwind().await.is_err() {
+                tracing::error!(task = name, "a task of this node has panicked; restart the node");
+                failed.send_if_modified(|failed| {
+                    let is_news = !failed.contains(&name);
+                    failed.extend(is_news.then_some(name));
+                    is_news
+                });
+            }
+        };
+        reported.instrument(tracing::debug_span!("task", name))
+    }
+}
+
+/// A task of the application's runtime owns this, so the end of that runtime ends the node as a kill would.
+struct Threads(Option<Runtime>);
+
+impl Threads {
+    fn end_in_background(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if self.0.is_some() {
+            // tokio forbids waiting for one runtime on a thread of another.
+            std::thread::scope(|scope| {
+                let end = || self.0.take().map(|runtime| runtime.shutdown_timeout(END_TIMEOUT));
+                drop(std::thread::Builder::new().spawn_scoped(scope, end));
+            });
+            self.end_in_background();
+        }
+    }
+}
+
+/// Lasting tasks on the node's own runtime that end together.
+pub(crate) struct Tasks {
+    runtimes: Runtimes,
+    /// `None` once they were ended.
+    running: Mutex<Option<JoinSet<()>>>,
+}
+
+impl Tasks {
+    pub(crate) fn new(runtimes: &Runtimes) -> Self {
+        Self { runtimes: runtimes.clone(), running: Mutex::new(Some(JoinSet::new())) }
+    }
+
+    /// Drops the task if the others were ended.
+    pub(crate) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        let task = self.runtimes.lasting(name, task.boxed());
+        if let Some(running) = self.running.lock().as_mut() {
+            while running.try_join_next().is_some() {}
+            self.runtimes.own.spawn_in(running, task);
+        }
+    }
+
+    pub(crate) fn have_ended(&self) -> bool {
+        self.running.lock().is_none()
+    }
+
+    /// Aborts all, and waits for that.
+    pub(crate) async fn end(&self) {
+        let running = self.running.lock().take();
+        running.unwrap_or_default().shutdown().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_panic_of_a_lasting_task_is_reported_by_its_name_and_ends_no_other() {
+        let runtimes = Runtimes::start(None).unwrap();
+        let (tasks, (done, is_done)) = (Tasks::new(&runtimes), oneshot::channel());
+        let mut failed = runtimes.failed.subscribe();
+        tasks.spawn("reporter", async move {
+            drop(done.send(failed.wait_for(|names| !names.is_empty()).await.unwrap().clone()))
+        });
+        tasks.spawn("faulty", async { panic!("on purpose") });
+        assert_eq!(is_done.await.unwrap(), ["faulty"]);
+    }
+
+    #[tokio::test]
+    async fn the_threads_end_with_the_last_clone() {
+        let runtimes = Runtimes::start(Some(1)).unwrap();
+        let task = runtimes.own.spawn(std::future::pending::<()>());
+        drop(runtimes);
+        assert!(task.await.unwrap_err().is_cancelled());
+    }
+
+    #[test]
+    fn the_threads_have_ended_when_the_runtime_of_the_application_has() {
+        let application = Runtime::new().unwrap();
+        let runtimes = application.block_on(async { Runtimes::start(None).unwrap() });
+        let task = runtimes.own.spawn(std::future::pending::<()>());
+        drop(application);
+        assert!(runtimes.has_threads() && task.is_finished());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_paused_clock_gets_no_second_runtime() {
+        assert!(!Runtimes::start(None).unwrap().has_threads());
+    }
+}
