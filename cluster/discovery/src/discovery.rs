@@ -8,7 +8,8 @@ pub type DiscoveryFuture<'a, T> = BoxFuture<'a, Result<T, DiscoveryError>>;
 /// Finds addresses at which nodes of the cluster may be.
 ///
 /// The node probes each address before it trusts it, so an answer may be stale, partial or foreign. The node gives
-/// each call a deadline, and tries again with back-off. Every method MUST be idempotent and cancel-safe.
+/// each call a deadline, and tries again with back-off. Every method MUST be idempotent and cancel-safe. A panic
+/// fails only its call.
 pub trait Discovery: Send + Sync + 'static {
     /// Addresses as `host:port`. They should include that of the calling node.
     fn discover<'a>(&'a self, node: &'a LocalNode) -> DiscoveryFuture<'a, Vec<String>>;

@@ -1,8 +1,11 @@
-//! Sends a call to the first server that works, and logs in when needed.
+//! Sends a call to the first server that answers, and logs in when needed.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use hyper::Request;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
@@ -18,9 +21,12 @@ const ALREADY_DONE: [(&str, &str); 2] =
 /// Refusals that a new login cures. Their status differs between versions of etcd.
 const STALE_TOKEN: [&str; 3] = ["invalid auth token", "auth store is old", "revision in header is old"];
 
+/// How long a server may take before the next one is asked as well.
+const STAGGER: Duration = Duration::from_millis(500);
+
 pub(super) struct Gateway {
     servers: Vec<Server>,
-    /// The server to try first. It moves at each failure, so that a call which is dropped still makes progress.
+    /// The server to ask first: the one that has answered last, or the next one after those that are silent.
     preferred: AtomicUsize,
     login: Option<(String, PathBuf)>,
     token: Mutex<Option<String>>,
@@ -45,13 +51,23 @@ impl Gateway {
     /// The call MUST be idempotent: a server that gave no answer may have applied it.
     pub(super) async fn call(&self, method: &str, body: Value) -> Result<Value, DiscoveryError> {
         let first = self.preferred.load(Ordering::Relaxed);
-        let mut problems = Vec::new();
-        for (index, server) in self.servers.iter().enumerate().cycle().skip(first).take(self.servers.len()) {
-            match self.call_at(server, method, &body).await {
-                Ok(answer) => return Ok(answer),
-                Err(error) => problems.push(error.0),
+        let mut servers = self.servers.iter().enumerate().cycle().skip(first).take(self.servers.len());
+        let (mut asked, mut problems, body) = (FuturesUnordered::new(), Vec::new(), &body);
+        loop {
+            if let Some((index, server)) = servers.next() {
+                // A call that is dropped has still made progress.
+                self.preferred.store(index, Ordering::Relaxed);
+                asked.push(async move { (index, self.call_at(server, method, body).await) });
             }
-            self.preferred.store(index + 1, Ordering::Relaxed);
+            match tokio::time::timeout(STAGGER, asked.next()).await {
+                Ok(Some((index, Ok(answer)))) => {
+                    self.preferred.store(index, Ordering::Relaxed);
+                    return Ok(answer);
+                }
+                Ok(Some((_, Err(error)))) => problems.push(error.0),
+                Ok(None) => break,
+                Err(_silent) => {}
+            }
         }
         Err(DiscoveryError(format!("{}; check etcd and the settings in discovery.etcd", problems.join("; "))))
     }

@@ -99,6 +99,19 @@ async fn an_endpoint_that_is_away_or_slow_is_passed_over() {
     wait_for_list(&open(&flag, "etcd.timeout_ms = 300"), &[]).await;
 }
 
+#[tokio::test]
+async fn silent_endpoints_do_not_use_up_their_timeouts_before_the_next_one_is_asked() {
+    let Some(good) = EtcdServer::started().await else { return };
+    let silent = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let [first, second] = silent.each_ref().map(|listener| listener.local_addr().unwrap());
+    let etcd = open(
+        &format!("etcd:http://{first},http://{second},http://{}", good.address),
+        "etcd.timeout_ms = 60000",
+    );
+    let listed = tokio::time::timeout(std::time::Duration::from_secs(50), discover(&etcd)).await;
+    assert!(listed.unwrap().unwrap().is_empty());
+}
+
 /// EK-46
 #[tokio::test]
 async fn wrong_credentials_are_named_and_a_lost_token_is_replaced() {

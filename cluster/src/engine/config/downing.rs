@@ -21,7 +21,7 @@ pub struct DowningConfig {
     pub on_down: OnDown,
 }
 
-/// Which side of a partition continues. A member that has stopped cleanly makes no partition.
+/// Which side of a partition continues. A member that has stopped cleanly makes no partition by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum DowningStrategy {

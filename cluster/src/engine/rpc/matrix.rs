@@ -58,6 +58,12 @@ impl Matrix {
             .map(|(observer, _)| *observer)
     }
 
+    /// The newest member that each of these observers is known to know of. Ids rise with each join.
+    pub(crate) fn newest_known_to_all(&self, is_wanted: impl Fn(&NodeId) -> bool) -> Option<NodeId> {
+        let reports = self.reports.iter().filter(|(observer, _)| is_wanted(observer));
+        reports.map(|(observer, report)| *report.links.keys().fold(observer, Ord::max)).min()
+    }
+
     /// True for the nodes that `own` reaches. False for the others, if it or a reachable witness suspects them.
     pub(crate) fn reachable(
         &self,

@@ -1,6 +1,9 @@
 //! Which side of a partition continues, and when that is decided. A pure core.
 //!
 //! Nodes that reach each other only through a third one are on the same side: a broken link downs nobody.
+//!
+//! The sides may have different views: a side with a quorum continues to change the members, and the other one does not learn of
+//! it. So a side continues only if no view that the other side may have lets that one continue; see decision 0039.
 
 use std::time::{Duration, Instant};
 
@@ -18,6 +21,10 @@ pub(super) struct Participant {
     /// Whether it has the role of the settings.
     pub(super) has_role: bool,
     pub(super) is_reachable: bool,
+    /// Whether no process listens at its address.
+    pub(super) is_gone: bool,
+    /// Whether it may have joined after the unreachable members were cut off.
+    pub(super) is_new: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,8 +34,45 @@ pub(super) enum Decision {
     AskLease { is_majority: bool },
 }
 
+/// The members that may be on another side of a partition.
+pub(super) fn other_side(members: &[Participant]) -> Vec<NodeName> {
+    let unreachable = members.iter().filter(|member| !member.is_reachable);
+    // Voters that were stopped may have returned, and need no contact with this side to do so if they are a majority.
+    let may_be_back = is_majority_of_voters(members, |member| !member.is_reachable && !member.is_gone);
+    unreachable.filter(|member| member.is_active || may_be_back).map(|member| member.name.clone()).collect()
+}
+
+pub(super) fn is_majority_of_voters(members: &[Participant], counts: impl Fn(&Participant) -> bool) -> bool {
+    let voters = members.iter().filter(|member| member.votes);
+    2 * voters.clone().filter(|member| counts(member)).count() > voters.count()
+}
+
 /// Decides for the side of the reachable members. `members` are ordered by age, oldest first.
 pub(super) fn decide(strategy: &DowningStrategy, members: &[Participant]) -> Decision {
+    if other_side(members).is_empty() {
+        return Decision::Keep;
+    }
+    let wins_as = |change: fn(&mut Participant)| {
+        let mut members = members.to_vec();
+        members.iter_mut().for_each(change);
+        judge(strategy, &members) == Decision::Keep
+    };
+    // Without a quorum this side would not know if members that are down had returned.
+    let is_certain = is_majority_of_voters(members, |member| member.is_reachable)
+        || wins_as(|member| member.is_active |= !member.is_reachable);
+    // The other side decides in the same way, and without the members that it does not know.
+    let other_side_wins = wins_as(|member| {
+        member.is_active = (member.is_active || member.is_reachable) && !member.is_new;
+        member.is_reachable = !member.is_reachable;
+    });
+    match judge(strategy, members) {
+        Decision::Keep if !is_certain || other_side_wins => Decision::Down,
+        decision => decision,
+    }
+}
+
+/// What the strategy says in one view.
+fn judge(strategy: &DowningStrategy, members: &[Participant]) -> Decision {
     let those = |counts: fn(&Participant) -> bool| {
         let counted = members.iter().filter(|member| counts(member));
         Some(counted.map(|member| member.is_reachable).collect::<Vec<_>>()).filter(|those| !those.is_empty())
@@ -39,7 +83,6 @@ pub(super) fn decide(strategy: &DowningStrategy, members: &[Participant]) -> Dec
         is_larger(with_role.or_else(|| those(|member| member.votes)).as_ref().unwrap_or(&counted));
     let (here, there) = sides(&counted);
     let keeps = match strategy {
-        _ if members.iter().all(|member| member.is_reachable || !member.is_active) => true,
         DowningStrategy::KeepMajority => is_majority,
         DowningStrategy::StaticQuorum { size } => here >= *size as usize && is_larger(&counted),
         DowningStrategy::KeepOldest { down_if_alone } => {
@@ -121,16 +164,64 @@ mod tests {
         format!("n{number}@h").parse().unwrap()
     }
 
-    /// A letter for each member: a voter, a voter that is down, a learner, one with the role. Capitals are reachable.
+    /// A letter for each member: a voter, a voter that is down, a learner, one with the role. Capitals are reachable. `d` has no
+    /// process, and `s` is down and silent. `N` has the role, and is new.
     fn keeps(strategy: &DowningStrategy, members: &str) -> bool {
         let member = |(at, letter): (usize, char)| Participant {
             name: name(at),
-            votes: "vVdD".contains(letter),
-            is_active: !"dD".contains(letter),
-            has_role: "rR".contains(letter),
+            votes: "vVdDs".contains(letter),
+            is_active: !"dDs".contains(letter),
+            has_role: "rRN".contains(letter),
             is_reachable: letter.is_uppercase(),
+            is_gone: letter == 'd',
+            is_new: letter == 'N',
         };
         decide(strategy, &members.char_indices().map(member).collect::<Vec<_>>()) == Decision::Keep
+    }
+
+    /// The side with the quorum has seen voters return and members join. The other one has the view from before.
+    #[test]
+    fn at_most_one_side_continues_whatever_the_side_with_the_quorum_has_changed() {
+        let mut strategies = vec![KeepMajority, DownAll];
+        strategies.extend([true, false].map(|down_if_alone| KeepOldest { down_if_alone }));
+        strategies.extend((0..3).map(|at| KeepReferee { name: name(at) }));
+        strategies.extend((1..4).map(|size| StaticQuorum { size }));
+        // Each member as the side with the quorum sees it, and as the other side does.
+        let kinds = [
+            ('V', 'v'),
+            ('V', 's'),
+            ('s', 'v'),
+            ('s', 's'),
+            ('v', 'V'),
+            ('L', 'l'),
+            ('l', 'L'),
+            ('R', 'r'),
+            ('r', 'R'),
+        ];
+        for count in 2..=4 {
+            for number in 0..kinds.len().pow(count) {
+                let members = (0..count).map(|at| kinds[number / kinds.len().pow(at) % kinds.len()]);
+                let (newer, older): (String, String) = members.unzip();
+                let has_quorum = newer.matches('V').count() > newer.matches(['v', 's']).count();
+                if !has_quorum || !older.contains(char::is_uppercase) {
+                    continue;
+                }
+                for (strategy, joined) in
+                    strategies.iter().flat_map(|strategy| ["", "NNN"].map(|joined| (strategy, joined)))
+                {
+                    let newer = newer.clone() + joined;
+                    assert!(
+                        !(keeps(strategy, &newer) && keeps(strategy, &older)),
+                        "{strategy}: {newer} and {older}"
+                    );
+                }
+            }
+        }
+        assert!(
+            keeps(&KeepOldest { down_if_alone: true }, "VvV")
+                && !keeps(&KeepOldest { down_if_alone: true }, "sVv")
+        );
+        assert!(keeps(&StaticQuorum { size: 3 }, "VVvN"), "a new member counts if the other side cannot win");
     }
 
     /// SB-1

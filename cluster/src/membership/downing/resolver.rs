@@ -3,17 +3,20 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tabularaft_discovery::Lease;
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::NodeId;
 use tabularaft_store::{Member, MemberStatus};
 
-use super::decision::{Decision, Participant, Partition, Stability, decide};
+use super::decision::{
+    Decision, Participant, Partition, Stability, decide, is_majority_of_voters, other_side,
+};
+use super::lease::SideLease;
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::config::downing::OnDown;
-use crate::engine::replica::Replica;
+use crate::engine::replica::{Replica, failover};
 use crate::membership::changes::incarnation::run_again;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
@@ -21,24 +24,21 @@ use crate::node::shared::NodeShared;
 /// The pause between two checks while something is wrong.
 const PAUSE: Duration = Duration::from_millis(250);
 const MINORITY_DELAY: Duration = Duration::from_secs(2);
-/// The time between two requests for the lease, and the deadline of each.
-const LEASE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a lease that cannot be renewed counts as held: half of its time.
-const LEASE_TRUSTED: Duration = Duration::from_secs(20);
+/// How long a majority asks for the lease without getting an answer, before it is down.
+const LEASE_PATIENCE: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
 struct Resolver {
     stability: Stability,
-    lease: Option<Arc<dyn Lease>>,
-    lease_asked_at: Option<Instant>,
-    lease_held_at: Option<Instant>,
-    lease_holder: Option<NodeName>,
+    lease: SideLease,
+    /// Whether the lease is held only to keep it from the losers of an earlier partition.
+    guards_lease: bool,
     /// Whether an incarnation of this process has been announced.
     was_announced: bool,
 }
 
 enum Verdict {
-    /// All active members are reachable.
+    /// There is no other side.
     Whole,
     Undecided,
     Keep,
@@ -46,7 +46,7 @@ enum Verdict {
 }
 
 pub(crate) async fn run(node: Weak<NodeShared>, lease: Option<Arc<dyn Lease>>) {
-    let mut resolver = Resolver { lease, ..Resolver::default() };
+    let mut resolver = Resolver { lease: SideLease::new(lease), ..Resolver::default() };
     while let Some(node) = node.upgrade() {
         let (is_idle, wake) = (resolver.check(&node).await, Arc::clone(&node.membership.downing_wake));
         drop(node);
@@ -68,12 +68,14 @@ impl Resolver {
         if is_down && on_down == OnDown::Stay {
             return status == MemberStatus::Down || replica.set_own_status(MemberStatus::Down).await.is_ok();
         }
-        let (members, checked) = (participants(node, &replica), Arc::downgrade(&replica));
+        let (mut members, checked) = (participants(node, &replica), Arc::downgrade(&replica));
+        let rests_on_refusals = note_gone_voters(&replica, &mut members).await;
+        let may_be_removed = may_be_removed(&replica, &members);
         drop(replica);
-        let verdict = self.verdict(node, &members).await;
+        let verdict = self.verdict(node, &members, may_be_removed).await;
         node.membership
             .holds_lease
-            .store(matches!(verdict, Verdict::Keep) && self.lease_held_at.is_some(), Ordering::Relaxed);
+            .store(matches!(verdict, Verdict::Keep) && self.lease.was_granted(), Ordering::Relaxed);
         let step = match verdict {
             Verdict::Down(why) if !is_down => Step::Down(why),
             _ if status == MemberStatus::Down && !is_down => {
@@ -81,9 +83,9 @@ impl Resolver {
             }
             Verdict::Down(_) | Verdict::Undecided => return false,
             _ if !status.is_active() => Step::Restart,
-            _ if is_down && !may_resume(&checked, &verdict).await => return false,
+            _ if is_down && !may_resume(&checked, &verdict, &members).await => return false,
             _ if is_down => Step::Resume,
-            verdict => return matches!(verdict, Verdict::Whole),
+            verdict => return matches!(verdict, Verdict::Whole) && !self.guards_lease && !rests_on_refusals,
         };
         // A change of the membership is not interrupted, and may make the step obsolete.
         if let Ok(_cycle) = node.cycle.try_lock()
@@ -95,21 +97,26 @@ impl Resolver {
         false
     }
 
-    async fn verdict(&mut self, node: &NodeShared, members: &[Participant]) -> Verdict {
-        let config = &node.config.downing;
-        let unreachable: Vec<NodeName> = members
-            .iter()
-            .filter(|member| member.is_active && !member.is_reachable)
-            .map(|member| member.name.clone())
-            .collect();
+    async fn verdict(&mut self, node: &NodeShared, members: &[Participant], may_be_removed: bool) -> Verdict {
+        let (config, unreachable) = (&node.config.downing, other_side(members));
         let names = crate::base::text::joined(&unreachable, ", ");
-        let stable_for = match self.stability.observe(config, runtime::now(), unreachable) {
-            Partition::None => {
-                self.release_lease(node).await;
-                return Verdict::Whole;
+        let lost_lease = || Verdict::Down("the side of this node has lost the lease".to_owned());
+        let partition = self.stability.observe(config, runtime::now(), unreachable);
+        let guards_lease = self.lease.has_losers(members) && partition == Partition::None;
+        // The next partition may have other sides, so it is decided anew.
+        if !guards_lease && (self.guards_lease || partition == Partition::None) {
+            self.lease.release(node).await;
+        }
+        self.guards_lease = guards_lease;
+        let stable_for = match partition {
+            Partition::None if guards_lease && self.lease.hold(node, members).await == Some(false) => {
+                return lost_lease();
             }
-            Partition::Changing if self.lease_held_at.is_some() && !self.holds_lease(node, members).await => {
-                return Verdict::Down("the side of this node has lost the lease".to_owned());
+            Partition::None => return Verdict::Whole,
+            Partition::Changing
+                if self.lease.was_granted() && self.lease.hold(node, members).await != Some(true) =>
+            {
+                return lost_lease();
             }
             Partition::Changing => return Verdict::Undecided,
             Partition::ChangingTooLong => {
@@ -123,9 +130,18 @@ impl Resolver {
             Decision::AskLease { is_majority: false } if stable_for < MINORITY_DELAY => {
                 return Verdict::Undecided;
             }
-            // The winners release the lease once they have marked this side as down.
-            Decision::AskLease { is_majority: false } if node.lifecycle.is_down() => false,
-            Decision::AskLease { .. } => self.holds_lease(node, members).await,
+            // The winners release the lease once they have removed this side.
+            Decision::AskLease { is_majority: false }
+                if node.lifecycle.is_down() || (may_be_removed && !self.lease.was_granted()) =>
+            {
+                false
+            }
+            Decision::AskLease { is_majority } => match self.lease.hold(node, members).await {
+                None if is_majority && stable_for < LEASE_PATIENCE && !self.lease.was_granted() => {
+                    return Verdict::Undecided;
+                }
+                is_held => is_held == Some(true),
+            },
         };
         match keeps {
             true => Verdict::Keep,
@@ -136,52 +152,49 @@ impl Resolver {
             )),
         }
     }
+}
 
-    async fn release_lease(&mut self, node: &NodeShared) {
-        self.lease_asked_at = None;
-        if let (Some(lease), Some(holder), Some(_)) =
-            (&self.lease, self.lease_holder.take(), self.lease_held_at.take())
-        {
-            // If this fails, the lease expires.
-            runtime::within(LEASE_INTERVAL, lease.release(&node.local_node(), holder.as_str())).await;
+/// If only voters that were stopped make another side, this finds out which of them have no process. Returns whether it has asked.
+async fn note_gone_voters(replica: &Arc<Replica>, members: &mut [Participant]) -> bool {
+    if other_side(members).is_empty() || members.iter().any(|member| member.is_active && !member.is_reachable)
+    {
+        return false;
+    }
+    let system = Arc::clone(replica.store.view().system());
+    for member in members.iter_mut().filter(|member| member.votes && !member.is_reachable) {
+        if let Some((id, _)) = system.member_named(&member.name) {
+            member.is_gone = failover::is_gone(replica, id).await;
         }
     }
+    true
+}
 
-    /// A side holds the lease in the name of its oldest member. The name stays if that member stops cleanly. If it
-    /// becomes unreachable, it may be on a side of its own, which keeps the lease.
-    async fn holds_lease(&mut self, node: &NodeShared, members: &[Participant]) -> bool {
-        let now = runtime::now();
-        let mut active = members.iter().filter(|member| member.is_active);
-        let is_here =
-            |holder: &NodeName| active.clone().all(|member| member.is_reachable || member.name != *holder);
-        let holder = self.lease_holder.take().filter(is_here);
-        self.lease_holder = holder.or_else(|| Some(active.find(|member| member.is_reachable)?.name.clone()));
-        if self.lease_asked_at.is_none_or(|at| now - at >= LEASE_INTERVAL)
-            && let Some((lease, holder)) = self.lease.as_ref().zip(self.lease_holder.as_ref())
-        {
-            let is_first = self.lease_asked_at.replace(now).is_none();
-            match runtime::within(LEASE_INTERVAL, lease.acquire(&node.local_node(), holder.as_str())).await {
-                Some(Ok(is_held)) => self.lease_held_at = is_held.then_some(now),
-                Some(Err(error)) if is_first => tracing::warn!(%error, "the lease cannot be acquired"),
-                _ => {}
-            }
-        }
-        self.lease_held_at.is_some_and(|at| runtime::now() - at < LEASE_TRUSTED)
-    }
+/// Whether this node has been out of contact for so long that autoclean may have removed it.
+fn may_be_removed(replica: &Replica, members: &[Participant]) -> bool {
+    let is_silent =
+        |ms: u64| replica.raft().is_none_or(|raft| raft.hearing(ms / 2).leader(replica.node()).is_none());
+    replica.config.membership.autoclean_ms.is_some_and(is_silent)
+        && is_majority_of_voters(members, |member| !member.is_reachable)
 }
 
 /// Probes recover before the log does, and the log may say that this incarnation is down.
-async fn may_resume(replica: &Weak<Replica>, verdict: &Verdict) -> bool {
+async fn may_resume(replica: &Weak<Replica>, verdict: &Verdict, members: &[Participant]) -> bool {
     let Some(replica) = replica.upgrade() else { return false };
-    // A side may win without a quorum.
-    let is_current = replica.catch_up().await.is_some() || matches!(verdict, Verdict::Keep);
+    // A side may win without a quorum. But if it has a majority of the voters and no quorum, those may be voters no longer.
+    let wins_without_quorum =
+        matches!(verdict, Verdict::Keep) && !is_majority_of_voters(members, |member| member.is_reachable);
+    let is_current = replica.catch_up().await.is_some() || wins_without_quorum;
     is_current && replica.own_status().is_some_and(MemberStatus::is_active)
 }
 
 fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
     let (view, unreachable) = (replica.store.view(), node.membership.reachability.unreachable());
     let voters = crate::engine::raft::voters_of(&view);
-
+    let is_away = |id: &NodeId| {
+        unreachable.contains(id)
+            && view.system().members.get(id).is_some_and(|member| member.status.is_active())
+    };
+    let newest_known = replica.matrix.borrow().newest_known_to_all(is_away);
     let participant = |(id, member): (&NodeId, &Member)| Participant {
         name: member.name.clone(),
         votes: voters.contains_key(id),
@@ -190,6 +203,8 @@ fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
             && !(member.status.is_shutting_down() && unreachable.contains(id)),
         has_role: node.config.downing.role.as_ref().is_some_and(|role| member.roles().contains(role)),
         is_reachable: !unreachable.contains(id),
+        is_gone: false,
+        is_new: !unreachable.contains(id) && newest_known.is_some_and(|newest| *id > newest),
     };
     view.system().members.iter().map(participant).collect()
 }
