@@ -2,7 +2,7 @@
 //! server, but without one.
 //!
 //! `cargo run -p tabularaft --example offers_and_needs -- gateway data manager data`
-#![expect(clippy::disallowed_methods, reason = "an application spawns its tasks as it likes")]
+#![allow(clippy::disallowed_methods, reason = "an application spawns its tasks as it likes")]
 
 use std::time::Duration;
 

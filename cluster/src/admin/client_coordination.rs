@@ -156,6 +156,22 @@ impl AdminClient {
         self.operate(&request, |_| {}).await.map(drop)
     }
 
+    /// As [`Node::reset_job`](crate::Node::reset_job).
+    ///
+    /// # Errors
+    ///
+    /// [`NotFound`](super::AdminErrorKind::NotFound) if no run of such a job is recorded.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the job may or may not be reset.
+    pub async fn reset_job(&self, name: &str) -> Result<(), AdminError> {
+        match self.coordinate(Ask::ResetJob(name.into())).await? {
+            Reply::ResetJob => Ok(()),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
     async fn coordinate(&self, request: Ask) -> Result<Reply, AdminError> {
         match self.ask(&AdminRequest::Coordination(request)).await? {
             AdminReply::Coordination(reply) => Ok(reply),

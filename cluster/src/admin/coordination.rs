@@ -55,6 +55,12 @@ pub(super) async fn answer(shared: &Arc<NodeShared>, request: CoordinationReques
             Reply::Singletons(list(shared, filter, |row: SingletonRecord| row.name, info).await?)
         }
         Ask::Singleton(name) => Reply::Singleton(singleton(&node, &name)?),
+        Ask::ResetJob(name) if node.reset_job(&name).await? => Reply::ResetJob,
+        Ask::ResetJob(name) => {
+            return Err(AdminError::not_found(format!(
+                "no run of a job {name} is recorded; `store-admin singletons list` lists the jobs"
+            )));
+        }
         Ask::MoveSingleton(name, to) => {
             return start_operation(shared, "handing over", |_, _| move_singleton(node, name, to));
         }
@@ -68,7 +74,9 @@ fn check(request: &CoordinationRequest) -> Result<(), String> {
         Ask::Lock(name) | Ask::BreakLock(name, _) => {
             check_name("lock", name.strip_prefix(&singleton_lock("")).unwrap_or(name))
         }
-        Ask::Singleton(name) | Ask::MoveSingleton(name, _) => check_name("singleton", name),
+        Ask::Singleton(name) | Ask::MoveSingleton(name, _) | Ask::ResetJob(name) => {
+            check_name("singleton", name)
+        }
         _ => Ok(()),
     }
 }

@@ -44,6 +44,8 @@ pub enum CoordinationRequest {
     Singleton(String),
     /// A singleton is pinned to a node, or to none. An operation that ends after the hand-over.
     MoveSingleton(String, Option<NodeName>),
+    /// The last run of a job is forgotten. Release 0.1.0 refuses it.
+    ResetJob(String),
 }
 
 /// The answer to the [`CoordinationRequest`] of the same name.
@@ -72,6 +74,8 @@ pub enum CoordinationReply {
     Singletons(Listing<SingletonInfo>),
     /// Where it runs.
     Singleton(SingletonInfo),
+    /// The schedule begins anew.
+    ResetJob,
 }
 
 /// Which names a listing has.
@@ -141,6 +145,6 @@ pub struct NeedsListing {
 
 impl CoordinationRequest {
     pub(super) fn may_repeat(&self) -> bool {
-        !matches!(self, Self::Call(..) | Self::BreakLock(..) | Self::MoveSingleton(..))
+        !matches!(self, Self::Call(..) | Self::BreakLock(..) | Self::MoveSingleton(..) | Self::ResetJob(_))
     }
 }

@@ -6,14 +6,13 @@ use std::time::Duration;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
-use tokio::sync::watch;
 
 use crate::base::runtime;
 use crate::base::runtimes::Tasks;
 use crate::coordination::calls::connections::ServiceConnections;
 use crate::coordination::locks::session::LockSession;
-use crate::coordination::locks::watchers::LockWatchers;
 use crate::coordination::registry::owned::OwnedRecords;
+use crate::coordination::registry::watchers::{Topic, Watchers};
 use crate::coordination::services::local::LocalServices;
 use crate::coordination::singletons::local::LocalSingletons;
 use crate::engine::config::node::NodeConfig;
@@ -26,11 +25,7 @@ pub(crate) struct Coordination {
     pub(crate) connections: Arc<ServiceConnections>,
     pub(crate) session: Mutex<Option<Arc<LockSession>>>,
     pub(crate) singletons: Arc<LocalSingletons>,
-    /// Signals a change of the services, the components, the members or their reachability.
-    pub(crate) registry_changed: watch::Sender<()>,
-    pub(crate) lock_watchers: LockWatchers,
-    /// Signals a change of the sessions, the singletons or the members.
-    pub(crate) sessions_changed: watch::Sender<()>,
+    pub(crate) watchers: Watchers,
     pub(crate) started: Once,
     pub(crate) session_started: Once,
     /// They run until the node stops.
@@ -45,9 +40,7 @@ impl Coordination {
             connections: Arc::new(ServiceConnections::new(Some(name.clone()), transport.clone())),
             session: Mutex::default(),
             singletons: Arc::default(),
-            registry_changed: watch::Sender::new(()),
-            sessions_changed: watch::Sender::new(()),
-            lock_watchers: LockWatchers::default(),
+            watchers: Watchers::default(),
             started: Once::new(),
             session_started: Once::new(),
             tasks: Tasks::new(&transport.runtimes),
@@ -71,9 +64,7 @@ impl Coordination {
     }
 
     pub(crate) fn wake_all(&self) {
-        self.registry_changed.send_replace(());
-        self.sessions_changed.send_replace(());
-        self.lock_watchers.wake_all();
+        self.watchers.wake(Topic::All);
     }
 
     /// Ends all calls, tasks and registrations.
@@ -84,17 +75,5 @@ impl Coordination {
         self.owned.clear();
 
         self.wake_all();
-    }
-}
-
-/// Looks now and after each change, until `look` finds something. Cancel-safe.
-pub(crate) async fn wait_for<T>(changed: &watch::Sender<()>, mut look: impl FnMut() -> Option<T>) -> T {
-    let mut changes = changed.subscribe();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        // The sender is borrowed, so this does not fail.
-        let _ = changes.changed().await;
     }
 }

@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::connections::{CountedRequest, PeerLink};
+use super::order::{CallOrder, Place};
 use super::route::{Obstacle, Origin, Pick, Route, Target};
 use crate::base::runtime;
 use crate::base::simulation;
@@ -16,6 +17,7 @@ use crate::base::simulation::Mutation;
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::registry::start::use_system_tables;
+use crate::coordination::registry::watchers::Topic;
 use crate::coordination::services::context::TRACE;
 use crate::coordination::services::provider::Availability;
 use crate::coordination::services::server::Responder;
@@ -27,6 +29,8 @@ use crate::transport::{Connection, Order, PendingCall, RequestError};
 
 /// How often a request that waits looks at its route again.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How long a request waits for earlier ones to come back from a provider that is gone, in addition to a round trip.
+const COME_BACK: Duration = Duration::from_millis(300);
 
 /// What a proxy shares with its clones.
 pub(super) struct Destination {
@@ -61,18 +65,13 @@ pub(super) struct Caller {
 /// The order of one caller's requests.
 pub(super) struct CallStream {
     id: u64,
-    /// Counts the requests that were sent. It is held until a request is, and is given in the order of asking.
-    sent: tokio::sync::Mutex<u64>,
+    order: CallOrder,
     pub(super) repeated: AtomicU64,
 }
 
 impl CallStream {
     pub(super) fn new() -> Arc<Self> {
-        Arc::new(Self {
-            id: runtime::random_u64(),
-            sent: tokio::sync::Mutex::new(0),
-            repeated: AtomicU64::new(0),
-        })
+        Arc::new(Self { id: runtime::random_u64(), order: CallOrder::default(), repeated: AtomicU64::new(0) })
     }
 }
 
@@ -91,6 +90,14 @@ pub(super) struct Outgoing {
 struct SentRequest {
     reply: PendingReply,
     counted: CountedRequest,
+}
+
+/// One attempt's choice among the present routes.
+struct Choice<'a> {
+    place: &'a Place<'a>,
+    route: &'a Route,
+    /// `None` if the caller spreads its requests over them.
+    in_order_on: Option<&'a [Route]>,
 }
 
 enum PendingReply {
@@ -148,12 +155,15 @@ impl Caller {
 
     /// An error in `last` that says "may have run" is never replaced by one that denies it.
     async fn attempts(&self, request: &mut Outgoing, last: &mut Option<RawError>) -> Result<Bytes, RawError> {
-        let mut order = tokio::task::unconstrained(self.stream.sent.lock()).await;
+        let place = self.stream.order.enter();
         loop {
-            let (sent, route) = self.dispatch(request, last).await?;
-            *order += 1;
-            let (number, earlier) = (*order, last.replace(CallError::Deadline));
-            drop(order);
+            let Some(dispatched) = place.in_turn(self.dispatch(&place, request, last)).await else {
+                place.come_back();
+                continue;
+            };
+            let (sent, route, routes) = dispatched?;
+            place.sent();
+            let earlier = last.replace(CallError::Deadline);
             if earlier.as_ref().is_some_and(CallError::may_have_run) {
                 self.stream.repeated.fetch_add(1, Ordering::Relaxed);
             }
@@ -185,30 +195,56 @@ impl Caller {
             if !may_repeat {
                 return Err(error);
             }
-            order = self.stream.sent.lock().await;
-            // It would arrive after a later request of this caller.
-            if *order != number || !self.recover(request, Some(route.address)).await {
+            place.come_back();
+            if !self.keeps_order(&place, request, &error, routes > 1)
+                || !self.recover(request, Some(route.address)).await
+            {
                 return Err(error);
             }
         }
     }
 
-    /// Waits until the request is sent. Returns it with its route.
+    /// Whether another attempt after this error keeps the order of the caller's requests.
+    fn keeps_order(&self, place: &Place, request: &Outgoing, error: &RawError, had_choice: bool) -> bool {
+        // Later requests on the same way have failed too, unless this one has started before them.
+        let way_has_ended =
+            !matches!(error, CallError::NodeDown(_) | CallError::NoSuchService { moved: false, .. });
+        match (had_choice, request.is_idempotent) {
+            _ if place.is_newest() => true,
+            // Later requests have started at other members, and one of those would get this one.
+            (true, false) => false,
+            (true, true) if self.pick.spreads() => true,
+            _ => way_has_ended && !place.is_overtaken(),
+        }
+    }
+
+    /// Waits until the request is sent. Returns it with its route, and the number of routes that there were.
     async fn dispatch(
         &self,
+        place: &Place<'_>,
         request: &mut Outgoing,
         last: &mut Option<RawError>,
-    ) -> Result<(SentRequest, Route), RawError> {
+    ) -> Result<(SentRequest, Route, usize), RawError> {
         let Destination { origin, target, choices, .. } = &*self.destination;
         loop {
             let (obstacle, address) = match origin.routes(target) {
                 Ok(routes) => {
-                    let route = origin.pick(routes, &self.pick, choices, &request.failed);
-                    let is_current = || origin.routes(target).is_ok_and(|routes| routes.contains(&route));
-                    match while_true(is_current, self.send_by(&route, request)).await {
-                        Some(Ok(sent)) => return Ok((sent, route)),
-                        Some(Err(obstacle)) => (obstacle, Some(route.address)),
-                        None => continue,
+                    let route = origin.pick(&routes, &self.pick, choices, &request.failed);
+                    let in_order_on =
+                        Some(&*routes).filter(|routes| routes.len() == 1 || !self.pick.spreads());
+                    let is_current = || origin.routes(target).is_ok_and(|routes| routes.contains(route));
+                    match while_true(is_current, self.send_by(&Choice { place, route, in_order_on }, request))
+                        .await
+                    {
+                        Some(Ok(sent)) => return Ok((sent, route.clone(), routes.len())),
+                        Some(Err(obstacle)) => {
+                            place.come_back();
+                            (obstacle, Some(route.address.clone()))
+                        }
+                        None => {
+                            place.come_back();
+                            continue;
+                        }
                     }
                 }
                 Err(obstacle) => (obstacle, None),
@@ -244,7 +280,11 @@ impl Caller {
         let registry = async {
             let Some(node) = node else { return std::future::pending().await };
             use_system_tables(node);
-            node.coordination.registry_changed.subscribe().changed().await
+            node.coordination
+                .watchers
+                .watch([Topic::Service(self.destination.target.service.to_string())])
+                .changed()
+                .await
         };
         runtime::within(PAUSE, runtime::unless(book.changed(), registry)).await;
         true
@@ -254,14 +294,15 @@ impl Caller {
         !self.fails_fast && !self.destination.origin.connections.book.0.borrow().fails_fast
     }
 
-    async fn send_by(&self, route: &Route, request: &mut Outgoing) -> Result<SentRequest, Obstacle> {
+    async fn send_by(&self, choice: &Choice<'_>, request: &mut Outgoing) -> Result<SentRequest, Obstacle> {
+        let route = choice.route;
         let link = self.destination.origin.connections.link(&route.address);
         // Otherwise all requests that wait for a service would be sent and refused, and only the last could be repeated.
         if route.instance.is_none()
             && self.destination.verified.load(Ordering::Relaxed) != link.id
             && self.waits()
         {
-            let ping = self.start(route, Arc::clone(&link), request, RequestSubject::Ping).await?;
+            let ping = self.start(choice, Arc::clone(&link), request, RequestSubject::Ping).await?;
             ping.reply().await.map_err(|error| {
                 Obstacle::Transient(if error.may_have_run() {
                     CallError::NotSent(format!("the connection to {} has ended", route.address))
@@ -271,17 +312,23 @@ impl Caller {
             })?;
             self.destination.verified.store(link.id, Ordering::Relaxed);
         }
-        self.start(route, link, request, request.subject.clone()).await
+        self.start(choice, link, request, request.subject.clone()).await
     }
 
     async fn start(
         &self,
-        route: &Route,
+        &Choice { place, route, in_order_on }: &Choice<'_>,
         link: Arc<PeerLink>,
         request: &mut Outgoing,
         subject: RequestSubject,
     ) -> Result<SentRequest, Obstacle> {
         let Destination { origin, target, .. } = &*self.destination;
+        let local = origin.node.as_ref().filter(|node| route.member.as_ref() == Some(&node.name));
+        let connection = if local.is_some() { None } else { Some(self.connect(route, &link).await?) };
+        if !matches!(subject, RequestSubject::Ping) {
+            let patience = || COME_BACK + link.info.lock().round_trip.unwrap_or_default();
+            place.take_way(route, connection.as_ref(), in_order_on, patience).await;
+        }
         let body = if let RequestSubject::Ping = subject { &mut Bytes::new() } else { &mut request.body };
         let header = || RequestHeader {
             service: Arc::clone(&target.service),
@@ -291,20 +338,7 @@ impl Caller {
             trace: request.trace.clone(),
             link: link.id,
         };
-        let reply = if let Some(node) =
-            origin.node.as_ref().filter(|node| route.member.as_ref() == Some(&node.name))
-        {
-            let (responder, reply) = oneshot::channel();
-            server::deliver(
-                node,
-                Some(node.name.clone()),
-                header(),
-                body.clone(),
-                Responder::Local(responder),
-            );
-            PendingReply::Local(reply)
-        } else {
-            let connection = self.connect(route, &link).await?;
+        let reply = if let Some(connection) = connection {
             let order = if simulation::has(Mutation::CallsUnordered) {
                 Order::Any
             } else {
@@ -315,6 +349,18 @@ impl Caller {
             *body = message.slice(..bytes);
             let started = connection.start(message, order).await;
             PendingReply::Remote(started.map_err(|error| Obstacle::Transient(from_transport(&error)))?)
+        } else {
+            let (responder, reply) = oneshot::channel();
+            if let Some(node) = local {
+                server::deliver(
+                    node,
+                    Some(node.name.clone()),
+                    header(),
+                    body.clone(),
+                    Responder::Local(responder),
+                );
+            }
+            PendingReply::Local(reply)
         };
         Ok(SentRequest { reply, counted: CountedRequest::new(link, body.len()) })
     }

@@ -6,6 +6,7 @@ pub(crate) mod api;
 pub(crate) mod book;
 mod caller;
 pub(crate) mod connections;
+mod order;
 pub(crate) mod proxy;
 pub(crate) mod route;
 

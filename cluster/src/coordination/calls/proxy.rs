@@ -26,8 +26,8 @@ const QUEUE_BYTES: usize = 16 << 20;
 /// Calls a service. It may be made before the service or its node exists: a call waits for them until its deadline.
 ///
 /// A proxy is one caller. Its calls and messages start at each service in the order in which they were first polled,
-/// whatever their sizes. A call that was refused without running is sent again, unless a later one has been sent. **A
-/// clone is another caller**, with its own order, queue and counters: give each task one.
+/// whatever their sizes. Calls that were refused without running are sent again in that order, as when their singleton moves.
+/// One fails if a later call may have started in its place. **A clone is another caller**, with its own order, queue and counters: give each task one.
 #[must_use]
 pub struct Proxy {
     caller: Caller,

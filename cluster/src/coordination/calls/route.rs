@@ -67,7 +67,14 @@ pub enum Pick {
     Nearest,
 }
 
-#[derive(PartialEq)]
+impl Pick {
+    /// Whether equal calls may go to different members, so that a caller cannot rely on their order.
+    pub(super) fn spreads(&self) -> bool {
+        !matches!(self, Self::First | Self::ByKey(_))
+    }
+}
+
+#[derive(Clone, PartialEq)]
 pub(super) struct Route {
     pub(super) address: String,
     /// The member that must answer there.
@@ -135,13 +142,17 @@ impl Origin {
     }
 
     /// Chooses one of the routes. `failed` has the addresses that come last, and `counter` counts the choices.
-    pub(super) fn pick(
+    pub(super) fn pick<'r>(
         &self,
-        mut routes: Vec<Route>,
+        routes: &'r [Route],
         pick: &Pick,
         counter: &AtomicUsize,
         failed: &[String],
-    ) -> Route {
+    ) -> &'r Route {
+        let mut routes = match routes {
+            [only] => return only,
+            _ => Vec::from_iter(routes),
+        };
         keep_least(&mut routes, |route| failed.contains(&route.address));
         let Some(node) = self.node.as_ref().filter(|_| routes.len() > 1) else {
             return routes.swap_remove(0);
@@ -210,9 +221,9 @@ fn running(node: &NodeShared) -> Result<Arc<Replica>, Obstacle> {
 }
 
 /// Each key is computed once, since a load changes at any time.
-fn keep_least<K: Ord + Copy>(routes: &mut Vec<Route>, key: impl Fn(&Route) -> K) {
+fn keep_least<K: Ord + Copy>(routes: &mut Vec<&Route>, key: impl Fn(&Route) -> K) {
     if routes.len() > 1 {
-        let keyed: Vec<_> = routes.drain(..).map(|route| (key(&route), route)).collect();
+        let keyed: Vec<_> = routes.drain(..).map(|route| (key(route), route)).collect();
         let least = keyed.iter().map(|(key, _)| *key).min();
         routes.extend(keyed.into_iter().filter(|(key, _)| Some(*key) == least).map(|(_, route)| route));
     }

@@ -72,7 +72,7 @@ pub enum LockError {
         /// Since when, in milliseconds since 1970.
         since_unix_ms: u64,
     },
-    /// No leader has answered in time.
+    /// This node has no contact with a leader that has a quorum.
     #[error(
         "no leader with a quorum has answered in time; `store-admin cluster status` lists the nodes that \
          this node is waiting for"
@@ -93,4 +93,12 @@ pub enum LockError {
          join` makes it a member again"
     )]
     NotMember,
+    /// The lock is free and there is a quorum, but the grant has not arrived in time.
+    #[error(
+        "lock {name} is free, but was not granted in time; a grant takes a write with fsync, so allow more time"
+    )]
+    TimedOut {
+        /// The lock.
+        name: String,
+    },
 }

@@ -14,7 +14,7 @@ use crate::coordination::error::LockError;
 use crate::coordination::registry::access::store_view;
 use crate::coordination::registry::access::write_system;
 use crate::coordination::registry::limits::check_name;
-use crate::coordination::state::wait_for;
+use crate::coordination::registry::watchers::Topic;
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::system::lock_token::FencingToken;
 use crate::engine::system::op::{LockChange, SystemOp};
@@ -67,7 +67,7 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// After `timeout`, [`LockError::Held`] or [`LockError::NoQuorum`].
+    /// After `timeout`, [`LockError::Held`], [`LockError::NoQuorum`] or [`LockError::TimedOut`].
     ///
     /// # Cancel safety
     ///
@@ -81,7 +81,7 @@ impl Lock {
     ///
     /// # Errors
     ///
-    /// [`LockError::Held`] or [`LockError::NoQuorum`].
+    /// As [`Lock::acquire`].
     ///
     /// # Cancel safety
     ///
@@ -90,7 +90,7 @@ impl Lock {
         self.check()?;
         runtime::within(self.node.config.write_timeout(), self.request(false))
             .await
-            .unwrap_or(Err(LockError::NoQuorum))
+            .unwrap_or_else(|| Err(self.why_not()))
     }
 
     /// Who holds it and who waits; `None` if it is free. A local read.
@@ -131,10 +131,11 @@ impl Lock {
         let has_quorum =
             self.node.replica().is_some_and(|replica| replica.hearing().leader(replica.node()).is_some());
         match self.info() {
-            Ok(Some(LockInfo { name, holder, since_unix_ms, .. })) if has_quorum => {
+            _ if !has_quorum => LockError::NoQuorum,
+            Ok(Some(LockInfo { name, holder, since_unix_ms, .. })) => {
                 LockError::Held { name, holder, since_unix_ms }
             }
-            _ => LockError::NoQuorum,
+            _ => LockError::TimedOut { name: self.name.to_string() },
         }
     }
 
@@ -152,7 +153,10 @@ impl Lock {
                 }
             };
             loop {
-                match self.request_in(wait_for(&coordination.sessions_changed, session).await?, waits).await {
+                match self
+                    .request_in(coordination.watchers.wait_for([Topic::Sessions], session).await?, waits)
+                    .await
+                {
                     Ok(Some(guard)) => return Ok(guard),
                     Ok(None) => runtime::sleep(RETRY).await,
                     Err(Rejection::NameTaken { name, holder, since_unix_ms }) => {
@@ -188,7 +192,7 @@ impl Lock {
                 lock => Some(lock.filter(|lock| lock.holder == ticket)),
             }
         };
-        let granted = self.node.coordination.lock_watchers.wait_for(&self.name, look).await;
+        let granted = self.node.coordination.watchers.wait_for([Topic::grant(&ticket)], look).await;
         Ok(granted.map(|lock| LockGuard {
             node: Arc::clone(&self.node),
             token: FencingToken::of(&lock),

@@ -20,7 +20,7 @@ use crate::base::simulation::Mutation;
 use crate::coordination::registry::access::create_system_table;
 use crate::coordination::registry::access::write_system;
 use crate::coordination::registry::start::use_system_tables;
-use crate::coordination::state::wait_for;
+use crate::coordination::registry::watchers::Topic;
 use crate::engine::error::WriteError;
 use crate::engine::system::op::{SessionChange, SystemOp};
 use crate::engine::system::read;
@@ -57,7 +57,7 @@ async fn change(node: &NodeShared, id: u64, change: SessionChange) -> Result<boo
 async fn run(node: Arc<NodeShared>) {
     loop {
         let Incarnation { node: node_id, start } =
-            wait_for(&node.coordination.sessions_changed, || entitled(&node)).await;
+            node.coordination.watchers.wait_for([], || entitled(&node)).await;
         let grace_ms = super::expiry::grace_ms(&node.config);
         let record = SessionRecord {
             id: runtime::random_id(),
@@ -96,13 +96,14 @@ async fn open(node: &NodeShared, record: &SessionRecord) -> Result<(), WriteErro
 /// Returns when the session is no longer valid.
 async fn keep(node: &NodeShared, record: &SessionRecord) {
     let Some(valid_until) = confirm(node, record).await else { return };
-    let (session, changed) =
-        (Arc::new(LockSession::new(record.id, valid_until)), &node.coordination.sessions_changed);
+    let (session, watchers) =
+        (Arc::new(LockSession::new(record.id, valid_until)), &node.coordination.watchers);
     *node.coordination.session.lock() = Some(Arc::clone(&session));
-    changed.send_replace(());
+    watchers.wake(Topic::Sessions);
     while session.is_valid() {
         let next = async {
-            let has_ended = wait_for(changed, || logged(node, record).is_none().then_some(()));
+            let has_ended =
+                watchers.wait_for([Topic::Sessions], || logged(node, record).is_none().then_some(()));
             runtime::within(runtime::ms(record.grace_ms) / READS_PER_GRACE, has_ended).await;
             confirm(node, record).await
         };

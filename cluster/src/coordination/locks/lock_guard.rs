@@ -7,6 +7,7 @@ use tokio::sync::oneshot;
 use super::session::LockSession;
 use crate::base::runtime;
 use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::watchers::Topic;
 use crate::engine::system::lock_token::FencingToken;
 use crate::engine::system::read;
 use crate::engine::system::records::LockRecord;
@@ -45,8 +46,8 @@ impl LockGuard {
     pub async fn lost(&self) {
         self.node
             .coordination
-            .lock_watchers
-            .wait_for(self.token.lock(), || (!self.is_held()).then_some(()))
+            .watchers
+            .wait_for([Topic::Lock(self.token.lock().to_owned())], || (!self.is_held()).then_some(()))
             .await;
     }
 

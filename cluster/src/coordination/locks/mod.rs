@@ -8,7 +8,6 @@ pub(crate) mod info;
 pub(crate) mod keeper;
 pub(crate) mod lock_guard;
 pub(crate) mod session;
-pub(crate) mod watchers;
 
 pub use crate::engine::system::lock_token::FencingToken;
 pub use acquire::Lock;

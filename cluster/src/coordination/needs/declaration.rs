@@ -11,8 +11,8 @@ use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::store_view;
 use crate::coordination::registry::owned::OwnedRecord;
 use crate::coordination::registry::start::own;
+use crate::coordination::registry::watchers::Topic;
 use crate::coordination::services::provider::{Availability, Provider};
-use crate::coordination::state::wait_for;
 use crate::engine::error::ReadError;
 use crate::engine::system::records::ComponentRecord;
 use crate::node::handle::Node;
@@ -182,9 +182,12 @@ async fn watch_needs<T>(
     component: &ComponentRecord,
     look: impl Fn(Vec<NeedStatus>) -> Option<T>,
 ) -> Option<T> {
-    wait_for(&node.coordination.registry_changed, || match node.coordination.is_closed() {
-        true => Some(None),
-        false => look(NeedStatus::all_of(node, &*store_view(node).ok()?, component).ok()?).map(Some),
-    })
-    .await
+    let names = component.needs.keys().cloned().map(Topic::Service);
+    node.coordination
+        .watchers
+        .wait_for(names, || match node.coordination.is_closed() {
+            true => Some(None),
+            false => look(NeedStatus::all_of(node, &*store_view(node).ok()?, component).ok()?).map(Some),
+        })
+        .await
 }

@@ -31,7 +31,7 @@ pub(crate) async fn announced(node: &NodeShared) {
                 && replica.own_status().is_some_and(|status| status != MemberStatus::Down)
         })
     };
-    crate::coordination::state::wait_for(&node.coordination.registry_changed, || own().map(drop)).await;
+    node.coordination.watchers.wait_for([], || own().map(drop)).await;
 }
 
 pub(crate) async fn create_system_table(node: &NodeShared, def: TableDef) -> Result<(), WriteError> {

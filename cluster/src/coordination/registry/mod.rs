@@ -9,6 +9,7 @@ pub(crate) mod limits;
 pub(crate) mod owned;
 mod registrar;
 pub(crate) mod start;
+pub(crate) mod watchers;
 
 pub use crate::engine::system::records::{
     ComponentRecord, JobRecord, LockRecord, LockTicket, Metadata, PinRecord, ServiceRecord, SessionRecord,

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use tabularaft_store::RowRef;
 
 use super::owned::{DirtyRecord, RecordId};
+use super::watchers::Topic;
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::base::simulation::Mutation;
@@ -29,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 const PAUSE_PER_BATCH: Duration = Duration::from_millis(20);
 
 pub(super) async fn run(node: Arc<NodeShared>) {
-    let (owned, mut changes) = (&node.coordination.owned, node.coordination.registry_changed.subscribe());
+    let (owned, losses) = (&node.coordination.owned, node.coordination.watchers.watch([Topic::Lost]));
     let mut audit_at = runtime::now();
     loop {
         let batch = owned.take_dirty(BATCH_RECORDS);
@@ -39,12 +40,12 @@ pub(super) async fn run(node: Arc<NodeShared>) {
         }
         let is_due = async {
             runtime::sleep_until(Some(audit_at)).await;
-            changes.changed().await
+            losses.changed().await;
         };
         tokio::select! {
             // Both arms only wait. The audit comes first, so that steady changes do not starve it.
             biased;
-            _ = is_due => audit_at = audit(&node).await,
+            () = is_due => audit_at = audit(&node).await,
             () = owned.dirtied.notified() => {}
         }
     }

@@ -18,6 +18,8 @@ pub struct SingletonContext {
     pub(super) name: String,
     pub(super) token: FencingToken,
     pub(super) calls: Arc<RunningCalls>,
+    /// A job holds it during each run.
+    pub(super) run: Arc<tokio::sync::Mutex<()>>,
     pub(super) stopping: watch::Receiver<bool>,
 }
 

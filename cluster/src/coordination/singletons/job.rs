@@ -14,6 +14,7 @@ use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::create_system_table;
 use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::watchers::Topic;
 use crate::engine::error::WriteError;
 use crate::engine::system::op::SystemOp;
 use crate::engine::system::read;
@@ -86,7 +87,8 @@ impl Schedule {
 
 impl Node {
     /// As [`Node::singleton`], for work that runs once in the cluster in each period. Runs do not overlap. One that fails or
-    /// panics is logged, and not repeated. If the time of day jumps back, the job waits until it has caught up.
+    /// panics is logged, and not repeated. If the time of day jumps back, the job waits until it has caught up, or until
+    /// [`Node::reset_job`]. A job moves to a preferred node only between two runs.
     ///
     /// # Errors
     ///
@@ -109,6 +111,20 @@ impl Node {
         let task: Arc<JobTask> = Arc::new(move |run| task(run).map_err(|error| error.to_string()).boxed());
         self.singleton(singleton, move |context| run(context, schedule, Arc::clone(&task)))
     }
+
+    /// Forgets the last run of a job, so that its schedule begins anew from now. It is for a job that waits because a wrong
+    /// clock has recorded a run in the future. Missed runs are not made up. False: no run of such a job is recorded.
+    ///
+    /// # Errors
+    ///
+    /// As any write.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the job may or may not be reset.
+    pub async fn reset_job(&self, name: &str) -> Result<bool, WriteError> {
+        Ok(self.inner.write_op(Op::System(SystemOp::delete::<JobRecord>(name))).await?.had_effect())
+    }
 }
 
 fn run(
@@ -117,19 +133,13 @@ fn run(
     task: Arc<JobTask>,
 ) -> BoxFuture<'static, Result<(), TaskError>> {
     Box::pin(async move {
-        let node = &context.node.inner;
-        create_system_table(node, JobRecord::table_def()).await?;
-        // This node has applied its grant, and so all that the instance before has written.
-        let known = read::get::<JobRecord>(&*store_view(node)?, &context.name)?;
-        let mut done_ms = known.as_ref().map_or_else(runtime::unix_ms, |job| job.done_unix_ms);
-        if known.is_none() {
-            record(&context, done_ms).await?;
-        }
+        create_system_table(&context.node.inner, JobRecord::table_def()).await?;
         loop {
-            let due_unix_ms = schedule.next(done_ms, runtime::unix_ms());
-            if runtime::unless(context.stopping(), sleep_until_unix_ms(due_unix_ms)).await.is_none() {
+            let due = async { (next_run(&context, schedule).await, context.run.lock().await) };
+            let Some((due_unix_ms, _running)) = runtime::unless(context.stopping(), due).await else {
                 return Ok(());
-            }
+            };
+            let due_unix_ms = due_unix_ms?;
             if !schedule.repeats_interrupted {
                 record(&context, due_unix_ms).await?;
             }
@@ -140,14 +150,42 @@ fn run(
             if schedule.repeats_interrupted {
                 record(&context, due_unix_ms).await?;
             }
-            done_ms = due_unix_ms;
         }
     })
 }
 
-async fn sleep_until_unix_ms(at_ms: u64) {
-    while let left_ms @ 1.. = at_ms.saturating_sub(runtime::unix_ms()) {
-        runtime::sleep(runtime::ms(left_ms.min(SLEEP_MS_MAX))).await;
+/// Waits until a run is due, and returns when it was. Cancel-safe.
+async fn next_run(context: &SingletonContext, schedule: Schedule) -> Result<u64, TaskError> {
+    let node = &context.node.inner;
+    let (clock, resets) = (
+        &node.coordination.singletons.clock,
+        node.coordination.watchers.watch([Topic::Job(context.name.clone())]),
+    );
+    // This node has applied its grant, and so all that the instance before has written.
+    let last_run = || {
+        read::get::<JobRecord>(&*store_view(node)?, &context.name).map(|job| job.map(|job| job.done_unix_ms))
+    };
+    let (mut now_ms, mut has_warned) = (clock.now(node).await, false);
+    loop {
+        let Some(done_ms) = last_run()? else {
+            record(context, now_ms).await?;
+            continue;
+        };
+        if done_ms > now_ms + SLEEP_MS_MAX && !std::mem::replace(&mut has_warned, true) {
+            tracing::warn!(
+                job = context.name,
+                done_unix_ms = done_ms,
+                "the last run of a job is in the future, so it waits; if a clock was wrong, use `store-admin singletons reset`"
+            );
+        }
+        let due_ms = schedule.next(done_ms, now_ms);
+        if now_ms < due_ms {
+            runtime::within(runtime::ms((due_ms - now_ms).min(SLEEP_MS_MAX)), resets.changed()).await;
+            now_ms = clock.now(node).await;
+        }
+        if now_ms >= due_ms && last_run()? == Some(done_ms) {
+            return Ok(due_ms);
+        }
     }
 }
 

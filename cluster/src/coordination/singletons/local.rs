@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::clock::JobClock;
+
 #[derive(Default)]
 pub(crate) struct LocalSingletons {
     /// Those that have a supervisor here, and since when, in milliseconds since 1970.
     pub(super) names: Mutex<BTreeMap<String, u64>>,
     /// Each one that holds its lock has a receiver.
     pub(super) running: watch::Sender<()>,
+    pub(super) clock: JobClock,
 }
 
 impl LocalSingletons {

@@ -32,7 +32,38 @@ pub struct SingletonInfo {
     pub on_leader: bool,
 }
 
+/// What a node with the task of a singleton does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Claim {
+    /// It runs the singleton, or asks for its lock after so many preferred nodes have had their turn.
+    Runs { after: u32 },
+    /// It leaves the singleton to another node, but finishes the run of a job.
+    Yields,
+    /// It must not run the singleton.
+    None,
+}
+
 impl SingletonInfo {
+    /// `leads` is whether the node leads, if the singleton follows the leader.
+    pub(super) fn claim_of(&self, node: &NodeName, leads: Option<bool>) -> Claim {
+        let Some(rank) = self.eligible.iter().position(|eligible| eligible == node) else {
+            return Claim::None;
+        };
+        let mut preferred = self.eligible.iter().take(rank);
+        match (leads, &self.running) {
+            (Some(true), _) => Claim::Runs { after: 0 },
+            (Some(false), _) => Claim::Yields,
+            (None, Some(lock)) if rank > 0 && lock.holder != *node => Claim::Yields,
+            (None, Some(lock)) => match preferred.find(|other| lock.waiters.contains(other)) {
+                // An operator's move does not wait for a run.
+                Some(waiter) if self.pinned.as_ref() == Some(waiter) => Claim::None,
+                Some(_) => Claim::Yields,
+                None => Claim::Runs { after: rank as u32 },
+            },
+            (None, None) => Claim::Runs { after: rank as u32 },
+        }
+    }
+
     pub(crate) fn of(view: &View, name: &str) -> Result<Self, ReadError> {
         let running =
             LockInfo::named(view, &singleton_lock(name))?.filter(|lock| lock.lease != LeaseState::Expired);
@@ -98,6 +129,39 @@ fn version_order(version: &str) -> (Vec<u64>, bool, Vec<u64>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_holder_yields_only_to_a_preferred_node_that_waits() {
+        let nodes = ["a@h", "b@h", "c@h"].map(|name| name.parse::<NodeName>().unwrap());
+        let claims = |holder: Option<usize>, waiter: Option<usize>, pinned: Option<usize>| {
+            let running = holder.map(|at| LockInfo {
+                name: "s".to_owned(),
+                holder: nodes[at].clone(),
+                token: 1,
+                since_unix_ms: 0,
+                lease: LeaseState::Active,
+                delay_ms: 0,
+                waiters: Vec::from_iter(waiter.map(|at| nodes[at].clone())),
+            });
+            let (name, eligible, pinned) =
+                ("s".to_owned(), nodes.to_vec(), pinned.map(|at| nodes[at].clone()));
+            let info = SingletonInfo {
+                name,
+                running,
+                eligible,
+                excluded: BTreeMap::new(),
+                pinned,
+                on_leader: false,
+            };
+            nodes.each_ref().map(|node| info.claim_of(node, None))
+        };
+        let [first, second, third] = [0, 1, 2].map(|after| Claim::Runs { after });
+        assert_eq!(claims(None, None, None), [first, second, third]);
+        assert_eq!(claims(Some(1), None, None), [first, second, Claim::Yields]);
+        assert_eq!(claims(Some(1), Some(2), None), [first, second, Claim::Yields]);
+        assert_eq!(claims(Some(1), Some(0), None), [first, Claim::Yields, Claim::Yields]);
+        assert_eq!(claims(Some(1), Some(0), Some(0)), [first, Claim::None, Claim::Yields]);
+    }
 
     #[test]
     fn versions_are_ordered_by_their_numbers() {

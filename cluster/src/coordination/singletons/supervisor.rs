@@ -1,4 +1,7 @@
 //! The task that runs one singleton on this node whenever it belongs here.
+//!
+//! The preferred node waits for the lock, and the holder yields only to a node that waits. So a node that cannot get a lock, as
+//! one that lags, displaces nobody. If the lock stays free, the other eligible nodes take it, one after the other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,19 +10,21 @@ use tokio::sync::watch;
 
 use super::context::SingletonContext;
 use super::instance::{SingletonTask, end_service, restart_until_stopped};
-use super::placement::SingletonInfo;
+use super::placement::{Claim, SingletonInfo};
 use crate::base::executor::OwnedTask;
 use crate::base::runtime;
 use crate::coordination::locks::lock_guard::LockGuard;
 use crate::coordination::registry::owned::OwnedRecord;
 use crate::coordination::registry::start::own;
-use crate::engine::system::read::name_key;
+use crate::coordination::registry::watchers::Topic;
 use crate::engine::system::records::{SingletonRecord, singleton_lock};
 use crate::node::handle::Node;
 
 const RETRY: Duration = Duration::from_millis(100);
 /// How long a hand-over waits for the end of its task, and for its release. Without a quorum that would take the whole lease.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a node leaves a free lock to each node that is preferred to it.
+const HEAD_START: Duration = Duration::from_secs(2);
 
 pub(super) struct Supervisor {
     pub(super) node: Node,
@@ -33,10 +38,7 @@ impl Supervisor {
     pub(super) async fn run(self, candidacy: OwnedRecord) {
         runtime::unless(self.report_pauses(), self.compete()).await;
         drop(candidacy);
-        let coordination = &self.node.inner.coordination;
-        // A lock that never changes again would keep its subscription.
-        coordination.lock_watchers.wake(name_key(&singleton_lock(&self.record.name)).as_bytes());
-        coordination.singletons.names.lock().remove(&self.record.name);
+        self.node.inner.coordination.singletons.names.lock().remove(&self.record.name);
     }
 
     async fn report_pauses(&self) {
@@ -52,12 +54,15 @@ impl Supervisor {
     async fn compete(&self) {
         let lock = self.node.lock(&singleton_lock(&self.record.name));
         loop {
-            self.until(|| self.belongs_here() == Some(true) || *self.withdrawn.borrow()).await;
-            if *self.withdrawn.borrow() {
-                return;
+            let has_claim = |claim| matches!(claim, Claim::Runs { .. });
+            let claim = self.until(|claim| has_claim(claim) || *self.withdrawn.borrow()).await;
+            let Claim::Runs { after } = claim else { return };
+            let head_start = self.node.inner.config.patience(HEAD_START) * after;
+            if after > 0 && runtime::within(head_start, self.until(|now| now != claim)).await.is_some() {
+                continue;
             }
             let running = self.node.inner.coordination.singletons.running.subscribe();
-            match runtime::unless(self.displaced(), lock.request(true)).await {
+            match runtime::unless(self.until(|now| !has_claim(now)), lock.request(after == 0)).await {
                 Some(Ok(guard)) => {
                     let instance = self.run_instance(guard).await;
                     drop(running);
@@ -80,11 +85,13 @@ impl Supervisor {
             name: singleton.clone(),
             token: guard.token().clone(),
             calls: Arc::default(),
+            run: Arc::default(),
             stopping,
         };
         tracing::info!(singleton, token = guard.token().number(), "a singleton starts on this node");
         let overdue = async {
-            self.displaced().await;
+            let must_stop = self.until(|claim| claim == Claim::None);
+            let _no_further_run = runtime::unless(must_stop, self.yields_between_runs(&context)).await;
             stop.send_replace(true);
             runtime::sleep(runtime::ms(self.node.inner.config.lease_ms())).await;
         };
@@ -108,44 +115,46 @@ impl Supervisor {
         instance
     }
 
+    async fn yields_between_runs<'c>(
+        &self,
+        context: &'c SingletonContext,
+    ) -> tokio::sync::MutexGuard<'c, ()> {
+        loop {
+            self.until(|claim| claim == Claim::Yields).await;
+            let between_runs = context.run.lock().await;
+            if self.claim() == Some(Claim::Yields) {
+                return between_runs;
+            }
+        }
+    }
+
     /// `None`: that is not known at the moment, so nothing starts and nothing stops.
-    fn belongs_here(&self) -> Option<bool> {
+    fn claim(&self) -> Option<Claim> {
         let node = &self.node.inner;
         if *self.withdrawn.borrow() || *node.lifecycle.are_stopped.borrow() {
-            return Some(false);
+            return Some(Claim::None);
         }
         let replica = node.replica()?;
-        let eligible = SingletonInfo::of(&replica.store.view(), &self.record.name).ok()?.eligible;
-        Some(match self.record.on_leader {
-            true => replica.is_leading() && eligible.contains(&node.name),
-            false => eligible.first() == Some(&node.name),
-        })
+        let info = SingletonInfo::of(&replica.store.view(), &self.record.name).ok()?;
+        Some(info.claim_of(&node.name, self.record.on_leader.then(|| replica.is_leading())))
     }
 
-    async fn displaced(&self) {
-        self.until(|| self.belongs_here() == Some(false)).await;
-    }
-
-    async fn until(&self, holds: impl Fn() -> bool) {
-        let node = &self.node.inner;
-        let (mut tables, mut stopped, mut withdrawn) = (
-            node.coordination.sessions_changed.subscribe(),
-            node.lifecycle.are_stopped.subscribe(),
-            self.withdrawn.clone(),
-        );
+    async fn until(&self, holds: impl Fn(Claim) -> bool) -> Claim {
+        let (node, name) = (&self.node.inner, &self.record.name);
+        let topics = [Topic::Sessions, Topic::Singleton(name.clone()), Topic::Lock(singleton_lock(name))];
+        let tables = node.coordination.watchers.watch(topics);
+        let (mut stopped, mut withdrawn) = (node.lifecycle.are_stopped.subscribe(), self.withdrawn.clone());
         withdrawn.mark_unchanged();
         loop {
             let mut leadership = node.replica().map(|replica| replica.leadership.clone());
             leadership.iter_mut().for_each(watch::Receiver::mark_unchanged);
-            let mut lock = node.coordination.lock_watchers.subscribe(&singleton_lock(&self.record.name));
-            if holds() {
-                return;
+            if let Some(claim) = self.claim().filter(|claim| holds(*claim)) {
+                return claim;
             }
             tokio::select! {
                 // Each arm only waits.
                 biased;
-                _ = tables.changed() => {}
-                _ = lock.changed() => {}
+                () = tables.changed() => {}
                 _ = stopped.changed() => {}
                 Ok(()) = withdrawn.changed() => {}
                 Some(()) = async { leadership?.changed().await.ok() } => {}

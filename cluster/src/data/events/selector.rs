@@ -10,6 +10,8 @@ pub(crate) enum Selector {
     Store,
     /// The changes of the members.
     Members,
+    /// The changes of the system tables.
+    System,
     /// Deletions of records that this incarnation owns, and the [`MemberChange::Purged`] that the leader writes
     /// with them.
     LossesOf(Incarnation),
@@ -22,7 +24,7 @@ impl Selector {
     pub(super) fn table(&self) -> Option<TableId> {
         match self {
             Selector::Table { id, .. } => Some(*id),
-            Selector::Store | Selector::Members | Selector::LossesOf(_) => None,
+            Selector::Store | Selector::Members | Selector::System | Selector::LossesOf(_) => None,
         }
     }
 
@@ -30,6 +32,7 @@ impl Selector {
         match self {
             Selector::Store => true,
             Selector::Members => matches!(change, Change::Member { .. }),
+            Selector::System => change.def().is_some_and(|def| def.is_system()),
             Selector::LossesOf(owner) => match change {
                 // The node restores its records in system tables by itself.
                 Change::Delete { old, def, .. } => old.owner() == Some(*owner) && !def.is_system(),

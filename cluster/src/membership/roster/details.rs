@@ -33,6 +33,8 @@ pub(crate) struct Reported {
     pub(crate) first_pending: Option<u64>,
     #[serde(default)]
     pub(crate) is_nearly_full: bool,
+    /// Its time of day.
+    pub(crate) unix_ms: Option<u64>,
 }
 
 impl Reported {
@@ -44,6 +46,7 @@ impl Reported {
             drained_at: None,
             first_pending: None,
             is_nearly_full: false,
+            unix_ms: None,
         }
     }
 }
@@ -64,6 +67,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         drained_at: replica.and_then(|replica| drain_order(node, replica)),
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
         is_nearly_full: replica.is_some_and(is_nearly_full),
+        unix_ms: Some(crate::base::runtime::unix_ms()),
     }
 }
 

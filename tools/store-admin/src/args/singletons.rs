@@ -22,4 +22,11 @@ pub(crate) enum SingletonsCommand {
         #[command(flatten)]
         output: JsonFlag,
     },
+    /// Lets the schedule of a job begin anew from now, after a wrong clock has postponed it
+    Reset {
+        /// The job
+        name: String,
+        #[command(flatten)]
+        output: JsonFlag,
+    },
 }

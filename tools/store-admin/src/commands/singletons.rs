@@ -1,4 +1,4 @@
-//! `singletons list|move`
+//! `singletons list|move|reset`
 
 use crate::args::{GlobalArgs, SingletonsCommand};
 use crate::failure::{Context, Outcome};
@@ -16,6 +16,11 @@ pub(super) async fn run(global: &GlobalArgs, command: SingletonsCommand) -> Outc
             let moved =
                 client.singleton(&name).await.context("the move is done, but its result is not available")?;
             output::show(flag.json, &moved, output::placement_text)
+        }
+        SingletonsCommand::Reset { name, output: flag } => {
+            client.reset_job(&name).await?;
+            let text = |_: &_| format!("the schedule of {name} begins anew from now\n");
+            output::show(flag.json, &serde_json::json!({ "name": name, "reset": true }), text)
         }
     }
 }
