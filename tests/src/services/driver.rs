@@ -32,6 +32,8 @@ pub enum Fault {
     PowerLoss,
     /// Its connections break. Only in the simulation.
     Break,
+    /// Each packet from it or to it is late by 0.1 to 0.9 s. Only in the simulation.
+    Lag,
 }
 
 /// The machines of a trial.

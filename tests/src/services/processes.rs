@@ -130,7 +130,7 @@ impl Testbed for Processes {
     fn supports(&self, fault: Fault) -> bool {
         match fault {
             Fault::Partition | Fault::OneWay => self.machines.is_some(),
-            _ => !matches!(fault, Fault::PowerLoss | Fault::Break),
+            _ => !matches!(fault, Fault::PowerLoss | Fault::Break | Fault::Lag),
         }
     }
 

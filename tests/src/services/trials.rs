@@ -8,7 +8,7 @@ use tabularaft_testing::sim::random::Random;
 
 use super::application::Command;
 use super::checks;
-use super::driver::Fault::{Break, Drain, Kill, OneWay, Partition, Pause, PowerLoss, Shutdown};
+use super::driver::Fault::{Break, Drain, Kill, Lag, OneWay, Partition, Pause, PowerLoss, Shutdown};
 use super::driver::{Driver, Fault, NODES};
 use super::history::{Event, LOCK, Line, MS, Outcome, SINGLETON};
 use super::report::Report;
@@ -125,6 +125,7 @@ fn hit_holder(driver: &mut Driver, node: usize, fault: Fault) -> Result<(), Stri
 fn random_fault(driver: &mut Driver, random: &mut Random) -> Result<(), String> {
     let mut kinds = vec![
         Kill, Kill, Pause, Pause, Partition, Partition, OneWay, Drain, Shutdown, PowerLoss, Break, Break,
+        Lag, Lag,
     ];
     kinds.retain(|fault| driver.testbed.supports(*fault));
     let [fault, second] = [(); 2].map(|()| random.pick(&kinds).copied().unwrap_or(Kill));

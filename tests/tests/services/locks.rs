@@ -254,3 +254,9 @@ fn a_node_that_leaves_frees_its_locks_and_has_no_lock_and_no_singleton_until_it_
         );
     });
 }
+
+#[test]
+fn a_timeout_on_a_free_lock_does_not_blame_the_quorum() {
+    let refused = cluster(2).run(1, async |node| node.lock("l").acquire(Duration::ZERO).await.unwrap_err());
+    assert_eq!(refused, LockError::TimedOut { name: "l".to_owned() });
+}

@@ -8,4 +8,6 @@ mod harness;
 mod locks;
 mod names;
 mod needs;
+mod runtimes;
 mod singletons;
+mod wakes;

@@ -1,12 +1,15 @@
 //! Singletons and periodic jobs.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use bytes::Bytes;
+use futures::future::join_all;
 use tabularaft::singletons::{MissedRuns, Schedule, Singleton, SingletonHandle};
-use tabularaft::{Node, RegisterError};
+use tabularaft::{Node, RegisterError, Ring};
 use tabularaft_testing::Cluster;
 
-use crate::harness::{LEASE, Ledger, MINUTE, SLEEP, cluster, ms, set_role, timed};
+use crate::harness::{ECHO, LEASE, Ledger, MINUTE, SLEEP, cluster, ms, set_role, timed};
 
 /// A singleton on each node that answers with the number of its node.
 fn everywhere(cluster: &mut Cluster, singleton: &Singleton) -> [SingletonHandle; 3] {
@@ -181,4 +184,71 @@ fn the_calls_of_an_instance_finish_before_its_hand_over_and_end_with_its_lock() 
             (Err(tabularaft::CallError::Unknown(_)), Ok(true))
         ));
     });
+}
+
+#[test]
+fn a_job_moves_to_a_preferred_node_only_between_two_runs() {
+    let (mut cluster, events) = (cluster(2), Ledger::default());
+    let ring: Ring = cluster.with_node(0, Node::members).into_iter().collect();
+    let name = (0..).map(|n| format!("j{n}")).find(|name| ring.node(name).unwrap().name() == "n2").unwrap();
+    for at in 0..2 {
+        let noted = events.clone();
+        let job = cluster.with_node(at, |node| {
+            node.job(&*name, Schedule::every(ms(1_000)), move |run| {
+                let noted = noted.clone();
+                async move {
+                    noted.push((at, "begins"));
+                    let is_cut = tokio::time::timeout(2 * LEASE, run.context.stopping()).await.is_ok();
+                    noted.push((at, if is_cut { "is asked to stop" } else { "ends" }));
+                    Ok(())
+                }
+            })
+        });
+        job.unwrap().keep();
+        cluster.wait_until("a run begins there", |_| events.all().contains(&(at, "begins")));
+    }
+    assert_eq!(events.all(), [(0, "begins"), (0, "ends"), (1, "begins")]);
+}
+
+#[test]
+fn the_calls_of_a_shared_proxy_keep_their_order_and_succeed_while_their_singleton_moves() {
+    for method in [ECHO, ECHO.idempotent()] {
+        let (mut cluster, ledger) = (cluster(3), Ledger::default());
+        for at in [1, 2] {
+            let ledger = ledger.clone();
+            let singleton = cluster.with_node(at, |node| {
+                node.singleton("s", move |context| {
+                    let service = ledger.service(at).build();
+                    async move {
+                        context.serve(service).await?;
+                        context.stopping().await;
+                        Ok(())
+                    }
+                })
+            });
+            singleton.unwrap().keep();
+        }
+        cluster.advance(ms(500));
+        let calls = cluster.run(0, async move |node| {
+            let (proxy, numbers, is_over) = (node.proxy("s"), AtomicU64::new(0), AtomicBool::new(false));
+            let caller = async |_| {
+                while !is_over.load(Ordering::Relaxed) {
+                    proxy
+                        .call(method, &(numbers.fetch_add(1, Ordering::Relaxed), Bytes::new()))
+                        .await
+                        .unwrap();
+                }
+            };
+            let mover = async {
+                for to in node.members()[1..].iter().cycle().take(6) {
+                    node.move_singleton("s", Some(to)).await.unwrap();
+                    tokio::time::sleep(ms(150)).await;
+                }
+                is_over.store(true, Ordering::Relaxed);
+            };
+            tokio::join!(join_all((0..8).map(caller)), mover);
+            numbers.into_inner()
+        });
+        assert!(calls > 100 && ledger.all().into_iter().eq(0..calls));
+    }
 }

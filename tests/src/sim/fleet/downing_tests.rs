@@ -1,5 +1,6 @@
 //! Failure detection, and what becomes of the application's services in a partition.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
@@ -214,12 +215,41 @@ fn the_majority_gets_the_lease_first_and_the_minority_gets_it_if_the_majority_is
         assert!(lease.0.lock().unwrap().is_some());
         fleet.pass(12_000);
         assert_eq!(hooks(&logs), ["", "", ""], "the loser stays down");
-        assert_eq!(
-            lease.0.lock().unwrap().is_none(),
-            expected[0] == DOWNED,
-            "a majority gives the loser up, and releases"
-        );
+        assert!(lease.0.lock().unwrap().is_some(), "the winner keeps the lease while a loser is away");
+        if expected[0] == DOWNED {
+            fleet.world.network.wires().heal();
+            fleet.until("the lease is released", |_| lease.0.lock().unwrap().is_none());
+        }
     }
+}
+
+/// Its first answer on each node is a panic, and its second one never comes.
+struct Unreliable(AtomicU32);
+
+impl Lease for Unreliable {
+    fn acquire<'a>(&'a self, _: &'a LocalNode, _: &'a str) -> DiscoveryFuture<'a, bool> {
+        match self.0.fetch_add(1, Ordering::Relaxed) {
+            0 => panic!("on purpose"),
+            1 => Box::pin(std::future::pending()),
+            _ => Box::pin(async { Ok(true) }),
+        }
+    }
+
+    fn release<'a>(&'a self, _: &'a LocalNode, _: &'a str) -> DiscoveryFuture<'a, ()> {
+        panic!("on purpose")
+    }
+}
+
+#[test]
+fn a_majority_asks_again_for_a_lease_that_panics_or_is_silent_and_a_minority_does_not() {
+    let settings = |config: &mut NodeConfig| {
+        (config.downing.stable_after_ms, config.downing.strategy) = (1_000, DowningStrategy::LeaseMajority)
+    };
+    let (mut fleet, logs) =
+        Fleet::formed_with(3, settings, |builder| builder.lease(Unreliable(AtomicU32::new(0))));
+    fleet.world.partition(&[2]);
+    fleet.pass(22_000);
+    assert_eq!(hooks(&logs), ["", "", DOWNED]);
 }
 
 #[test]

@@ -324,3 +324,15 @@ fn a_node_does_not_join_a_member_that_has_left_since_it_was_probed() {
     fleet.run(3, async |node| node.when_up().await).unwrap();
     assert_eq!((fleet.node(0).members().len(), fleet.node(3).members().len()), (1, 3));
 }
+
+#[test]
+fn the_others_form_a_cluster_while_the_node_with_the_lowest_name_is_paused() {
+    let mut fleet = Fleet::new(1, 3, Form::Expect(2));
+    fleet.start(0);
+    fleet.run(0, async |node| node.pause_discovery());
+    (1..3).for_each(|host| fleet.start(host));
+    fleet.run(2, async |node| node.when_up().await).unwrap();
+    fleet.node(0).resume_discovery();
+    fleet.until_up(3);
+    assert_eq!((fleet.clusters.len(), fleet.member(0, 0).id), (1, 3));
+}

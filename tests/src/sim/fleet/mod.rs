@@ -6,6 +6,7 @@ mod registry;
 pub(super) mod service_trials;
 pub(super) mod trials;
 mod upkeep_trial;
+mod views_trial;
 
 #[cfg(test)]
 mod downing_tests;
@@ -18,4 +19,8 @@ mod member_tests;
 #[cfg(test)]
 mod script;
 #[cfg(test)]
+mod singleton_tests;
+#[cfg(test)]
 mod stop_tests;
+#[cfg(test)]
+mod views_tests;

@@ -108,6 +108,7 @@ impl Testbed for Simulated {
             Fault::Partition => world.partition(&[node]),
             Fault::OneWay => world.network.wires().block(node, (node + 1) % NODES),
             Fault::Break => (0..NODES).for_each(|other| world.network.wires().break_between(node, other)),
+            Fault::Lag => world.lag(node, 100 + world.now_ms() % 801),
             Fault::Drain | Fault::Shutdown => {}
         }
         Ok(())
@@ -115,6 +116,7 @@ impl Testbed for Simulated {
 
     fn heal(&mut self) -> Result<(), String> {
         self.fleet.world.network.wires().heal();
+        self.fleet.world.network.wires().widen();
         (0..NODES).for_each(|node| self.fleet.world.machine(node).resume());
         Ok(())
     }

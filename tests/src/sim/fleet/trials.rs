@@ -6,7 +6,7 @@ use tabularaft::discovery::Form;
 use tabularaft::{DetectorMethod, DowningStrategy, LabelOverride, MemberEventKind, Node, RemovalReason};
 
 use super::harness::Fleet;
-use super::{service_trials, upkeep_trial};
+use super::{service_trials, upkeep_trial, views_trial};
 use crate::services::trials::{faults, leaders, singleton};
 use crate::sim::network::Host;
 use crate::sim::random::Random;
@@ -15,10 +15,11 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 8] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 9] = [
     ("formation", formation),
     ("membership", membership),
     ("upkeep", upkeep_trial::run),
+    ("views", views_trial::run),
     ("lossy-hour", |seed| lossy(seed, 3_600_000)),
     ("lossy-day", |seed| lossy(seed, 86_400_000)),
     ("services", |seed| service_trials::run(seed, |driver| faults(driver, seed, &[], 45))),

@@ -1,8 +1,11 @@
-//! `singletons list|move`
+//! `singletons list|move|reset`
+
+use std::time::Duration;
 
 use serde_json::json;
-use tabularaft::singletons::SingletonContext;
-use tabularaft_tests::{PATIENCE, TestCluster, wait_for};
+use tabularaft::singletons::{Schedule, SingletonContext};
+use tabularaft::system_tables::JobRecord;
+use tabularaft_tests::{PATIENCE, TestCluster, eventually, wait_for};
 
 use crate::service_commands::operator::Operator;
 
@@ -33,4 +36,17 @@ async fn a_move_and_an_unpin_return_after_the_hand_over() {
     operator.exits(2, "singletons move indexer").await;
     let back = format!("indexer runs on {preferred}, and is not pinned");
     operator.prints("singletons move indexer --unpin", &[&back]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reset_forgets_the_last_run_of_a_job() {
+    let cluster = TestCluster::builder(1).diskless().start().await;
+    let (operator, node) = (Operator(cluster[0].node()), cluster[0].node());
+    let job = node.job("invoices", Schedule::every(Duration::from_secs(3_600)), async |_| Ok(())).unwrap();
+    let is_recorded = || node.table::<JobRecord>().and_then(|jobs| jobs.contains("invoices")) == Ok(true);
+    eventually("the job has begun", PATIENCE, is_recorded).await;
+    job.stop().await;
+    operator.prints("singletons reset invoices", &["the schedule of invoices begins anew"]).await;
+    assert!(!is_recorded());
+    operator.refused("singletons reset invoices", "no run of a job invoices is recorded").await;
 }

@@ -1,12 +1,13 @@
 //! All machines, the network between them, and the one clock.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, simulation};
 
 use super::clock::{Clock, note_running};
 use super::machine::Machine;
 use super::network::{Host, SimNetwork};
+use super::pace::Pace;
 use super::random::Random;
 
 /// The time of day at which every simulation begins: some moment in 2026, in milliseconds since 1970.
@@ -22,6 +23,8 @@ pub struct World {
     pub learners: BTreeSet<Host>,
     /// By how much the time of day is off.
     day_offset_ms: i64,
+    /// By how much more the clocks of single machines are off.
+    pub skews_ms: BTreeMap<Host, i64>,
 }
 
 impl World {
@@ -37,6 +40,7 @@ impl World {
             config,
             learners: BTreeSet::new(),
             day_offset_ms: 0,
+            skews_ms: BTreeMap::new(),
         };
         world.set_day();
         world
@@ -105,12 +109,16 @@ impl World {
     /// Simulates one millisecond on all machines.
     pub fn tick(&mut self) {
         let now_ms = self.clock.tick();
-        self.set_day();
+        let unix_ms = self.unix_ms();
         self.network.wires().advance(now_ms);
         for machine in &mut self.machines {
+            simulation::set_unix_ms(
+                unix_ms.saturating_add_signed(*self.skews_ms.get(&machine.number).unwrap_or(&0)),
+            );
             note_running(now_ms, machine.number);
             machine.tick(now_ms);
         }
+        self.set_day();
     }
 
     /// Lets time pass until `is_so` holds, or until `within_ms` are over. Returns whether it holds.
@@ -138,6 +146,13 @@ impl World {
         }
     }
 
+    /// Delays each packet between this machine and the others, until [`Wires::widen`](super::network::Wires::widen).
+    pub fn lag(&mut self, host: Host, delay_ms: u64) {
+        for other in (0..self.machines.len()).filter(|other| *other != host) {
+            self.network.wires().paces.set(host, other, Some(Pace { bytes_per_ms: u64::MAX, delay_ms }));
+        }
+    }
+
     /// Leaves links only from one machine to each other one.
     pub fn cut_to_star(&mut self, center: Host) {
         let mut wires = self.network.wires();
@@ -155,9 +170,13 @@ impl World {
         self.set_day();
     }
 
+    /// The time of day of a machine without skew, in milliseconds since 1970.
+    pub fn unix_ms(&self) -> u64 {
+        (BEGINNING_UNIX_MS + self.now_ms()).saturating_add_signed(self.day_offset_ms)
+    }
+
     fn set_day(&mut self) {
-        let day = BEGINNING_UNIX_MS + self.now_ms();
-        simulation::set_unix_ms(day.saturating_add_signed(self.day_offset_ms));
+        simulation::set_unix_ms(self.unix_ms());
     }
 }
 

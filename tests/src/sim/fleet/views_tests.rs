@@ -1,0 +1,76 @@
+//! Downing when the sides of a partition know different things.
+
+use tabularaft::{DowningStrategy, MemberStatus, NodeConfig};
+
+use super::views_trial::{self, Sides};
+
+fn formed(nodes: usize, strategy: DowningStrategy, change: impl FnOnce(&mut NodeConfig)) -> Sides {
+    let mut sides = Sides::new(1, nodes);
+    (sides.fleet.config.downing.strategy, sides.fleet.config.downing.stable_after_ms) = (strategy, 1_000);
+    change(&mut sides.fleet.config);
+    (0..nodes).for_each(|host| sides.add(host).unwrap());
+    sides
+}
+
+#[test]
+fn the_side_with_the_quorum_continues_when_stopped_members_return_to_it() {
+    let referee = DowningStrategy::KeepReferee { name: "n1@localhost".parse().unwrap() };
+    for (strategy, stopped) in [
+        (DowningStrategy::KeepOldest { down_if_alone: true }, &[0][..]),
+        (referee, &[0, 2]),
+        (DowningStrategy::KeepMajority, &[0, 2]),
+    ] {
+        let mut sides = formed(3, strategy.clone(), |_| {});
+        stopped.iter().for_each(|host| sides.shut_down(*host).unwrap());
+        sides.fleet.pass(4_500);
+        assert!(sides.running().contains(&1), "{strategy}: clean stops down nobody");
+        sides.fleet.world.partition(&[1]);
+        stopped.iter().for_each(|host| sides.start(*host).unwrap());
+        sides.fleet.pass(8_000);
+        assert_eq!(sides.running(), [0, 2], "{strategy}");
+    }
+}
+
+#[test]
+fn members_that_join_during_a_partition_do_not_turn_its_loser_into_a_second_winner() {
+    let mut sides = Sides::new(1, 4);
+    (sides.fleet.config.downing.role, sides.fleet.config.downing.stable_after_ms) =
+        (Some("r".to_owned()), 1_000);
+    (0..3).for_each(|host| sides.add(host).unwrap());
+    sides.fleet.config.roles.insert("r".to_owned());
+    sides.add(3).unwrap();
+    sides.fleet.world.partition(&[3]);
+    [4, 5].into_iter().for_each(|host| sides.start(host).unwrap());
+    sides.fleet.pass(10_000);
+    assert_eq!((sides.fleet.node(0).members().len(), sides.running()), (6, vec![3]));
+}
+
+#[test]
+fn the_winners_keep_the_lease_from_a_loser_that_wakes_up_late() {
+    let mut sides =
+        formed(3, DowningStrategy::LeaseMajority, |config| config.membership.down_after_ms = Some(2_000));
+    sides.fleet.world.partition(&[1]);
+    sides.fleet.world.machine(1).stop();
+    sides.fleet.until("it is marked as down", |fleet| fleet.member(0, 1).status == MemberStatus::Down);
+    sides.fleet.pass(45_000);
+    sides.fleet.world.machine(1).resume();
+    sides.fleet.pass(10_000);
+    assert_eq!(sides.running(), [0, 2]);
+}
+
+#[test]
+fn a_member_that_autoclean_may_have_removed_does_not_take_the_lease() {
+    let mut sides =
+        formed(3, DowningStrategy::LeaseMajority, |config| config.membership.autoclean_ms = Some(2_000));
+    sides.fleet.world.partition(&[1]);
+    sides.fleet.pass(10_000);
+    assert_eq!((sides.fleet.node(0).members().len(), sides.running()), (2, vec![0, 2]));
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn at_most_one_side_of_a_random_partition_continues() {
+    for seed in 0..6 {
+        views_trial::run(seed).unwrap();
+    }
+}
