@@ -1,7 +1,7 @@
 //! The address book, and callers that are no members.
 
 use bytes::Bytes;
-use tabularaft::calls::{BookEntry, Client, Target};
+use tabularaft::calls::{BookEntry, Client, PeerState, Target};
 use tabularaft::{CallError, Node, Secret};
 
 use crate::harness::{ECHO, Ledger, MINUTE, SLEEP, cluster, ms};
@@ -63,7 +63,9 @@ fn a_peer_that_restarts_100_times_is_found_each_time() {
     let proxy = std::sync::Arc::new(cluster.with_node(0, |node| node.proxy(Target::at("x", "db"))));
     for round in 0..100 {
         cluster.kill(1);
-        cluster.advance(ms(10));
+        cluster.wait_until("the connection has ended", |cluster| {
+            cluster.with_node(0, Node::peers).iter().all(|peer| peer.state != PeerState::Connected)
+        });
         let proxy = proxy.clone();
         let call = cluster
             .with_node(0, |_| tokio::spawn(async move { proxy.call(ECHO, &(round, Bytes::new())).await }));

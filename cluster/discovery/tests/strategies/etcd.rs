@@ -106,9 +106,9 @@ async fn silent_endpoints_do_not_use_up_their_timeouts_before_the_next_one_is_as
     let [first, second] = silent.each_ref().map(|listener| listener.local_addr().unwrap());
     let etcd = open(
         &format!("etcd:http://{first},http://{second},http://{}", good.address),
-        "etcd.timeout_ms = 60000",
+        "etcd.timeout_ms = 25000",
     );
-    let listed = tokio::time::timeout(std::time::Duration::from_secs(50), discover(&etcd)).await;
+    let listed = tokio::time::timeout(std::time::Duration::from_secs(24), discover(&etcd)).await;
     assert!(listed.unwrap().unwrap().is_empty());
 }
 

@@ -110,11 +110,11 @@ pub(super) async fn watch(
         };
         if changed.is_err() {
             leadership.send_replace(Leadership::UNKNOWN);
-            // openraft owns the task of its core, so this task reports the panic in its place.
-            assert!(
-                !matches!(raft.is_initialized().await, Err(Fatal::Panicked)),
-                "the task of Raft has panicked"
-            );
+            // openraft owns the task of its core, so this task reports the panic in its place. An orderly end is in the metrics.
+            let has_vanished = metrics.borrow_watched().running_state.is_ok();
+            if has_vanished && matches!(raft.is_initialized().await, Err(Fatal::Panicked)) {
+                panic!("the task of Raft has panicked");
+            }
             return;
         }
     }

@@ -165,7 +165,7 @@ mod tests {
     }
 
     /// A letter for each member: a voter, a voter that is down, a learner, one with the role. Capitals are reachable. `d` has no
-    /// process, and `s` is down and silent. `N` has the role, and is new.
+    /// process, and `s` is down and silent. `N` and `M` are new learners, and `N` has the role.
     fn keeps(strategy: &DowningStrategy, members: &str) -> bool {
         let member = |(at, letter): (usize, char)| Participant {
             name: name(at),
@@ -174,7 +174,7 @@ mod tests {
             has_role: "rRN".contains(letter),
             is_reachable: letter.is_uppercase(),
             is_gone: letter == 'd',
-            is_new: letter == 'N',
+            is_new: "NM".contains(letter),
         };
         decide(strategy, &members.char_indices().map(member).collect::<Vec<_>>()) == Decision::Keep
     }
@@ -207,7 +207,7 @@ mod tests {
                     continue;
                 }
                 for (strategy, joined) in
-                    strategies.iter().flat_map(|strategy| ["", "NNN"].map(|joined| (strategy, joined)))
+                    strategies.iter().flat_map(|strategy| ["", "NNN", "MMM"].map(|joined| (strategy, joined)))
                 {
                     let newer = newer.clone() + joined;
                     assert!(
@@ -221,7 +221,7 @@ mod tests {
             keeps(&KeepOldest { down_if_alone: true }, "VvV")
                 && !keeps(&KeepOldest { down_if_alone: true }, "sVv")
         );
-        assert!(keeps(&StaticQuorum { size: 3 }, "VVvN"), "a new member counts if the other side cannot win");
+        assert!(keeps(&StaticQuorum { size: 3 }, "VVvM"), "a new member counts if the other side cannot win");
     }
 
     /// SB-1

@@ -22,9 +22,9 @@ fn preferring(fleet: &Fleet, host: usize) -> String {
 #[test]
 fn a_singleton_keeps_running_while_its_preferred_node_lags() {
     // With the longer delay that node gets no lock at all.
-    for (delay_ms, holder) in [(700, 2), (1_700, 0)] {
+    for (delay_ms, holder) in [(700, 2), (2_500, 0)] {
         let (mut fleet, _) = Fleet::formed(3, |config| {
-            (config.heartbeat_ms, config.election_ms) = (1_000, 3_000);
+            (config.heartbeat_ms, config.election_ms) = (1_500, 4_500);
             config.failure_detector.acceptable_pause_ms = 10_000;
         });
         let (name, ticks) = (preferring(&fleet, 2), Arc::new(Mutex::new(Vec::new())));
