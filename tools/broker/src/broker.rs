@@ -1,11 +1,9 @@
 //! The parts of a running broker that its tasks share.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
-use parking_lot::Mutex;
 use rand::seq::IteratorRandom;
 use tabularaft::services::Availability;
 use tabularaft::{Node, ReadError, Record};
@@ -15,13 +13,18 @@ use crate::access::acl::Action;
 use crate::access::passwords::Passwords;
 use crate::chunks::transactions;
 use crate::clients::client::Client;
+use crate::clients::full_queues::FullQueues;
+use crate::clients::jobs::Orphans;
+use crate::clients::pending_wills::PendingWills;
 use crate::clients::registry::Registry;
 use crate::config::Config;
-use crate::metrics::{Counters, Snapshot};
+use crate::metrics::{Counters, Incident, Incidents, Party, Snapshot};
+use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
 use crate::routing::forwarder::Forwarder;
 use crate::routing::route_writer::RouteWriter;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
+use crate::routing::turns::Turns;
 use crate::status::Status;
 use crate::store::messages::{self, Write};
 use crate::store::routes::Routes;
@@ -45,13 +48,16 @@ pub(crate) struct Broker {
     pub(crate) passwords: Passwords,
     pub(crate) status: Arc<Status>,
     pub(crate) counters: Arc<Counters>,
+    pub(crate) incidents: Incidents,
     pub(crate) tracer: Tracer,
     pub(crate) opening: Semaphore,
     pub(crate) closing: Semaphore,
     /// Orders this broker's queued messages. It starts at random, so that the keys of brokers differ.
     pub(crate) serial: AtomicU64,
-    /// By session: the serial number of the oldest message when its queue was found full.
-    pub(crate) full_queues: Mutex<HashMap<u64, u64>>,
+    pub(crate) full_queues: FullQueues,
+    pub(crate) turns: Turns,
+    pub(crate) orphans: Arc<Orphans>,
+    pub(crate) pending_wills: PendingWills,
     started_at: Instant,
 }
 
@@ -63,24 +69,28 @@ impl Broker {
         passwords: Passwords,
         status: Arc<Status>,
     ) -> Result<Self, ReadError> {
-        let counters = Arc::<Counters>::default();
+        let (counters, orphans) = (Arc::<Counters>::default(), Arc::<Orphans>::default());
         Ok(Self {
             routes: Routes::open(&node)?,
             sessions: Sessions::open(&node)?,
             route_writer: RouteWriter::default(),
-            forwarder: Forwarder::new(node.clone(), Arc::clone(&counters)),
+            forwarder: Forwarder::new(node.clone(), Arc::clone(&counters), Arc::clone(&orphans)),
             clients: Registry::default(),
             tracer: Tracer::default(),
             opening: Semaphore::new(SESSION_WRITES_MAX),
             closing: Semaphore::new(SESSION_WRITES_MAX),
             serial: AtomicU64::new(rand::random::<u64>() >> 1),
-            full_queues: Mutex::default(),
+            incidents: Incidents::default(),
+            full_queues: FullQueues::default(),
+            turns: Turns::default(),
+            pending_wills: PendingWills::default(),
             started_at: Instant::now(),
             config,
             node,
             passwords,
             status,
             counters,
+            orphans,
         })
     }
 
@@ -95,6 +105,26 @@ impl Broker {
 
     pub(crate) fn allows(&self, client: &Client, action: Action, topic: &str) -> bool {
         self.config.acl.allows(action, &client.id, client.user.as_deref(), topic)
+    }
+
+    /// Whether the client may have a filter, or a message, with the group of a shared subscription.
+    pub(crate) fn allows_reading(&self, client: &Client, group: Option<&str>, topic: &str) -> bool {
+        self.config.acl.allows_reading(&client.id, client.user.as_deref(), group, topic)
+    }
+
+    /// Counts and logs messages that a subscriber does not get for want of room. The last of them was `message`.
+    pub(crate) fn report_dropped(&self, subscriber: &str, message: &Message, reason: Reason, count: usize) {
+        self.counters.messages_dropped.add(reason, count);
+        let address = |client| self.clients.get(client).map(|client| client.address);
+        let party = Party {
+            client: Some(subscriber),
+            user: None,
+            address: address(subscriber),
+            topic: Some(&message.topic),
+            publisher: Some(&message.publisher),
+            publisher_address: address(&message.publisher),
+        };
+        self.incidents.log(Incident::NotDelivered, reason, &party);
     }
 
     pub(crate) fn is_banned(&self, client: &Client) -> Result<bool, ReadError> {

@@ -26,8 +26,12 @@ pub(crate) fn chunk_length(sizes: impl Iterator<Item = usize>) -> usize {
 
 /// As [`chunks`], but the writes of one message stay together if they fit one chunk. Apart, a failure would repeat it.
 pub(crate) fn transactions(mut writes: &[Write]) -> Vec<&[Write]> {
-    let ends_message =
-        |write: &Write| matches!(write, Write::Dequeue(_) | Write::Track(InFlight { is_incoming: true, .. }));
+    let ends_message = |write: &Write| {
+        matches!(
+            write,
+            Write::Dequeue(_) | Write::Untrack(_) | Write::Track(InFlight { is_incoming: true, .. })
+        )
+    };
     let mut transactions = Vec::new();
     while !writes.is_empty() {
         let fitting = chunk_length(writes.iter().map(bytes_of));
@@ -42,14 +46,13 @@ fn bytes_of(write: &Write) -> usize {
     let filter =
         |pattern: &str, group: &Option<String>| pattern.len() + group.as_ref().map_or(0, String::len);
     match write {
-        Write::Retain(message) => message.bytes() + 2 * message.topic.len(),
         Write::Subscribe(row) => {
             2 * filter(&row.pattern, &row.group)
                 + row.client.len()
                 + row.replay_from.as_ref().map_or(0, String::len)
         }
         Write::Unsubscribe((pattern, _, group)) => filter(pattern, group),
-        Write::Enqueue { delivery, .. } => delivery.message.bytes() + 4 * delivery.terms.identifiers.len(),
+        Write::Enqueue { delivery, .. } => delivery.bytes(),
         Write::Track(packet) => packet.delivery.as_ref().map_or(0, |delivery| delivery.len()),
         Write::Dequeue(_) | Write::Untrack(_) => 0,
     }

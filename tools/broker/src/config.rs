@@ -175,7 +175,7 @@ pub(crate) enum SlowConsumerPolicy {
 pub(crate) struct Auth {
     /// A client without a known user name connects as no user.
     pub(crate) allow_anonymous: bool,
-    /// Lines of `NAME:HASH`, for users that the table does not have.
+    /// Lines of `NAME:HASH`, for users that the table does not have. SIGHUP reloads it.
     pub(crate) users_file: Option<PathBuf>,
 }
 

@@ -67,7 +67,8 @@ pub fn packets(mut bytes: &[u8]) {
 
 fn pass_on(message: &Message, version: Version) {
     let terms = Terms { qos: message.qos, retain: message.retain, ..Terms::default() };
-    let delivery = Delivery { message: from_field(&to_field(message)).expect("it is readable"), terms };
+    let delivery =
+        Delivery { message: from_field(&to_field(message)).expect("it is readable"), terms, share: None };
     let packet = Outgoing::Publish { id: message.qos.into(), dup: false, delivery: &delivery };
     let bytes = Encoder::new(version).encode(&packet).expect("it can be encoded");
     let frame = Frame::first(&bytes, u32::MAX).ok().flatten().filter(|frame| frame.bytes == bytes.len());

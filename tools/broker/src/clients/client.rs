@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tokio::sync::SetOnce;
 
 use super::mailbox::Mailbox;
+use crate::metrics::Party;
 use crate::mqtt::packet::Version;
 
 pub(crate) struct Client {
@@ -22,6 +23,15 @@ pub(crate) struct Client {
 }
 
 impl Client {
+    pub(crate) fn party(&self) -> Party<'_> {
+        Party {
+            client: Some(&self.id),
+            user: self.user.as_deref(),
+            address: Some(self.address),
+            ..Party::default()
+        }
+    }
+
     /// The keys under which the client may be banned.
     pub(crate) fn ban_subjects(&self) -> impl Iterator<Item = String> {
         let user = self.user.as_ref().map(|user| format!("user:{user}"));

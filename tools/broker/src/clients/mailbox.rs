@@ -5,6 +5,8 @@ use std::collections::VecDeque;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::jobs::{Job, Loan};
+use crate::clock;
 use crate::config::{Limits, SlowConsumerPolicy};
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
@@ -18,12 +20,37 @@ pub(crate) struct Mailbox {
     pub(crate) changed: Notify,
 }
 
+/// A message in a mailbox.
+pub(crate) struct Letter {
+    pub(crate) delivery: Delivery,
+    /// For a durable session: it follows the queued messages below this log index, and precedes the others.
+    pub(crate) after: u64,
+    pub(crate) loan: Option<Loan>,
+}
+
+impl Letter {
+    pub(crate) fn into_job(self) -> Option<Job> {
+        Some(Job { share: self.delivery.share?, message: self.delivery.message, _loan: self.loan })
+    }
+}
+
+/// What has made room for a letter.
+#[derive(Default)]
+pub(crate) struct Dropped {
+    pub(crate) expired: usize,
+    pub(crate) by_policy: usize,
+}
+
 #[derive(Default)]
 struct Content {
-    messages: VecDeque<Delivery>,
+    /// Each with its number.
+    letters: VecDeque<(u64, Letter)>,
+    arrivals: u64,
     bytes: usize,
-    /// How many of the messages have QoS 0.
+    /// How many of the letters have QoS 0.
     expendable: usize,
+    /// No letter expires before.
+    next_expiry_ms: Option<u64>,
     signals: Signals,
 }
 
@@ -38,49 +65,64 @@ pub(crate) struct Signals {
 }
 
 impl Mailbox {
-    /// Returns how many messages the policy has dropped.
-    pub(crate) fn push(&self, delivery: Delivery, limits: &Limits) -> usize {
-        let (mut content, mut dropped) = (self.content.lock(), 0);
-        let mut wakes = content.messages.is_empty();
-        content.bytes += delivery.message.bytes();
-        content.expendable += usize::from(delivery.terms.qos == 0);
-        content.messages.push_back(delivery);
-        while content.exceeds(limits, 0) {
+    /// Returns whether the letter was taken. A job is only taken by a client that stays and has room for it. Another member takes it otherwise.
+    pub(crate) fn push(&self, letter: Letter, limits: &Limits) -> (bool, Dropped) {
+        let (mut content, mut dropped) = (self.content.lock(), Dropped::default());
+        dropped.expired = content.remove_expired_if_full(letter.delivery.message.bytes(), limits);
+        if letter.delivery.share.is_some()
+            && (content.signals.close.is_some() || content.exceeds(limits, 1, 0))
+        {
+            return (false, dropped);
+        }
+        let mut wakes = content.letters.is_empty() || dropped.expired > 0;
+        content.add(letter);
+        while content.exceeds(limits, 0, 0) {
             let position = match limits.slow_consumer {
                 SlowConsumerPolicy::DropOldest => content.oldest_expendable().unwrap_or(0),
-                SlowConsumerPolicy::DropNewest => content.messages.len() - 1,
+                SlowConsumerPolicy::DropNewest => content.letters.len() - 1,
                 SlowConsumerPolicy::Disconnect => {
                     content.signals.close.get_or_insert(Reason::SlowConsumer);
                     wakes = true;
-                    content.messages.len() - 1
+                    content.letters.len() - 1
                 }
             };
-            dropped += usize::from(content.remove(position).is_some());
+            dropped.by_policy += usize::from(content.remove(position).is_some());
         }
         drop(content);
         if wakes {
             self.changed.notify_one();
         }
-        dropped
+        (true, dropped)
     }
 
-    /// The next message, unless it needs a packet id and there is none.
-    pub(crate) fn pop(&self, has_packet_id: bool) -> Option<Delivery> {
+    /// The first letter, if it is due. The test also gets its number: how many letters have come before it.
+    pub(crate) fn pop_if(&self, is_due: impl FnOnce(u64, &Letter) -> bool) -> Option<Letter> {
         let mut content = self.content.lock();
-        if content.messages.is_empty() {
-            content.messages.shrink_to(CAPACITY_KEPT);
+        if content.letters.is_empty() {
+            content.letters.shrink_to(CAPACITY_KEPT);
         }
-        if has_packet_id || content.messages.front()?.terms.qos == 0 { content.remove(0) } else { None }
+        let (number, letter) = content.letters.front()?;
+        if is_due(*number, letter) { content.remove(0) } else { None }
     }
 
-    /// Whether the client stays, and has room for a message.
-    pub(crate) fn is_open(&self, limits: &Limits) -> bool {
-        let content = self.content.lock();
-        content.signals.close.is_none() && !content.exceeds(limits, 1)
+    /// The number of the next letter that arrives.
+    pub(crate) fn arrivals(&self) -> u64 {
+        self.content.lock().arrivals
+    }
+
+    pub(crate) fn each(&self, mut visit: impl FnMut(&Delivery)) {
+        self.content.lock().letters.iter().for_each(|(_, letter)| visit(&letter.delivery));
+    }
+
+    /// Empties the mailbox of a connection that has ended. It takes no more jobs.
+    pub(crate) fn take_jobs(&self) -> Vec<Job> {
+        let mut content = self.content.lock();
+        content.signals.close.get_or_insert(Reason::ConnectionLost);
+        std::iter::from_fn(|| content.remove(0)).filter_map(Letter::into_job).collect()
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.content.lock().messages.len()
+        self.content.lock().letters.len()
     }
 
     pub(crate) fn close(&self, reason: Reason) {
@@ -100,20 +142,51 @@ impl Mailbox {
 
 impl Content {
     /// One message always fits, whatever its size.
-    fn exceeds(&self, limits: &Limits, more: usize) -> bool {
-        let count = self.messages.len() + more;
+    fn exceeds(&self, limits: &Limits, more: usize, more_bytes: usize) -> bool {
+        let count = self.letters.len() + more;
         count > limits.mailbox_messages_max as usize
-            || (count > 1 && self.bytes > limits.mailbox_bytes_max as usize)
+            || (count > 1 && self.bytes + more_bytes > limits.mailbox_bytes_max as usize)
     }
 
     fn oldest_expendable(&self) -> Option<usize> {
-        (self.expendable > 0).then(|| self.messages.iter().position(|delivery| delivery.terms.qos == 0))?
+        let is_expendable = |(_, letter): &(u64, Letter)| letter.delivery.terms.qos == 0;
+        (self.expendable > 0).then(|| self.letters.iter().position(is_expendable))?
     }
 
-    fn remove(&mut self, position: usize) -> Option<Delivery> {
-        let delivery = self.messages.remove(position)?;
-        self.bytes -= delivery.message.bytes();
-        self.expendable -= usize::from(delivery.terms.qos == 0);
-        Some(delivery)
+    /// Returns how many letters have expired.
+    fn remove_expired_if_full(&mut self, more_bytes: usize, limits: &Limits) -> usize {
+        if !self.exceeds(limits, 1, more_bytes)
+            || self.next_expiry_ms.is_none_or(|at_ms| at_ms >= clock::unix_ms())
+        {
+            return 0;
+        }
+        let (before, Self { letters, bytes, expendable, .. }) = (self.letters.len(), &mut *self);
+        letters.retain(|(_, Letter { delivery, .. })| {
+            let has_expired = delivery.message.has_expired();
+            if has_expired {
+                *bytes -= delivery.message.bytes();
+                *expendable -= usize::from(delivery.terms.qos == 0);
+            }
+            !has_expired
+        });
+        self.next_expiry_ms =
+            self.letters.iter().filter_map(|(_, letter)| letter.delivery.message.expires_at_ms).min();
+        before - self.letters.len()
+    }
+
+    fn add(&mut self, letter: Letter) {
+        let Delivery { message, terms, .. } = &letter.delivery;
+        self.bytes += message.bytes();
+        self.expendable += usize::from(terms.qos == 0);
+        self.next_expiry_ms = self.next_expiry_ms.into_iter().chain(message.expires_at_ms).min();
+        self.letters.push_back((self.arrivals, letter));
+        self.arrivals += 1;
+    }
+
+    fn remove(&mut self, position: usize) -> Option<Letter> {
+        let (_, letter) = self.letters.remove(position)?;
+        self.bytes -= letter.delivery.message.bytes();
+        self.expendable -= usize::from(letter.delivery.terms.qos == 0);
+        Some(letter)
     }
 }

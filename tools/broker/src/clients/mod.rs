@@ -1,5 +1,8 @@
 //! The clients of this node as other tasks see them. None of this is in the store.
 
 pub(crate) mod client;
+pub(crate) mod full_queues;
+pub(crate) mod jobs;
 pub(crate) mod mailbox;
+pub(crate) mod pending_wills;
 pub(crate) mod registry;

@@ -1,20 +1,24 @@
 //! What ties a connection to the store: the claim on its client id, and its session.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use tabularaft::calls::Target;
 
 use super::session_rules;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
-use crate::mqtt::message::{Message, Will, from_field};
+use crate::config::PartitionPolicy;
+use crate::mqtt::message::{Will, from_field};
 use crate::mqtt::reason::Reason;
-use crate::publish::publish_wills;
-use crate::routing::service::{Peer, SERVICE};
+use crate::publish::dispatch;
+use crate::publish::wills::{Updated, update_session};
+use crate::routing::service::{Parcel, Peer, Recipients, SERVICE};
 use crate::status::Quorum;
 use crate::store::messages::Write;
+use crate::store::sessions::WillPlan;
 use crate::store::tables::{Channel, Session};
 
 /// How long a take-over waits for the connection before it. That one is fenced by the claim in any case.
@@ -32,13 +36,14 @@ pub(super) struct Attachment<'a> {
     pub(super) durable: Option<u64>,
     /// `None` while the connection is served without a quorum.
     pub(super) epoch: Option<u64>,
+    pub(super) is_bridge: bool,
     /// A claim was sent, so the store may have it.
     has_claimed: bool,
     is_open: bool,
 }
 
 impl<'a> Attachment<'a> {
-    pub(super) fn new(broker: &'a Broker, client: Arc<Client>, session: Session) -> Self {
+    pub(super) fn new(broker: &'a Broker, client: Arc<Client>, session: Session, is_bridge: bool) -> Self {
         let channel = Channel {
             client: session.client.clone(),
             node: broker.node.name().clone(),
@@ -51,26 +56,43 @@ impl<'a> Attachment<'a> {
             session,
             durable: None,
             epoch: None,
+            is_bridge,
             has_claimed: false,
             is_open: false,
         }
     }
 
     /// Takes the client id from any connection that has it. Returns whether a session is resumed.
-    pub(super) async fn open(&mut self, clean_start: bool) -> Result<bool, Reason> {
+    /// It gives up its place in the line when the connection is `abandoned`.
+    pub(super) async fn open(
+        &mut self,
+        clean_start: bool,
+        abandoned: impl Future<Output = Reason>,
+    ) -> Result<bool, Reason> {
         let broker = self.broker;
         let can_write = broker.status.can_write().await?;
         self.check(can_write)?;
         broker.clients.insert(&self.client).await;
         // A drain that begins after this check finds the client in the registry.
         broker.status.suspension().map_or(Ok(()), Err)?;
-        let is_resumed = can_write && {
-            let slot = broker.opening.acquire().await;
+        let is_resumed = if can_write {
+            let slot = match broker.opening.try_acquire() {
+                Ok(slot) => Ok(slot),
+                Err(_) => tokio::select! {
+                    slot = broker.opening.acquire() => slot,
+                    reason = abandoned => return Err(reason),
+                },
+            };
             broker.status.unless_lost(self.take_over()).await?;
-            let (is_resumed, will) = self.store_session(clean_start).await?;
+            let (is_resumed, updated) = self.store_session(Some(clean_start)).await?;
             drop(slot);
-            publish_wills(broker, will.into_iter().collect()).await;
+            if let Some(updated) = updated {
+                broker.status.unless_lost(updated.publish_will().map(Ok::<_, Reason>)).await?;
+            }
             is_resumed
+        } else {
+            broker.pending_wills.cancel(&self.client.id)?;
+            false
         };
         self.durable = (is_resumed || self.session.expiry_s > 0).then_some(self.session.id);
         self.durable.inspect(|session| broker.clients.attach(*session, &self.client));
@@ -136,20 +158,27 @@ impl<'a> Attachment<'a> {
         Ok(epoch.is_some())
     }
 
-    async fn store_session(&mut self, clean_start: bool) -> Result<(bool, Option<Arc<Message>>), Reason> {
-        let Broker { sessions, status, .. } = self.broker;
+    /// Returns whether a session is resumed. Without `clean_start` the connection has been served for a while: it begins
+    /// a new session, and the will of the one before comes too late.
+    async fn store_session(
+        &mut self,
+        clean_start: Option<bool>,
+    ) -> Result<(bool, Option<Updated<'a>>), Reason> {
+        let broker = self.broker;
         // The claim is applied here, and it fences all others, so this local read is up to date.
-        if !session_rules::needs_record(&self.session) && !sessions.stored.contains(&self.channel.client)? {
+        if !session_rules::needs_record(&self.session)
+            && !broker.sessions.stored.contains(&self.channel.client)?
+        {
             return Ok((false, None));
         }
         let open = |slot: &mut Option<Session>| {
-            slot.take_if(|old| old.id == self.session.id);
-            session_rules::open(slot, &self.session, clean_start, clock::unix_ms())
+            slot.take_if(|old| old.id == self.session.id || clean_start.is_none());
+            session_rules::open(slot, &self.session, clean_start.unwrap_or(true), clock::unix_ms())
         };
-        let (id, will) = status.unless_lost(sessions.update(self.holder(), false, open)).await?;
-        let resumed = id.filter(|id| *id != self.session.id);
+        let updated = broker.status.unless_lost(update_session(broker, self.holder(), false, open)).await?;
+        let resumed = updated.session.filter(|id| *id != self.session.id);
         self.session.id = resumed.unwrap_or(self.session.id);
-        Ok((resumed.is_some(), will))
+        Ok((resumed.is_some(), Some(updated)))
     }
 
     /// Commits this connection's writes; those of a durable session only while it has its client id.
@@ -171,7 +200,7 @@ impl<'a> Attachment<'a> {
 
     /// After a partition: claims the client id if it is free. A connection on the side of the quorum wins.
     pub(super) async fn reassert(&mut self) -> Result<(), Reason> {
-        let (broker, slot) = (self.broker, self.broker.opening.acquire().await);
+        let (broker, _slot) = (self.broker, self.broker.opening.acquire().await);
         let holder = broker.sessions.channels.get_versioned(&self.channel.client)?;
         let expected = holder.map_or(0, |holder| holder.version);
         if self.held_channel()?.is_some() || !self.acquire(expected).await? {
@@ -180,56 +209,106 @@ impl<'a> Attachment<'a> {
         if broker.sessions.stored.get(&self.channel.client)?.is_some_and(|other| other.expiry_s > 0) {
             return Err(Reason::TakenOver);
         }
-        let (_, will) = self.store_session(true).await?;
-        drop(slot);
-        publish_wills(broker, will.into_iter().collect()).await;
-        Ok(())
+        self.store_session(None).await.map(drop)
     }
 
     /// Releases the client id, and publishes the will if it is due. Without a quorum it waits for one, and a new
     /// connection of the client does not wait for it.
-    pub(super) async fn close(&self) {
-        let Broker { clients, status, .. } = self.broker;
-        let mut release = std::pin::pin!(async {
-            while !self.release().await {
-                tokio::time::sleep(RETRY_PAUSE).await;
-                status.until(Quorum::Present).await;
+    pub(super) async fn close(&mut self) {
+        let (broker, client, durable) = (self.broker, Arc::clone(&self.client), self.durable);
+        self.session.will.take_if(|_| !self.is_open);
+        let is_served_here = !self.has_claimed;
+        if let Some(will) = self.session.will.as_deref().and_then(from_field::<Will>) {
+            broker.pending_wills.add(&client);
+            if is_served_here {
+                dispatch(
+                    broker,
+                    Parcel::new(&will.into_message(clock::unix_ms()), Recipients::Subscribers),
+                    None,
+                );
             }
+        }
+        let mut release = std::pin::pin!(async {
+            let (began, grace) =
+                (Instant::now(), Duration::from_millis(broker.config.store.owner_grace_ms.into()));
+            while self.release(is_served_here).await.is_err_and(|reason| reason != Reason::TakenOver) {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                if self.has_claimed {
+                    broker.status.until(Quorum::Present).await;
+                } else if began.elapsed() > grace {
+                    // Any number of such connections can begin and end while a partition lasts.
+                    broker.counters.messages_dropped.add(Reason::Unavailable, 1);
+                    break;
+                }
+            }
+            broker.pending_wills.remove(&client);
         });
         // The release is not given up: it might still commit, and take the will with it.
         let is_released = tokio::select! {
             biased;
             () = &mut release => true,
-            () = status.until(Quorum::Lost) => false,
+            () = broker.status.until(Quorum::Lost) => false,
         };
-        clients.remove(&self.client, self.durable);
+        broker.clients.remove(&client, durable);
         if !is_released {
             release.await;
         }
     }
 
-    async fn release(&self) -> bool {
-        let Broker { sessions, closing, .. } = self.broker;
+    async fn release(&mut self, is_served_here: bool) -> Result<(), Reason> {
+        let broker = self.broker;
+        if self.session.will.is_some() && broker.status.policy == PartitionPolicy::ServeLocal {
+            Box::pin(self.confirm_will()).await?;
+        }
+        if !self.has_claimed {
+            return Ok(());
+        }
         let close = |slot: &mut Option<Session>| {
-            if let Some(stored) = slot.as_mut().filter(|stored| stored.id == self.session.id) {
+            // An attempt whose outcome was unknown may have done this.
+            if let Some(stored) = slot
+                .as_mut()
+                .filter(|stored| stored.id == self.session.id && stored.offline_since_ms.is_none())
+            {
                 stored.clone_from(&self.session);
-                stored.will.take_if(|_| !self.is_open);
             }
             session_rules::advance(slot, clock::unix_ms())
         };
-        let will = if self.has_claimed {
-            let _slot = closing.acquire().await;
-            match Box::pin(sessions.update(self.holder(), true, close)).await {
-                Ok((_, will)) => will,
-                Err(error) => return Reason::from(error) == Reason::TakenOver,
-            }
-        } else {
-            let will: Option<Will> =
-                self.session.will.as_deref().filter(|_| self.is_open).and_then(from_field);
-            will.map(|will| will.into_message(clock::unix_ms()))
+        // The client id is held until all have the will, so the next connection waits for that.
+        let holds_on = self.session.will.is_some();
+        let slot = broker.closing.acquire().await;
+        let updated = Box::pin(update_session(broker, self.holder(), !holds_on, close)).await?;
+        drop(slot);
+        Box::pin(updated.served_here(is_served_here).publish_will()).await;
+        if holds_on {
+            let _slot = broker.closing.acquire().await;
+            Box::pin(broker.sessions.update(self.holder(), true, |_| None, &WillPlan::default())).await?;
+        }
+        Ok(())
+    }
+
+    /// Under `serve-local` the client may come back without a quorum, which cancels its will. That is impossible once the
+    /// transaction is sent, so it is sent only after a leader has answered.
+    async fn confirm_will(&mut self) -> Result<(), Reason> {
+        let broker = self.broker;
+        if broker.pending_wills.contains(&self.client) {
+            broker.status.unless_lost(broker.routes.catch_up()).await?;
+        }
+        let is_back = || {
+            broker
+                .clients
+                .get(&self.client.id)
+                .is_some_and(|other| other.connection != self.client.connection)
         };
-        publish_wills(self.broker, will.into_iter().collect()).await;
-        true
+        if !broker.pending_wills.begin_taking(&self.client) || (self.epoch.is_none() && is_back()) {
+            self.session.will = None;
+        } else if self.epoch.is_none() {
+            // The store has yet to learn of this connection, and of its will.
+            match self.reassert().await {
+                Err(Reason::TakenOver) => self.session.will = None,
+                outcome => outcome?,
+            }
+        }
+        Ok(())
     }
 
     fn holder(&self) -> (&str, Option<u64>) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::attachment::Attachment;
 use super::wire::Wire;
 use crate::access::acl::Action;
+use crate::metrics::{Incident, Party};
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
 use crate::mqtt::reason::Reason;
@@ -76,7 +77,11 @@ impl Inbound {
         }
         let refusal =
             (!broker.allows(&of.client, Action::Publish, &message.topic)).then_some(Reason::NotAuthorized);
-        refusal.inspect(|reason| broker.counters.messages_dropped.add(*reason, 1));
+        if let Some(reason) = refusal {
+            broker.counters.messages_dropped.add(reason, 1);
+            let party = Party { topic: Some(&message.topic), ..of.client.party() };
+            broker.incidents.log(Incident::PublishRefused, reason, &party);
+        }
         message.publisher = Arc::clone(&of.client.id);
         self.batch.push(Publication::new(Arc::new(message), refusal));
         self.ids.push(id);
@@ -97,17 +102,23 @@ impl Inbound {
             (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids).into_iter());
         self.unacknowledged = 0;
         of.broker.counters.messages_received.add(batch.len());
-        let can_write = retain(of.broker, &mut batch, || of.held_channel()).await?;
+        // A message of QoS 0 takes no queue, and must not overtake the copies of earlier ones.
+        if batch.iter().any(|publication| publication.message.qos == 0) {
+            commit_copies(of, wire, writes).await?;
+        }
+        let (can_write, turn) = retain(of.broker, &mut batch, || of.held_channel()).await?;
         loop {
             let routed = fan_out(of.broker, &mut batch, can_write).await?;
             for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
                 wire.send(&self.answer(of, publication, id, writes)?)?;
             }
+            // The last copies wait for the commit of the round, unless another publisher may be waiting for them.
+            if !batch.is_empty() || turn.is_some() {
+                commit_copies(of, wire, writes).await?;
+            }
             if batch.is_empty() {
                 return Ok(());
             }
-            // The copies of a whole batch for many sessions would not fit into memory.
-            of.commit(writes).await?;
         }
     }
 
@@ -145,4 +156,16 @@ impl Inbound {
         writes.extend(durable.filter(|_| is_known).map(|session| Write::Untrack((session, true, id))));
         Outgoing::Ack { kind: Ack::Pubcomp, id, code: if is_known { 0 } else { ID_NOT_FOUND } }
     }
+}
+
+/// Commits the writes so far if they queue a message. If that fails, the answers that wait for them must not be sent.
+async fn commit_copies(
+    of: &Attachment<'_>,
+    wire: &mut Wire<'_>,
+    writes: &mut Vec<Write>,
+) -> Result<(), Reason> {
+    if writes.iter().any(|write| matches!(write, Write::Enqueue { .. })) {
+        of.commit(writes).await.inspect_err(|_| wire.discard())?;
+    }
+    Ok(())
 }

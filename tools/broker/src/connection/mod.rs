@@ -8,6 +8,7 @@ mod inbound;
 mod outbound;
 mod round;
 pub(crate) mod session_rules;
+mod sources;
 mod subscriptions;
 mod task;
 pub(crate) mod wire;

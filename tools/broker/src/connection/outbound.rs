@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::attachment::Attachment;
 use super::wire::Wire;
-use crate::access::acl::Action;
-use crate::clock;
-use crate::mqtt::message::{Delivery, from_field, to_field};
+use crate::clients::jobs::{Job, Loan};
+use crate::metrics::{Incident, Party};
+use crate::mqtt::message::Delivery;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing};
 use crate::mqtt::reason::Reason;
 use crate::store::messages::Write;
@@ -21,6 +21,8 @@ pub(super) struct Outbound {
     awaited: BTreeMap<u16, (Ack, usize)>,
     /// What an earlier connection has left unacknowledged. Without a message it is a PUBREL.
     to_resend: VecDeque<(u16, Option<Delivery>)>,
+    /// The jobs of a transient session that wait for their first answer, each with its order.
+    jobs: BTreeMap<u16, (u64, Job)>,
     last_id: u16,
     last_order: u64,
 }
@@ -34,7 +36,7 @@ impl Outbound {
         let (last_id, last_order) = in_flight.last().map_or(first, |packet| (packet.id, packet.order));
         let to_resend: VecDeque<_> = in_flight
             .iter()
-            .map(|packet| (packet.id, packet.delivery.as_deref().and_then(from_field)))
+            .map(|packet| (packet.id, packet.delivery.as_deref().and_then(Delivery::from_field)))
             .collect();
         let awaited: BTreeMap<_, _> =
             to_resend.iter().map(|(id, delivery)| (*id, answer_to(delivery.as_ref()))).collect();
@@ -49,6 +51,7 @@ impl Outbound {
             bytes_max,
             awaited,
             to_resend,
+            jobs: BTreeMap::new(),
             last_id,
             last_order,
         }
@@ -84,16 +87,31 @@ impl Outbound {
         &mut self,
         of: &Attachment<'_>,
         wire: &mut Wire<'_>,
-        delivery: &Delivery,
+        delivery: Delivery,
+        loan: Option<Loan>,
         writes: &mut Vec<Write>,
     ) {
-        if delivery.message.expires_at_ms.is_some_and(|at_ms| at_ms < clock::unix_ms()) {
+        if delivery.message.has_expired() {
             return of.broker.counters.messages_dropped.add(Reason::Expired, 1);
         }
         let id = if delivery.terms.qos == 0 { 0 } else { self.free_id() };
-        if transmit(of, wire, id, false, delivery) && id != 0 {
-            self.track(id, Some(delivery), writes);
+        if transmit(of, wire, id, false, &delivery) && id != 0 {
+            self.track(id, Some(&delivery), writes);
+            if let Some(share) = delivery.share.filter(|_| self.durable.is_none()) {
+                self.jobs
+                    .insert(id, (self.last_order, Job { message: delivery.message, share, _loan: loan }));
+            }
         }
+    }
+
+    /// At the end of a connection: the jobs that another member may get, and how many are lost. One that was sent with
+    /// QoS 2 must not reach a second client.
+    pub(super) fn take_jobs(&mut self) -> (Vec<Job>, usize) {
+        let (mut again, lost): (Vec<_>, Vec<_>) = std::mem::take(&mut self.jobs)
+            .into_iter()
+            .partition(|(id, _)| matches!(self.awaited.get(id), Some((Ack::Puback, _))));
+        again.sort_by_key(|(_, (order, _))| *order);
+        (again.into_iter().map(|(_, (_, job))| job).collect(), lost.len())
     }
 
     /// Returns the PUBREL for a PUBREC. An unknown id is no error: a client may repeat an answer after a reconnect.
@@ -128,6 +146,7 @@ impl Outbound {
 
     fn track(&mut self, id: u16, delivery: Option<&Delivery>, writes: &mut Vec<Write>) {
         let (answer, bytes) = answer_to(delivery);
+        self.jobs.remove(&id);
         self.bytes += bytes;
         self.bytes -= self.awaited.insert(id, (answer, bytes)).map_or(0, |(_, bytes)| bytes);
         self.last_order += 1;
@@ -137,25 +156,26 @@ impl Outbound {
                 is_incoming: false,
                 id,
                 order: self.last_order,
-                delivery: delivery.map(to_field),
+                delivery: delivery.map(Delivery::to_field),
             }));
         }
     }
 
     fn forget(&mut self, id: u16, writes: &mut Vec<Write>) {
+        self.jobs.remove(&id);
         self.bytes -= self.awaited.remove(&id).map_or(0, |(_, bytes)| bytes);
         writes.extend(self.durable.map(|session| Write::Untrack((session, false, id))));
     }
 }
 
 fn answer_to(delivery: Option<&Delivery>) -> (Ack, usize) {
-    let Some(Delivery { message, terms }) = delivery else { return (Ack::Pubcomp, 0) };
+    let Some(Delivery { message, terms, .. }) = delivery else { return (Ack::Pubcomp, 0) };
     (if terms.qos == 2 { Ack::Pubrec } else { Ack::Puback }, message.bytes())
 }
 
 /// False if the client may not have the message, or cannot take its size.
 fn transmit(of: &Attachment<'_>, wire: &mut Wire<'_>, id: u16, dup: bool, delivery: &Delivery) -> bool {
-    let is_allowed = of.broker.allows(&of.client, Action::Subscribe, &delivery.message.topic);
+    let is_allowed = of.broker.allows_reading(&of.client, delivery.group(), &delivery.message.topic);
     let sent = if is_allowed {
         wire.send(&Outgoing::Publish { id, dup, delivery })
     } else {
@@ -164,6 +184,10 @@ fn transmit(of: &Attachment<'_>, wire: &mut Wire<'_>, id: u16, dup: bool, delive
     match sent {
         Ok(()) => of.broker.counters.messages_sent.add(1),
         Err(reason) => of.broker.counters.messages_dropped.add(reason, 1),
+    }
+    if sent == Err(Reason::PacketTooLarge) {
+        let party = Party { topic: Some(&delivery.message.topic), ..of.client.party() };
+        of.broker.incidents.log(Incident::NotDelivered, Reason::PacketTooLarge, &party);
     }
     sent.is_ok()
 }

@@ -9,21 +9,22 @@ use tokio::time::Instant;
 use super::attachment::Attachment;
 use super::inbound::Inbound;
 use super::outbound::Outbound;
+use super::sources::Sources;
 use super::subscriptions::Subscriptions;
-use super::wire::{BACKLOG_BYTES, Wire};
+use super::wire::Wire;
 use crate::access::rate::RateLimit;
-use crate::mqtt::message::from_field;
 use crate::mqtt::packet::{Ack, Incoming, Outgoing};
 use crate::mqtt::reason::Reason;
-use crate::status::Quorum;
-use crate::store::messages::{self, Write};
+use crate::store::messages::Write;
 
-/// Packets of one round, in each direction.
+/// Packets that one round receives.
 const ROUND_PACKETS_MAX: usize = 256;
 /// After this many packets the subscribers get the thread, so that one fast publisher does not fill their mailboxes.
 const YIELD_AFTER_PACKETS: usize = 16;
 /// Below the time that a new connection on another node waits for this one.
 const TAKE_OVER_DELAY_MAX: Duration = Duration::from_millis(500);
+/// How often a connection looks whether this node has applied the messages that a letter follows.
+const CATCH_UP_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 pub(super) struct Connection<'c, 'a> {
     attachment: &'c mut Attachment<'a>,
@@ -31,11 +32,11 @@ pub(super) struct Connection<'c, 'a> {
     inbound: Inbound,
     outbound: Outbound,
     subscriptions: Subscriptions,
+    sources: Sources,
     /// What this round has changed.
     writes: Vec<Write>,
     /// This round has a SUBACK that must wait for the other brokers.
     needs_sync: bool,
-    has_queued: bool,
     rate: Option<RateLimit>,
     silence_max: Option<Duration>,
     heard_at: Instant,
@@ -55,12 +56,12 @@ impl<'c, 'a> Connection<'c, 'a> {
         Ok(Self {
             inbound: Inbound::new(&in_flight),
             outbound: Outbound::new(attachment, window, in_flight),
+            subscriptions: Subscriptions::new(attachment, subscriptions),
             attachment,
             wire,
-            subscriptions: Subscriptions::new(subscriptions),
+            sources: Sources::new(),
             writes: Vec::new(),
             needs_sync: false,
-            has_queued: true,
             rate: broker.config.limits.messages_per_second_max.map(RateLimit::new),
             silence_max: (keep_alive_s > 0).then(|| Duration::from_millis(1_500) * keep_alive_s.into()),
             heard_at: Instant::now(),
@@ -80,7 +81,9 @@ impl<'c, 'a> Connection<'c, 'a> {
             if packets >= YIELD_AFTER_PACKETS || has_more_to_send {
                 tokio::task::yield_now().await;
             }
-            let wake_at = self.deadline().map(|(at, _)| at).into_iter().chain(paused_until).min();
+            let poll_at = self.sources.is_behind.then(|| Instant::now() + CATCH_UP_POLL_INTERVAL);
+            let wake_at =
+                [self.deadline().map(|(at, _)| at), paused_until, poll_at].into_iter().flatten().min();
             if let Some(at) = wake_at.filter(|at| *at < timer.deadline() || timer.is_elapsed()) {
                 timer.as_mut().reset(at);
             }
@@ -106,7 +109,7 @@ impl<'c, 'a> Connection<'c, 'a> {
         let received = self.receive().await;
         let published = self.publish().await;
         let signals = self.attachment.client.mailbox.take_signals();
-        self.has_queued |= signals.has_queued;
+        self.sources.has_queued |= signals.has_queued;
         let close = signals.close.filter(|reason| *reason != Reason::TakenOver || !self.has_last_packets());
         let packets = received.and_then(|packets| published.and(close.map_or(Ok(packets), Err)));
         // Retained messages are read only when the new subscription is routed.
@@ -197,59 +200,11 @@ impl<'c, 'a> Connection<'c, 'a> {
         self.inbound.flush(self.attachment, self.wire, &mut self.writes).await
     }
 
-    /// Sends what was in flight, then retained, queued and live messages. Returns whether it has stopped early.
+    /// Sends what was in flight, and then new messages. Returns whether it has stopped early.
     fn send_messages(&mut self) -> Result<bool, Reason> {
-        self.outbound.resend(self.attachment, self.wire, &mut self.writes)?;
-        let may_dequeue = self.may_dequeue();
-        if let Some(session) = self.attachment.durable.filter(|_| may_dequeue) {
-            self.send_queued(session)?;
-        }
-        for _ in 0..ROUND_PACKETS_MAX {
-            let has_room = self.outbound.room() > 0;
-            let delivery = match self.subscriptions.is_replaying() {
-                _ if self.wire.is_backlogged() => break,
-                true if has_room => self.subscriptions.replay_step(self.attachment, &mut self.writes)?,
-                true => return Ok(false),
-                false => match self.attachment.client.mailbox.pop(has_room) {
-                    None => return Ok(self.may_dequeue()),
-                    delivery => delivery,
-                },
-            };
-            if let Some(delivery) = delivery {
-                self.outbound.send(self.attachment, self.wire, &delivery, &mut self.writes);
-            }
-        }
-        Ok(true)
-    }
-
-    fn may_dequeue(&self) -> bool {
-        self.attachment.durable.is_some()
-            && self.has_queued
-            && self.outbound.room() > 0
-            && !self.subscriptions.is_replaying()
-            && !self.wire.is_backlogged()
-            && self.attachment.broker.status.quorum() == Quorum::Present
-    }
-
-    /// Moves messages from the queue to the packets in flight.
-    fn send_queued(&mut self, session: u64) -> Result<(), Reason> {
-        let rows = messages::queued(
-            &self.attachment.broker.node,
-            session,
-            self.outbound.room().min(ROUND_PACKETS_MAX),
-            BACKLOG_BYTES as u64,
-        )?;
-        self.has_queued = !rows.is_empty();
-        for row in rows {
-            if let Some(delivery) = from_field(&row.delivery) {
-                self.outbound.send(self.attachment, self.wire, &delivery, &mut self.writes);
-            }
-            self.writes.push(Write::Dequeue((session, row.index, row.serial)));
-            if self.wire.is_backlogged() {
-                break;
-            }
-        }
-        Ok(())
+        let Self { attachment, wire, outbound, subscriptions, sources, writes, .. } = self;
+        outbound.resend(attachment, wire, writes)?;
+        sources.send(attachment, wire, outbound, subscriptions, writes)
     }
 
     async fn commit(&mut self) -> Result<(), Reason> {
@@ -278,5 +233,10 @@ impl<'c, 'a> Connection<'c, 'a> {
 impl Drop for Connection<'_, '_> {
     fn drop(&mut self) {
         self.subscriptions.end(self.attachment);
+        let Attachment { broker, client, .. } = &*self.attachment;
+        let (mut jobs, lost) = self.outbound.take_jobs();
+        jobs.append(&mut client.mailbox.take_jobs());
+        broker.counters.messages_dropped.add(Reason::MemberGone, lost);
+        broker.counters.messages_dropped.add(Reason::NoMember, broker.orphans.add(jobs));
     }
 }

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use tabularaft::ReadError;
 
 use super::attachment::Attachment;
-use crate::access::acl::Action;
+use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
 use crate::mqtt::packet::{SendRetained, SubscribeRequest};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::{self, Filter};
-use crate::store::messages::{self, Write};
+use crate::store::messages::Write;
+use crate::store::retained;
 use crate::store::tables::{Retained, Subscription};
 
 const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
@@ -23,10 +24,20 @@ pub(super) struct Subscriptions {
     replays: VecDeque<Replay>,
 }
 
+/// What had come for a client when it subscribed.
+#[derive(Clone, Copy)]
+pub(super) struct Mark {
+    /// The number of its letters.
+    pub(super) letters: u64,
+    /// Its queued messages are below this log index.
+    pub(super) index: u64,
+}
+
 /// A position among the retained messages. They are read as the client takes them, so their number needs no limit.
 struct Replay {
     filter: Filter,
     options: Options,
+    mark: Mark,
     from: String,
     to: String,
     /// The position in the subscription's record, from which the next connection of a durable session continues.
@@ -34,14 +45,14 @@ struct Replay {
 }
 
 impl Subscriptions {
-    pub(super) fn new(stored: Vec<Subscription>) -> Self {
+    pub(super) fn new(of: &Attachment<'_>, stored: Vec<Subscription>) -> Self {
         let (mut filters, mut replays) = (HashSet::new(), VecDeque::new());
         for Subscription { pattern, group, options, replay_from, .. } in stored {
             let filter = Filter { pattern, group };
             if let Some((from, options)) = replay_from.zip(from_field(&options)) {
                 replays.push_back(Replay {
                     stored_from: Some(from.clone()),
-                    ..Replay::new(filter.clone(), options, from)
+                    ..Replay::new(of, filter.clone(), options, from)
                 });
             }
             filters.insert(filter);
@@ -71,14 +82,19 @@ impl Subscriptions {
         can_write: bool,
         writes: &mut Vec<Write>,
     ) -> u8 {
-        let (filter, options) = match self.check(of, &request.filter, can_write) {
+        let (filter, mut options) = match self.check(of, &request.filter, can_write) {
             Ok(filter) => (filter, request.options),
             Err(reason) => {
                 of.broker.counters.subscribes_refused.add(reason, 1);
+                let party = Party { topic: Some(&request.filter), ..of.client.party() };
+                of.broker.incidents.log(Incident::SubscribeRefused, reason, &party);
                 let is_hidden = reason == Reason::NotAuthorized && of.broker.config.acl.hide_subscribe_reason;
                 return if is_hidden { UNSPECIFIED_ERROR } else { reason.code() };
             }
         };
+        if of.is_bridge {
+            (options.no_local, options.retain_as_published) = (filter.group.is_none(), true);
+        }
         let is_new = self.filters.insert(filter.clone());
         let wants_retained = request.send_retained == SendRetained::Always
             || (request.send_retained == SendRetained::IfNew && is_new);
@@ -88,7 +104,7 @@ impl Subscriptions {
             _ if wants_retained && filter.group.is_none() => Some(topic::span(&filter.pattern).0),
             under_way => under_way.map(|replay| replay.from),
         };
-        let mut replay = replay_from.map(|from| Replay::new(filter.clone(), options, from));
+        let mut replay = replay_from.map(|from| Replay::new(of, filter.clone(), options, from));
         if of.durable.is_some() {
             // Most filters have no retained messages. They need no second write that ends their replay.
             let stored = replay.as_mut().filter(|replay| !matches!(replay.first(of), Ok(None)));
@@ -104,7 +120,9 @@ impl Subscriptions {
         let limits = &of.broker.config.limits;
         match Filter::parse(text).filter(|_| topic::is_within_limits(text, limits.topic_bytes_max.into())) {
             None => Err(Reason::FilterInvalid),
-            Some(filter) if !of.broker.allows(&of.client, Action::Subscribe, &filter.pattern) => {
+            Some(filter)
+                if !of.broker.allows_reading(&of.client, filter.group.as_deref(), &filter.pattern) =>
+            {
                 Err(Reason::NotAuthorized)
             }
             Some(filter)
@@ -141,8 +159,9 @@ impl Subscriptions {
         }
     }
 
-    pub(super) fn is_replaying(&self) -> bool {
-        !self.replays.is_empty()
+    /// That of the next replay, if there is one.
+    pub(super) fn replay_mark(&self) -> Option<Mark> {
+        self.replays.front().map(|replay| replay.mark)
     }
 
     /// Looks at one retained message, and returns it if it matches.
@@ -162,11 +181,13 @@ impl Subscriptions {
         };
         let message = topic::covers(&replay.filter.pattern, &row.topic)
             .then(|| from_field::<Message>(&row.message))
-            .flatten();
+            .flatten()
+            // A deletion leaves an empty message for a moment.
+            .filter(|message| !message.payload.is_empty());
         replay.from = row.topic + "\0";
         Ok(message.and_then(|message| {
             let terms = Terms { retain: true, ..replay.options.terms(&message, &of.client.id)? };
-            Some(Delivery { message: Arc::new(message), terms })
+            Some(Delivery { message: Arc::new(message), terms, share: None })
         }))
     }
 
@@ -182,12 +203,13 @@ impl Subscriptions {
 }
 
 impl Replay {
-    fn new(filter: Filter, options: Options, from: String) -> Self {
-        Self { to: topic::span(&filter.pattern).1, filter, options, from, stored_from: None }
+    fn new(of: &Attachment<'_>, filter: Filter, options: Options, from: String) -> Self {
+        let mark = Mark { letters: of.client.mailbox.arrivals(), index: of.broker.node.applied().0 };
+        Self { to: topic::span(&filter.pattern).1, filter, options, mark, from, stored_from: None }
     }
 
     fn first(&self, of: &Attachment<'_>) -> Result<Option<Retained>, ReadError> {
-        messages::first_retained(&of.broker.node, &self.from, &self.to)
+        retained::first(&of.broker.node, &self.from, &self.to)
     }
 
     /// Returns the position, for the caller to write.

@@ -14,7 +14,8 @@ use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
-use crate::mqtt::message::to_field;
+use crate::metrics::{Incident, Party};
+use crate::mqtt::message::{Will, to_field};
 use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic;
@@ -35,14 +36,16 @@ pub(crate) struct Arrival {
 pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
     let Arrival { stream, address, certified_user, refusal } = arrival;
     let mut wire = Wire::new(stream, broker.config.limits.packet_bytes_max, &broker.counters);
-    let (mut attachment, mut is_accepted) = (None, false);
+    let (mut attachment, mut is_accepted, mut asked_as) = (None, false, None);
     let connection = async {
         let mut connect = Box::pin(read_connect(broker, &mut wire)).await?;
         wire.tap = Tap::new(&broker.tracer, connect.client.as_str().into());
         wire.tap.connected(&connect, address);
+        asked_as =
+            Some(Box::new((connect.client.clone(), certified_user.clone().or_else(|| connect.user.clone()))));
         refusal.or(broker.status.suspension()).map_or(Ok(()), Err)?;
-        let admitted =
-            Box::pin(admit(broker, &mut connect, wire.encoder.version, address, certified_user)).await?;
+        let admitted = Box::pin(admit(broker, &mut connect, &mut wire, address, certified_user)).await?;
+        asked_as = None;
         // The broker may have assigned the client id.
         wire.tap = Tap::new(&broker.tracer, Arc::clone(&admitted.client.id));
         let mut connection = Box::pin(accept(attachment.insert(admitted), &mut wire, connect)).await?;
@@ -52,9 +55,35 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
     };
     // After a panic the client id is released, and the will published, as after any other end.
     let Err(reason) = AssertUnwindSafe(connection).catch_unwind().await.unwrap_or(Err(Reason::Internal));
-    let client = attachment.as_ref().map(|attachment| &*attachment.client.id);
-    tracing::debug!(client, %address, reason = reason.name(), is_accepted, "a connection has ended");
+    let unadmitted = || Party {
+        client: asked_as.as_ref().map(|asked_as| asked_as.0.as_str()),
+        user: asked_as.as_ref().and_then(|asked_as| asked_as.1.as_deref()),
+        address: Some(address),
+        ..Party::default()
+    };
+    log_end(
+        broker,
+        &attachment.as_ref().map_or_else(unadmitted, |of| of.client.party()),
+        reason,
+        is_accepted,
+    );
     Box::pin(finish(broker, wire, attachment, reason, is_accepted)).await;
+}
+
+fn log_end(broker: &Broker, party: &Party<'_>, reason: Reason, is_accepted: bool) {
+    use Reason::{ConnectionLost, KeepAlive, Kicked, Moved, Normal, ShuttingDown, TakenOver};
+    let address = party.address.map(tracing::field::display);
+    tracing::debug!(
+        client = party.client,
+        address,
+        reason = reason.name(),
+        is_accepted,
+        "a connection has ended"
+    );
+    if !matches!(reason, Normal | ConnectionLost | KeepAlive | TakenOver | Kicked | Moved | ShuttingDown) {
+        let incident = if is_accepted { Incident::Disconnected } else { Incident::ConnectRefused };
+        broker.incidents.log(incident, reason, party);
+    }
 }
 
 async fn read_connect(broker: &Broker, wire: &mut Wire<'_>) -> Result<Box<Connect>, Reason> {
@@ -78,7 +107,7 @@ async fn read_connect(broker: &Broker, wire: &mut Wire<'_>) -> Result<Box<Connec
 async fn admit<'a>(
     broker: &'a Broker,
     connect: &mut Connect,
-    version: Version,
+    wire: &mut Wire<'_>,
     address: SocketAddr,
     certified_user: Option<String>,
 ) -> Result<Attachment<'a>, Reason> {
@@ -95,7 +124,7 @@ async fn admit<'a>(
         connection,
         user,
         address,
-        version,
+        version: wire.encoder.version,
         connected_at_ms: clock::unix_ms(),
         mailbox,
         ended,
@@ -105,8 +134,13 @@ async fn admit<'a>(
         return Err(Reason::Banned);
     }
     if certified_user.is_none() {
-        client.user = broker.passwords.authenticate(&broker.node, connect, connect_timeout(broker)).await?;
+        client.user = authenticate(broker, connect, &client, wire).await?;
     }
+    // A bridge of mosquitto has such a will by default, and works without it.
+    connect.will.take_if(|Will { message, .. }| {
+        topic::is_bridge_state(&message.topic, &id)
+            && !broker.allows(&client, Action::Publish, &message.topic)
+    });
     if let Some(will) = &mut connect.will {
         will.message.publisher = Arc::clone(&client.id);
         if !topic::is_within_limits(&will.message.topic, limits.topic_bytes_max.into()) {
@@ -124,7 +158,26 @@ async fn admit<'a>(
         will: connect.will.as_ref().map(to_field),
         offline_since_ms: None,
     };
-    Ok(Attachment::new(broker, Arc::new(client), session))
+    Ok(Attachment::new(broker, Arc::new(client), session, connect.is_bridge))
+}
+
+/// Nobody checks the password of a client that has given up.
+async fn authenticate(
+    broker: &Broker,
+    connect: &Connect,
+    client: &Client,
+    wire: &mut Wire<'_>,
+) -> Result<Option<String>, Reason> {
+    let user = tokio::select! {
+        biased;
+        user = broker.passwords.authenticate(&broker.node, connect, connect_timeout(broker)) => user?,
+        reason = wire.abandoned() => return Err(reason),
+    };
+    // The newest password is checked first, so this may be an attempt that the client has repeated since.
+    let meanwhile = client.connected_at_ms + 1..=clock::unix_ms();
+    let is_outdated = user.is_some()
+        && broker.clients.get(&client.id).is_some_and(|other| meanwhile.contains(&other.connected_at_ms));
+    if is_outdated { Err(Reason::Busy) } else { Ok(user) }
 }
 
 async fn accept<'c, 'a>(
@@ -136,7 +189,7 @@ async fn accept<'c, 'a>(
     let is_exceeded =
         |most: &u16| wire.encoder.version == Version::V5 && !(1..=*most).contains(&connect.keep_alive_s);
     let keep_alive_s = limits.keep_alive_s_max.filter(is_exceeded);
-    let session_present = attachment.open(connect.clean_start).await?;
+    let session_present = attachment.open(connect.clean_start, wire.abandoned()).await?;
     wire.send(&Outgoing::Accept(Accept {
         session_present,
         assigned_client: connect.client.is_empty().then_some(&attachment.client.id),
@@ -155,7 +208,7 @@ async fn accept<'c, 'a>(
 async fn finish(
     broker: &Broker,
     wire: Wire<'_>,
-    attachment: Option<Attachment<'_>>,
+    mut attachment: Option<Attachment<'_>>,
     reason: Reason,
     is_accepted: bool,
 ) {
@@ -167,7 +220,7 @@ async fn finish(
     };
     counter.add(reason, 1);
     let last = (!matches!(reason, Reason::Normal | Reason::ConnectionLost)).then_some(last);
-    let release = futures::future::OptionFuture::from(attachment.as_ref().map(Attachment::close));
+    let release = futures::future::OptionFuture::from(attachment.as_mut().map(Attachment::close));
     let tap = wire.tap.clone();
     futures::future::join(wire.close(last).map(|()| tap.ended(reason)), release).await;
 }

@@ -158,6 +158,16 @@ impl<'a> Wire<'a> {
         .await
     }
 
+    /// Returns when the client has closed the connection, unless it has left a packet to be handled. Cancel-safe.
+    pub(super) async fn abandoned(&mut self) -> Reason {
+        while !self.has_packet() {
+            if let Err(reason) = self.exchange(true).await {
+                return reason;
+            }
+        }
+        std::future::pending().await
+    }
+
     /// Drops what was not released, and sends a last packet. It then reads on: closing with unread input resets the
     /// connection, and the client might lose that packet.
     pub(super) async fn close(mut self, last: Option<Outgoing<'_>>) {

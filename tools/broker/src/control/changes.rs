@@ -12,7 +12,7 @@ use crate::clients::registry;
 use crate::clock;
 use crate::connection::session_rules::advance;
 use crate::mqtt::reason::Reason;
-use crate::publish::publish_wills;
+use crate::publish::wills::update_session;
 use crate::routing::service::{Peer, SERVICE};
 use crate::store::tables::{Ban, Retained, Session, User};
 
@@ -115,9 +115,9 @@ async fn discard(broker: &Broker, client: String, patience: Duration) -> Reply<(
             return Ok(());
         }
         let holder = broker.sessions.channels.get(&client)?.map(|channel| channel.connection);
-        match broker.sessions.update((&client, holder), true, expire).await {
+        match update_session(broker, (&client, holder), true, expire).await {
             Err(TransactionError::Aborted(_)) => {}
-            updated => publish_wills(broker, updated?.1.into_iter().collect()).await,
+            updated => updated?.publish_will().await,
         }
     }
     Err(format!("the client {client:?} keeps reconnecting; ban it first").into())

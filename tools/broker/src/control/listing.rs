@@ -56,6 +56,9 @@ pub(crate) struct Query {
     pub(crate) filter: Option<String>,
     /// A topic or filter that the first cell is related to.
     pub(crate) topic: Option<String>,
+    /// The id in the column `client`. It is sent beside the query, whose form is that of release 0.1.0.
+    #[serde(skip)]
+    pub(crate) client: Option<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -72,13 +75,21 @@ impl Listing {
     pub(super) fn wants(&self, query: &Query, first: &str) -> bool {
         let last = self.rows.last().and_then(|row| row.first());
         let is_beyond = self.is_cut && matches!(last, Some(Cell::Text(last)) if last.as_str() < first);
-        !is_beyond && query.topic.as_ref().is_none_or(|topic| topic::is_related(topic, first))
+        let is_of_another = query.kind.columns().starts_with(&["client"])
+            && query.client.as_ref().is_some_and(|client| client != first);
+        !is_beyond
+            && !is_of_another
+            && query.topic.as_ref().is_none_or(|topic| topic::is_related(topic, first))
     }
 
     pub(super) fn add(&mut self, query: &Query, row: Vec<Cell>) {
         let contains =
             |part: &String| row.iter().any(|cell| matches!(cell, Cell::Text(text) if text.contains(part)));
-        if query.filter.as_ref().is_none_or(contains) {
+        let is_of = |client: &String| {
+            let cell = query.kind.columns().iter().zip(&row).find(|(name, _)| **name == "client");
+            matches!(cell, Some((_, Cell::Text(text))) if text == client)
+        };
+        if query.filter.as_ref().is_none_or(contains) && query.client.as_ref().is_none_or(is_of) {
             self.rows.insert(row);
         }
         if self.rows.len() > query.limit.min(ROWS_MAX).into() {

@@ -16,6 +16,9 @@ tabularaft::interface! {
         REPORT_HERE: fn report_here(()) -> Result<Report, String>;
         LIST: fn list(Query) -> Result<Listing, String>;
         LIST_HERE: fn list_here(Query) -> Result<Listing, String>;
+        /// The rows of one client id.
+        LIST_OF: fn list_of((Query, String)) -> Result<Listing, String>;
+        LIST_OF_HERE: fn list_of_here((Query, String)) -> Result<Listing, String>;
         RETAINED: fn retained(String) -> Result<Message, String>;
         /// Answers when all brokers that can be reached have the change.
         CHANGE: fn change(Change) -> Result<Unanswered, String>;

@@ -145,7 +145,7 @@ impl Scan<'_> {
     }
 
     fn users(&mut self, broker: &Broker) -> Result<(), ReadError> {
-        for name in broker.passwords.users_of_file() {
+        for name in broker.passwords.of_file().keys() {
             row!(self.listing, self.query; name, "users_file");
         }
         each(&self.view, |user: User| {

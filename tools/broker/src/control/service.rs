@@ -39,6 +39,8 @@ pub(crate) fn service(broker: &Arc<Broker>, listeners: Arc<[Arc<Listener>]>) -> 
         .on(Control::REPORT_HERE, base.handler(|call, ()| call.report_here()))
         .on(Control::LIST, base.handler(Call::list))
         .on(Control::LIST_HERE, base.handler(Call::list_here))
+        .on(Control::LIST_OF, base.handler(|call, query| call.list(of_client(query))))
+        .on(Control::LIST_OF_HERE, base.handler(|call, query| call.list_here(of_client(query))))
         .on(Control::RETAINED, base.handler(Call::retained))
         .on(Control::CHANGE, base.handler(|call, change| changes::change(call.broker, change, call.patience)))
         .on(
@@ -52,6 +54,10 @@ pub(crate) fn service(broker: &Arc<Broker>, listeners: Arc<[Arc<Listener>]>) -> 
         .on(Control::TRACE, base.handler(Call::trace))
         .on(Control::TRACE_HERE, base.handler(Call::trace_here))
         .build()
+}
+
+fn of_client((query, client): (Query, String)) -> Query {
+    Query { client: Some(client), ..query }
 }
 
 impl Call {
@@ -103,8 +109,20 @@ impl Call {
             Listing { is_stale, ..spawn_blocking(move || rows::stored(&broker, &asked)).await?? };
         if rows::is_spread(query.kind) {
             let own = self.clone().list_here(query.clone());
-            let answers =
-                gather(&self.broker.node, (CONTROL, Control::LIST_HERE), &query, own, self.patience).await?;
+            let node = &self.broker.node;
+            let answers = match query.client.clone() {
+                None => gather(node, (CONTROL, Control::LIST_HERE), &query, own, self.patience).await?,
+                Some(client) => {
+                    gather(
+                        node,
+                        (CONTROL, Control::LIST_OF_HERE),
+                        &(query.clone(), client),
+                        own,
+                        self.patience,
+                    )
+                    .await?
+                }
+            };
             listing.unanswered = answers.unanswered;
             for part in answers.brokers.into_values() {
                 listing.is_cut |= part.is_cut;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
@@ -16,6 +17,7 @@ use crate::broker::Broker;
 use crate::config::ListenerSettings;
 use crate::connection::wire::Stream;
 use crate::connection::{self, Arrival};
+use crate::metrics::{Incident, Party};
 use crate::mqtt::reason::Reason;
 
 /// The file descriptors that clients leave to the store and to the other nodes.
@@ -28,7 +30,7 @@ pub(crate) struct Listener {
     pub(crate) address: SocketAddr,
     pub(crate) connections_max: usize,
     settings: ListenerSettings,
-    tls: Option<TlsAcceptor>,
+    tls: RwLock<Option<TlsAcceptor>>,
     slots: Arc<Semaphore>,
 }
 
@@ -45,7 +47,7 @@ pub(crate) fn bind_all(all: &[ListenerSettings]) -> Result<Vec<(Arc<Listener>, T
             tracing::warn!(%address, connections_max, share, "clients may use up the file descriptors; raise `ulimit -n`");
         }
         let (tls, slots) = (
-            settings.tls.as_ref().map(tls::acceptor).transpose()?,
+            settings.tls.as_ref().map(tls::acceptor).transpose()?.into(),
             Arc::new(Semaphore::new(connections_max)),
         );
         Ok((Arc::new(Listener { address, connections_max, settings: settings.clone(), tls, slots }), socket))
@@ -70,7 +72,14 @@ fn descriptors_max() -> u64 {
 impl Listener {
     pub(crate) fn url(&self) -> String {
         let protocol = if self.settings.websocket { "ws" } else { "mqtt" };
-        format!("{protocol}{}://{}", if self.tls.is_some() { "s" } else { "" }, self.address)
+        format!("{protocol}{}://{}", if self.settings.tls.is_some() { "s" } else { "" }, self.address)
+    }
+
+    /// Reads the certificates again, for the connections to come. After an error they stay as they were.
+    pub(crate) fn reload(&self) -> Result<(), String> {
+        let acceptor = self.settings.tls.as_ref().map(tls::acceptor).transpose()?;
+        *self.tls.write() = acceptor;
+        Ok(())
     }
 
     pub(crate) fn connections(&self) -> usize {
@@ -94,19 +103,18 @@ impl Listener {
                 Err(reason) => (Arc::clone(&refusals).try_acquire_owned().ok(), Some(reason)),
             };
             if let (None, Some(reason)) = (&slot, refusal) {
-                broker.counters.connects_refused.add(reason, 1);
+                report_refusal(&broker, address, reason);
                 continue;
             }
             let (listener, broker) = (Arc::clone(&self), Arc::clone(&broker));
             tokio::spawn(async move {
                 let timeout = Duration::from_millis(broker.config.limits.connect_timeout_ms.into());
-                let opened =
-                    Box::pin(tokio::time::timeout(timeout, listener.handshake(stream, &broker))).await;
+                let opened = Box::pin(tokio::time::timeout(timeout, listener.handshake(stream))).await;
                 match opened.unwrap_or(Err(Reason::Timeout)) {
                     Ok((stream, certified_user)) => {
                         connection::serve(&broker, Arrival { stream, address, certified_user, refusal }).await
                     }
-                    Err(reason) => broker.counters.connects_refused.add(reason, 1),
+                    Err(reason) => report_refusal(&broker, address, reason),
                 }
                 drop(slot);
             });
@@ -123,19 +131,25 @@ impl Listener {
         Ok(slot)
     }
 
-    async fn handshake(
-        &self,
-        stream: TcpStream,
-        broker: &Broker,
-    ) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
+    async fn handshake(&self, stream: TcpStream) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
         stream.set_nodelay(true).map_err(|_| Reason::ConnectionLost)?;
-        let (mut stream, user) = match &self.tls {
+        let acceptor = self.tls.read().clone();
+        let (mut stream, user) = match &acceptor {
             Some(acceptor) => tls::accept(acceptor, stream).await?,
             None => (Box::new(stream) as Box<dyn Stream>, None),
         };
         if self.settings.websocket {
-            stream = websocket::accept(stream, broker.config.limits.packet_bytes_max as usize).await?;
+            stream = websocket::accept(stream).await?;
         }
         Ok((stream, user))
     }
+}
+
+fn report_refusal(broker: &Broker, address: SocketAddr, reason: Reason) {
+    broker.counters.connects_refused.add(reason, 1);
+    broker.incidents.log(
+        Incident::ConnectRefused,
+        reason,
+        &Party { address: Some(address), ..Party::default() },
+    );
 }

@@ -1,6 +1,7 @@
 //! The ports for clients: TCP, TLS and WebSocket, with their limits.
 
 mod accept;
+mod pieces;
 mod tls;
 mod websocket;
 

@@ -14,8 +14,8 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::{self, RootCertStore, ServerConfig};
-use x509_cert::Certificate;
 use x509_cert::der::Decode;
+use x509_cert::{Certificate, Version};
 
 use crate::config::{FILE_BYTES_MAX, TlsSettings};
 use crate::connection::wire::Stream;
@@ -24,7 +24,7 @@ use crate::mqtt::reason::Reason;
 pub(super) fn acceptor(settings: &TlsSettings) -> Result<TlsAcceptor, String> {
     let TlsSettings { certificate_file, key_file, client_ca_file, require_client_certificate } = settings;
     let chain = certificates(certificate_file)?;
-    chain.iter().take(1).try_for_each(check_expiry).map_err(in_file(certificate_file))?;
+    chain.iter().take(1).try_for_each(check_own).map_err(in_file(certificate_file))?;
     let key = PrivateKeyDer::from_pem_slice(read_pem(key_file)?.as_bytes())
         .map_err(|error| format!("it has no private key as PEM: {error}"))
         .map_err(in_file(key_file))?;
@@ -77,9 +77,14 @@ fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
     Some(name.value().into_owned())
 }
 
-fn check_expiry(certificate: &CertificateDer<'_>) -> Result<(), String> {
+fn check_own(certificate: &CertificateDer<'_>) -> Result<(), String> {
     let certificate =
         Certificate::from_der(certificate).map_err(|error| format!("it is not a certificate: {error}"))?;
+    if certificate.tbs_certificate().version() != Version::V3 {
+        return Err("the certificate is not X.509 version 3, the only one that the broker takes; issue it again with an extension: \
+                    add `-extfile FILE` to `openssl x509 -req`, with the line `subjectAltName=DNS:HOST` in that file"
+            .to_owned());
+    }
     let end = certificate.tbs_certificate().validity().not_after;
     if end.to_system_time() < SystemTime::now() {
         Err(format!("the certificate expired at {end}; renew it"))

@@ -12,35 +12,36 @@ use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, Response};
 use tokio_tungstenite::tungstenite::http::header::SEC_WEBSOCKET_PROTOCOL;
 use tokio_tungstenite::tungstenite::http::{HeaderValue, StatusCode};
-use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
+use super::pieces::Pieces;
 use crate::connection::wire::Stream;
 use crate::mqtt::reason::Reason;
 
-/// The largest frame that is sent, and how far one that arrives may exceed the largest packet.
+/// The largest frame that is sent, and the largest that arrives as a whole.
 const FRAME_BYTES: usize = 64 << 10;
 const READ_BYTES: usize = 4 << 10;
 
 struct WebSocket {
-    frames: WebSocketStream<Box<dyn Stream>>,
+    frames: WebSocketStream<Pieces>,
     unread: Bytes,
 }
 
-pub(super) async fn accept(
-    stream: Box<dyn Stream>,
-    packet_bytes_max: usize,
-) -> Result<Box<dyn Stream>, Reason> {
-    let bytes_max = Some(packet_bytes_max + FRAME_BYTES);
+pub(super) async fn accept(stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, Reason> {
+    let bytes_max = Some(FRAME_BYTES);
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
         .write_buffer_size(0)
         .max_write_buffer_size(4 * FRAME_BYTES)
         .max_frame_size(bytes_max)
         .max_message_size(bytes_max);
-    let frames =
+    let upgraded =
         tokio_tungstenite::accept_hdr_async_with_config(stream, choose_subprotocol, Some(config)).await;
-    Ok(Box::new(WebSocket { frames: frames.map_err(|_| Reason::Handshake)?, unread: Bytes::new() }))
+    // The handshake fails if anything follows the request, so no frame has been read yet.
+    let stream = Pieces::new(upgraded.map_err(|_| Reason::Handshake)?.into_inner());
+    let frames = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
+    Ok(Box::new(WebSocket { frames, unread: Bytes::new() }))
 }
 
 fn choose_subprotocol(request: &Request, mut response: Response) -> Result<Response, ErrorResponse> {

@@ -14,6 +14,8 @@ use crate::mqtt::reason::Reason::{self, MalformedPacket, ProtocolError};
 
 const CONNECT: u8 = 0x10;
 const TOPIC_ALIAS: u8 = 0x23;
+/// The protocol level of MQTT 3.1.1 with the highest bit set, by which a bridge of mosquitto makes itself known.
+const BRIDGE_LEVEL: u8 = 0x84;
 
 /// A complete packet that is not parsed yet.
 pub(crate) struct Frame<'a> {
@@ -47,7 +49,7 @@ impl<'a> Frame<'a> {
         require(length.to_u32() >= 7, MalformedPacket)?;
         match rest.get(used..used + 7) {
             None => Ok(None),
-            Some(b"\0\x04MQTT\x04") => Ok(Some(Version::V3)),
+            Some([0, 4, b'M', b'Q', b'T', b'T', 4 | BRIDGE_LEVEL]) => Ok(Some(Version::V3)),
             Some(b"\0\x04MQTT\x05") => Ok(Some(Version::V5)),
             // MQIsdp is the name of MQTT 3.1.
             Some([0, 4, b'M', b'Q', b'T', b'T', _] | b"\0\x06MQIsd") => Err(Reason::UnsupportedVersion),
@@ -111,10 +113,14 @@ impl<'a> Frame<'a> {
             }};
         }
         if version == Version::V3 {
-            let packet = self.parse(v3_1_1::Connect::parse)?;
+            // The parser knows only the plain level.
+            let mut body = self.body.to_vec();
+            let is_bridge =
+                body.get_mut(6).filter(|level| **level == BRIDGE_LEVEL).map(|level| *level = 4).is_some();
+            let packet = self.parse(|_| v3_1_1::Connect::parse(&body))?;
             require(packet.clean_start() || !packet.client_id().is_empty(), Reason::ClientIdInvalid)?;
             let session_expiry_s = if packet.clean_start() { 0 } else { NEVER };
-            return Ok(Connect { session_expiry_s, ..fields!(packet, &[]) });
+            return Ok(Connect { session_expiry_s, is_bridge, ..fields!(packet, &[]) });
         }
         let packet = self.parse(v5_0::Connect::parse)?;
         with_properties(fields!(packet, packet.will_props()), packet.props())

@@ -104,7 +104,7 @@ impl Encoder {
 
     /// The library's builder would need the properties parsed again for each subscriber, and there may be 200,000.
     fn publish(&mut self, id: u16, dup: bool, delivery: &Delivery, with_alias: bool) -> Encoded {
-        let Delivery { message, terms } = delivery;
+        let Delivery { message, terms, .. } = delivery;
         let known = self.aliases.get(&message.topic).copied().filter(|_| with_alias);
         let has_room = with_alias && self.aliases.len() < usize::from(self.aliases_max);
         let new = (known.is_none() && has_room).then(|| self.aliases.len() as u16 + 1);
@@ -140,15 +140,17 @@ fn v3(packet: &Outgoing<'_>) -> Encoded {
         Outgoing::Refuse { reason, .. } => {
             return_code(reason).map_or(Ok(Vec::new()), |code| connack(false, code))?
         }
-        Outgoing::Publish { id, dup, delivery: Delivery { message, terms } } => v3_1_1::Publish::builder()
-            .topic_name(message.topic.as_str())?
-            .qos(code::<Qos>(terms.qos)?)
-            .retain(terms.retain)
-            .dup(dup)
-            .packet_id((id != 0).then_some(id))
-            .payload(&*message.payload)
-            .build()?
-            .to_continuous_buffer(),
+        Outgoing::Publish { id, dup, delivery: Delivery { message, terms, .. } } => {
+            v3_1_1::Publish::builder()
+                .topic_name(message.topic.as_str())?
+                .qos(code::<Qos>(terms.qos)?)
+                .retain(terms.retain)
+                .dup(dup)
+                .packet_id((id != 0).then_some(id))
+                .payload(&*message.payload)
+                .build()?
+                .to_continuous_buffer()
+        }
         Outgoing::Ack { kind, id, .. } => match kind {
             Ack::Puback => v3_1_1::Puback::builder().packet_id(id).build()?.to_continuous_buffer(),
             Ack::Pubrec => v3_1_1::Pubrec::builder().packet_id(id).build()?.to_continuous_buffer(),
@@ -234,7 +236,7 @@ fn length_of(parts: &[&[u8]]) -> Result<VariableByteInteger, MqttError> {
     bytes.try_into().ok().and_then(VariableByteInteger::from_u32).ok_or(MqttError::PacketTooLarge)
 }
 
-fn publish_properties(Delivery { message, terms }: &Delivery) -> Encoded {
+fn publish_properties(Delivery { message, terms, .. }: &Delivery) -> Encoded {
     let mut properties = message.properties.to_vec();
     if let Some(at_ms) = message.expires_at_ms {
         let seconds = at_ms.saturating_sub(clock::unix_ms()).div_ceil(1_000).try_into().unwrap_or(u32::MAX);

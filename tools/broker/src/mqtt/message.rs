@@ -1,7 +1,7 @@
 //! An application message, and the terms on which a subscriber gets it.
 //!
 //! Persistent: tables hold these types encoded, and brokers send them to each other. A change needs a new record
-//! version and a new version of the service.
+//! version and a new version of the service. Only the end of a field can grow, since a reader ignores what follows its value.
 
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::topic::Filter;
 use crate::clock;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -32,6 +33,10 @@ impl Message {
             + self.payload.len()
             + self.properties.len()
             + self.publisher.len()
+    }
+
+    pub(crate) fn has_expired(&self) -> bool {
+        self.expires_at_ms.is_some_and(|at_ms| at_ms < clock::unix_ms())
     }
 }
 
@@ -79,10 +84,33 @@ pub(crate) fn merge_overlapping<S>(matches: &mut Vec<(S, Terms)>, id: impl Fn(&S
 }
 
 /// A message for one subscriber.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Delivery {
     pub(crate) message: Arc<Message>,
     pub(crate) terms: Terms,
+    /// The shared subscription through which it has come. Such a message is a *job*: another member may take it.
+    pub(crate) share: Option<Arc<Filter>>,
+}
+
+impl Delivery {
+    pub(crate) fn to_field(&self) -> Bytes {
+        to_extended_field(&(&self.message, &self.terms), self.share.as_ref())
+    }
+
+    pub(crate) fn from_field(field: &[u8]) -> Option<Self> {
+        from_extended_field(field).map(|((message, terms), share)| Self { message, terms, share })
+    }
+
+    pub(crate) fn group(&self) -> Option<&str> {
+        self.share.as_ref()?.group.as_deref()
+    }
+
+    /// About the bytes of its field.
+    pub(crate) fn bytes(&self) -> usize {
+        let share =
+            self.share.as_ref().map_or(0, |share| share.pattern.len()) + self.group().map_or(0, str::len);
+        self.message.bytes() + 4 * self.terms.identifiers.len() + share
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -107,9 +135,38 @@ pub(crate) fn to_field(value: &impl Serialize) -> Bytes {
     postcard::to_stdvec(value).expect("these types hold only numbers, text, bytes and lists").into()
 }
 
+/// Brokers of release 0.1.0 read the value, and ignore the extension.
+pub(crate) fn to_extended_field(value: &impl Serialize, extension: Option<&impl Serialize>) -> Bytes {
+    extension.map_or_else(|| to_field(value), |extension| to_field(&(value, extension)))
+}
+
 /// `None` if another program has written the record.
 pub(crate) fn from_field<T: DeserializeOwned>(field: &[u8]) -> Option<T> {
-    postcard::from_bytes(field)
+    from_extended_field::<T, ()>(field).map(|(value, _)| value)
+}
+
+pub(crate) fn from_extended_field<T: DeserializeOwned, E: DeserializeOwned>(
+    field: &[u8],
+) -> Option<(T, Option<E>)> {
+    let (value, rest) = postcard::take_from_bytes(field)
         .inspect_err(|error| tracing::warn!(%error, "a stored value is unreadable"))
-        .ok()
+        .ok()?;
+    Some((value, postcard::from_bytes(rest).ok()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_is_stored_as_a_plain_delivery_with_its_subscription_at_the_end() {
+        let message = Arc::new(Message { topic: "t".into(), qos: 1, ..Message::default() });
+        let plain = Delivery { message, ..Delivery::default() };
+        let job = Delivery { share: Filter::parse("$share/g/#").map(Arc::new), ..plain.clone() };
+        assert_eq!(*plain.to_field(), *b"\x01t\0\x01\0\0\0\0\0\0\0");
+        assert_eq!(job.to_field(), [&*plain.to_field(), b"\x01#\x01\x01g"].concat());
+        for delivery in [plain, job] {
+            assert_eq!(Delivery::from_field(&delivery.to_field()), Some(delivery));
+        }
+    }
 }

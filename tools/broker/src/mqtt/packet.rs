@@ -70,6 +70,8 @@ pub(crate) const NEVER: u32 = u32::MAX;
 pub(crate) struct Connect {
     pub(crate) client: String,
     pub(crate) clean_start: bool,
+    /// A bridge of MQTT 3.1.1 does not want its own messages, and wants the retain flag as it was published.
+    pub(crate) is_bridge: bool,
     pub(crate) keep_alive_s: u16,
     pub(crate) session_expiry_s: u32,
     pub(crate) user: Option<String>,

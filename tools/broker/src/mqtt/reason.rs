@@ -33,7 +33,7 @@ reasons! {
     Normal                 "normal"                   0x00 "the client has disconnected",
     ConnectionLost         "connection_lost"          0x80 "the connection has ended without a DISCONNECT",
     Handshake              "handshake"                0x80 "the TLS or WebSocket handshake has failed",
-    Certificate            "certificate"              0x87 "the client certificate is missing, expired or not trusted",
+    Certificate            "certificate"              0x87 "the client certificate is missing, expired, not trusted, or not X.509 version 3",
     Timeout                "timeout"                  0x80 "a packet was not complete in time",
     MalformedPacket        "malformed_packet"         0x81 "a packet is malformed",
     ProtocolError          "protocol_error"           0x82 "a packet breaks the protocol",
@@ -67,6 +67,7 @@ reasons! {
     Expired                "expired"                  0x80 "the message has expired",
     NodeUnreachable        "node_unreachable"         0x80 "the node of a subscriber is unreachable",
     NoMember               "no_member"                0x80 "no member of a shared subscription took the message",
+    MemberGone             "member_gone"              0x80 "a member of a shared subscription has gone with a message of QoS 2",
 }
 
 impl From<ReadError> for Reason {
@@ -90,7 +91,7 @@ impl From<TransactionError> for Reason {
     fn from(error: TransactionError) -> Self {
         match error {
             TransactionError::Write(error) => error.into(),
-            // The broker aborts a transaction only when the client id has another holder.
+            // The broker aborts a transaction only when another connection or broker was faster.
             TransactionError::Aborted(_) => Self::TakenOver,
             error => {
                 tracing::debug!(%error, "a transaction has failed");

@@ -6,7 +6,7 @@ pub(crate) const SHARE: &str = "$share/";
 pub(crate) const LEVELS_MAX: usize = 128;
 
 /// A valid topic filter, with the group of a shared subscription.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Filter {
     pub(crate) pattern: String,
     pub(crate) group: Option<String>,
@@ -50,6 +50,11 @@ impl Filter {
             is_pattern(pattern) && group.is_none_or(|group| !group.is_empty() && !has_wildcard(group));
         is_valid.then(|| Self { pattern: pattern.to_owned(), group: group.map(str::to_owned) })
     }
+}
+
+/// Whether this is the topic at which a bridge of mosquitto reports its own connection.
+pub(crate) fn is_bridge_state(topic: &str, client: &str) -> bool {
+    topic.strip_prefix("$SYS/broker/connection/").and_then(|rest| rest.strip_suffix("/state")) == Some(client)
 }
 
 pub(crate) fn has_wildcard(text: &str) -> bool {

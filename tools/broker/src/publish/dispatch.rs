@@ -2,47 +2,51 @@
 
 use std::sync::Arc;
 
-use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::clients::client::Client;
-use crate::mqtt::message::{Delivery, Message};
+use crate::clients::jobs::Loan;
+use crate::clients::mailbox::{Dropped, Letter};
+use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
-use crate::routing::service::Recipients;
+use crate::routing::service::{Envelope, Parcel, Recipients};
 
 /// False if a member of a shared subscription is gone, has no room, or may not have the message.
-pub(crate) fn dispatch(broker: &Broker, message: &Arc<Message>, to: Recipients) -> bool {
-    let limits = &broker.config.limits;
-    let deliver = |client: &Client, terms| {
-        let dropped = client.mailbox.push(Delivery { message: Arc::clone(message), terms }, limits);
-        if dropped > 0 {
-            broker.counters.messages_dropped.add(Reason::SlowConsumer, dropped);
+pub(crate) fn dispatch(broker: &Broker, parcel: Parcel, mut loan: Option<Loan>) -> bool {
+    let Parcel { envelope: Envelope { message, to }, after, share } = parcel;
+    let mut deliver = |client: &Client, terms| {
+        let delivery = Delivery { message: Arc::clone(&message), terms, share: share.clone() };
+        let letter = Letter { delivery, after, loan: loan.take() };
+        let (is_taken, Dropped { expired, by_policy }) = client.mailbox.push(letter, &broker.config.limits);
+        if expired > 0 {
+            broker.counters.messages_dropped.add(Reason::Expired, expired);
         }
+        if by_policy > 0 {
+            broker.report_dropped(&client.id, &message, Reason::SlowConsumer, by_policy);
+        }
+        is_taken
     };
     match to {
         Recipients::Subscribers => {
-            for (client, terms) in broker.route_writer.subscribers().matching(message) {
+            for (client, terms) in broker.route_writer.subscribers().matching(&message) {
                 deliver(client, terms);
             }
             true
         }
         Recipients::Member(route) => {
             let subscribers = broker.route_writer.subscribers();
-            let member = subscribers.member(&route).filter(|(client, _)| {
-                client.mailbox.is_open(limits) && broker.allows(client, Action::Subscribe, &message.topic)
-            });
-            member
-                .and_then(|(client, options)| {
-                    options.terms(message, &client.id).map(|terms| deliver(client, terms))
-                })
-                .is_some()
+            let member = subscribers
+                .member(&route)
+                .filter(|(client, _)| broker.allows_reading(client, route.group.as_deref(), &message.topic));
+            member.is_some_and(|(client, options)| {
+                options.terms(&message, &client.id).is_some_and(|terms| deliver(client, terms))
+            })
         }
         Recipients::Sessions(sessions) => {
+            let mut is_taken = false;
             for (session, terms) in sessions {
-                if let Some(client) = broker.clients.of_session(session) {
-                    deliver(&client, terms);
-                }
+                is_taken |= broker.clients.of_session(session).is_some_and(|client| deliver(&client, terms));
             }
-            true
+            is_taken
         }
     }
 }

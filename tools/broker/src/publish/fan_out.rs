@@ -1,25 +1,21 @@
-//! Finds who wants the messages of one publisher, and hands them over.
+//! Hands the messages of one publisher to those who want them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use rand::seq::SliceRandom;
 use tabularaft::{NodeName, ReadView};
 
+use super::audience::{Audience, Group, Member, Scope, is_entitled};
 use super::dispatch::dispatch;
-use super::queues::{Queues, is_stalled};
-use crate::access::acl::Action;
+use super::queues::Queues;
 use crate::broker::Broker;
 use crate::chunks::CHUNK_RECORDS;
-use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, merge_overlapping};
+use crate::mqtt::message::{Delivery, Message, Terms};
 use crate::mqtt::reason::Reason;
-use crate::mqtt::topic::Interest;
 use crate::routing::forwarder::Receipt;
-use crate::routing::service::{Envelope, Recipients};
-use crate::store::messages::Write;
-use crate::store::routes::Matches;
-use crate::store::tables::{Channel, FilterRoute, Subscription};
+use crate::routing::service::{Parcel, Recipients};
+use crate::store::messages::{self, Write};
+use crate::store::tables::Subscription;
 
 pub(crate) struct Publication {
     pub(crate) message: Arc<Message>,
@@ -29,43 +25,29 @@ pub(crate) struct Publication {
     pub(crate) writes: Vec<Write>,
     /// It has gone to a recipient that needs no queue.
     is_sent: bool,
+    scope: Scope,
 }
 
 impl Publication {
     pub(crate) fn new(message: Arc<Message>, refusal: Option<Reason>) -> Self {
-        Self { message, refusal, writes: Vec::new(), is_sent: false }
+        Self { refusal, ..Self::within(message, Scope::All) }
     }
-}
 
-/// The step before [`fan_out`]: commits the retained messages. Returns whether the broker can write.
-/// `held_channel` is asked for the publisher's claim on its client id when this node has caught up.
-pub(crate) async fn retain<'a>(
-    broker: &Broker,
-    batch: &mut [Publication],
-    held_channel: impl FnOnce() -> Result<Option<&'a Channel>, Reason>,
-) -> Result<bool, Reason> {
-    let makes_promises = batch.iter().any(|Publication { message, .. }| message.qos > 0 || message.retain);
-    let can_write = makes_promises && broker.status.can_write().await?;
-    let holder = if can_write { held_channel()? } else { None };
-    // This comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
-    let mut retained = Vec::new();
-    for Publication { message, refusal, .. } in
-        batch.iter_mut().filter(|one| one.message.retain && one.refusal.is_none())
-    {
-        if can_write {
-            retained.push(Write::Retain(Arc::clone(message)));
-        } else {
-            broker.counters.messages_dropped.add(Reason::Unavailable, 1);
-            *refusal = (message.qos > 0).then_some(Reason::Unavailable);
-        }
+    pub(super) fn within(message: Arc<Message>, scope: Scope) -> Self {
+        Self { message, refusal: None, writes: Vec::new(), is_sent: false, scope }
     }
-    broker.commit(holder, &retained).await?;
-    Ok(can_write)
+
+    pub(super) fn is_taken(&self) -> bool {
+        self.is_sent || !self.writes.is_empty()
+    }
+
+    fn is_spare(&self) -> bool {
+        matches!(self.scope, Scope::SpareJob(_))
+    }
 }
 
 /// Publishes messages for which no client waits. It retains none.
-pub(crate) async fn publish_own(broker: &Broker, messages: Vec<Arc<Message>>) {
-    let mut batch: Vec<_> = messages.into_iter().map(|message| Publication::new(message, None)).collect();
+pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
     while !batch.is_empty() {
         let routed = fan_out(broker, &mut batch, true).await;
         let count = routed.unwrap_or(batch.len());
@@ -76,25 +58,25 @@ pub(crate) async fn publish_own(broker: &Broker, messages: Vec<Arc<Message>>) {
     }
 }
 
-/// The transaction that took a will out of its session has retained it.
-pub(crate) async fn publish_wills(broker: &Broker, wills: Vec<Arc<Message>>) {
-    broker.counters.wills_published.add(wills.len());
-    publish_own(broker, wills).await;
-}
-
-/// Hands over the first messages of a batch, and returns how many: all, or as many as have about [`CHUNK_RECORDS`] copies
-/// for durable sessions. By then the mailboxes on all reachable brokers have them.
+/// Hands over the first messages of a batch, and returns how many. By then the mailboxes on all reachable brokers have
+/// them. It stops at about [`CHUNK_RECORDS`] copies for durable sessions, and at a message of QoS 0 that would overtake
+/// such a copy. The caller commits the copies before it continues.
 pub(crate) async fn fan_out(
     broker: &Broker,
     batch: &mut [Publication],
     can_write: bool,
 ) -> Result<usize, Reason> {
-    let (mut fan_out, mut routed) =
-        (FanOut { broker, receipts: VecDeque::new(), to_queue: VecDeque::new() }, 0);
+    let mut fan_out = FanOut { broker, receipts: VecDeque::new(), to_queue: VecDeque::new() };
+    let (mut routed, mut queued) = (0, Vec::<Arc<Message>>::new());
     while let Some(publication) = batch.get_mut(routed).filter(|_| fan_out.to_queue.len() < CHUNK_RECORDS) {
+        let (message, copies) = (&publication.message, fan_out.to_queue.len());
+        if message.qos == 0 && queued.iter().any(|earlier| earlier.topic == message.topic) {
+            break;
+        }
         if publication.refusal.is_none() {
             fan_out.route(routed, publication)?;
         }
+        queued.extend((fan_out.to_queue.len() > copies).then(|| Arc::clone(&publication.message)));
         routed += 1;
     }
     let mut queues = Queues::new(broker);
@@ -111,84 +93,69 @@ pub(crate) async fn fan_out(
                 publication.is_sent = true;
             }
         } else if let Some(copy) = fan_out.to_queue.pop_front() {
-            let publication = batch.get_mut(copy.fallback.0).expect("it is a position of this batch");
+            let publication = batch.get_mut(copy.position).expect("it is a position of this batch");
             Box::pin(fan_out.enqueue(&mut queues, copy, publication, can_write)).await?;
         } else {
             break;
         }
     }
     // One abandoned session must not make publishers repeat what all others have.
-    for Publication { message, refusal, writes, is_sent } in batch.iter_mut().take(routed) {
-        refusal.take_if(|reason| {
-            *reason == Reason::QueueFull && (*is_sent || message.retain || !writes.is_empty())
-        });
+    for publication in batch.iter_mut().take(routed) {
+        let is_kept = publication.is_taken() || publication.message.retain;
+        publication.refusal.take_if(|reason| *reason == Reason::QueueFull && is_kept);
     }
     Ok(routed)
 }
 
-/// A member of a shared subscription.
-enum Member {
-    Transient(Interest, NodeName),
-    /// With its node, if it is connected and takes messages.
-    Durable(Subscription, Option<NodeName>),
-}
-
-/// The position of a message in its batch, and the members that have not been tried.
-type Fallback = (usize, Vec<Member>);
-
 /// A message for a durable session that wants it above QoS 0.
 struct QueueCopy {
+    /// That of the message in its batch.
+    position: usize,
     row: Subscription,
     terms: Terms,
-    fallback: Fallback,
+    /// For a job: the members that have not been tried.
+    others: Option<Group>,
 }
 
 struct FanOut<'a> {
     broker: &'a Broker,
-    receipts: VecDeque<(Receipt, Option<Fallback>)>,
+    /// That of a job has its position in the batch, and the members that have not been tried.
+    receipts: VecDeque<(Receipt, Option<(usize, Group)>)>,
     to_queue: VecDeque<QueueCopy>,
 }
 
 impl FanOut<'_> {
     fn route(&mut self, position: usize, publication: &mut Publication) -> Result<(), Reason> {
-        let view = self.broker.node.view()?;
-        let Matches { exact, mut filters, mut durable } =
-            self.broker.routes.lookup(&view, &publication.message.topic)?;
-        for members in self.take_groups(&view, &publication.message, &mut filters, &mut durable)? {
-            self.offer(position, publication, members);
+        let (broker, view) = (self.broker, self.broker.node.view()?);
+        let Audience { here, nodes, sessions, groups } =
+            Audience::of(broker, &view, &publication.message, &publication.scope)?;
+        groups.into_iter().for_each(|group| self.offer(position, publication, group));
+        if here {
+            dispatch(broker, Parcel::new(&publication.message, Recipients::Subscribers), None);
         }
-        // The subscribers here need no route, so they are served also without a quorum.
-        dispatch(self.broker, &publication.message, Recipients::Subscribers);
-        let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
-        let mut others: Vec<_> = nodes.filter_map(|node| view.member_name(node)).collect();
-        publication.is_sent |= !others.is_empty();
-        others.retain(|node| *node != self.broker.node.name());
-        others.sort_unstable();
-        others.dedup();
-        others.into_iter().for_each(|node| self.send(node, publication, Recipients::Subscribers));
-        self.serve_sessions(position, publication, durable)
+        publication.is_sent |= !nodes.is_empty();
+        for node in nodes.into_iter().filter(|node| *node != broker.node.name()) {
+            self.send(node, publication, Parcel::new(&publication.message, Recipients::Subscribers));
+        }
+        self.serve_sessions(&view, position, publication, sessions)
     }
 
     async fn enqueue(
         &mut self,
         queues: &mut Queues<'_>,
-        QueueCopy { row, terms, fallback: (position, others) }: QueueCopy,
+        QueueCopy { position, row, terms, others }: QueueCopy,
         publication: &mut Publication,
         can_write: bool,
     ) -> Result<(), Reason> {
         let (broker, message) = (self.broker, Arc::clone(&publication.message));
         if can_write && queues.reserve(row.session, &row.client, &message).await? {
-            let (session, serial) = (row.session, broker.serial.fetch_add(1, Ordering::Relaxed));
-            publication.writes.push(Write::Enqueue {
-                session,
-                serial,
-                delivery: Delivery { message, terms },
-            });
-        } else if !others.is_empty() {
+            let share = others.map(|group| group.share);
+            publication.writes.push(queues.write(row.session, Delivery { message, terms, share }));
+        } else if let Some(others) = others.filter(|others| !others.members.is_empty()) {
             self.offer(position, publication, others);
-        } else if is_entitled(broker, &row, &message)? {
+        } else if !publication.is_spare() && is_entitled(broker, &row, &message)? {
             let reason = if can_write { Reason::QueueFull } else { Reason::Unavailable };
-            broker.counters.messages_dropped.add(reason, 1);
+            broker.report_dropped(&row.client, &message, reason, 1);
             publication.refusal = Some(reason);
         }
         tokio::task::coop::consume_budget().await;
@@ -197,125 +164,65 @@ impl FanOut<'_> {
 
     fn serve_sessions(
         &mut self,
+        view: &ReadView,
         position: usize,
         publication: &mut Publication,
-        rows: Vec<Subscription>,
+        sessions: Vec<(Subscription, Terms)>,
     ) -> Result<(), Reason> {
-        let with_terms = |row| terms_of(&row, &publication.message).map(|terms| (row, terms));
-        let mut sessions: Vec<_> = rows.into_iter().filter_map(with_terms).collect();
-        merge_overlapping(&mut sessions, |row| row.session);
-        let mut connected = BTreeMap::<NodeName, Vec<_>>::new();
+        let mut connected = BTreeMap::<NodeName, (Vec<_>, bool)>::new();
         for (row, terms) in sessions {
             if terms.qos > 0 {
-                self.to_queue.push_back(QueueCopy { row, terms, fallback: (position, Vec::new()) });
+                self.to_queue.push_back(QueueCopy { position, row, terms, others: None });
             } else if let Some(channel) = self.broker.sessions.channels.get(&row.client)? {
-                connected.entry(channel.node).or_default().push((row.session, terms));
+                let (sessions, has_queued) = connected.entry(channel.node).or_default();
+                sessions.push((row.session, terms));
+                *has_queued = *has_queued || messages::has_queued(view, row.session)?;
             }
         }
-        connected
-            .into_iter()
-            .for_each(|(node, sessions)| self.send(&node, publication, Recipients::Sessions(sessions)));
+        for (node, (sessions, has_queued)) in connected {
+            // The view has all that this publisher has queued before.
+            let after = if has_queued { view.index().0 } else { 0 };
+            let parcel =
+                Parcel { after, ..Parcel::new(&publication.message, Recipients::Sessions(sessions)) };
+            publication.is_sent = true;
+            self.send(&node, publication, parcel);
+        }
         Ok(())
     }
 
-    /// The members of each shared subscription, to be tried from the end: those that are connected first, at random.
-    fn take_groups(
-        &self,
-        view: &ReadView,
-        message: &Message,
-        filters: &mut Vec<FilterRoute>,
-        durable: &mut Vec<Subscription>,
-    ) -> Result<Vec<Vec<Member>>, Reason> {
-        let mut groups = BTreeMap::<_, Vec<Member>>::new();
-        for FilterRoute { pattern, node, group, client } in
-            filters.extract_if(.., |route| route.group.is_some())
-        {
-            let members = groups.entry((group.clone(), pattern.clone())).or_default();
-            let node = view.member_name(node).cloned();
-            members.extend(node.map(|node| Member::Transient(Interest { pattern, group, client }, node)));
-        }
-        for row in durable.extract_if(.., |row| row.group.is_some()) {
-            if is_entitled(self.broker, &row, message)? {
-                let node = self.broker.sessions.channels.get(&row.client)?.map(|channel| channel.node);
-                let node = node.filter(|node| self.broker.forwarder.reaches(node));
-                groups
-                    .entry((row.group.clone(), row.pattern.clone()))
-                    .or_default()
-                    .push(Member::Durable(row, node));
-            }
-        }
-        for members in groups.values_mut() {
-            members.shuffle(&mut rand::rng());
-            members.sort_by_cached_key(|member| match member {
-                Member::Transient(..) => (true, true),
-                Member::Durable(row, node) => {
-                    (is_stalled(self.broker, row.session) == Ok(false), node.is_some())
-                }
-            });
-        }
-        Ok(groups.into_values().collect())
-    }
-
     /// Tries members until one takes the message, or another broker has to answer.
-    fn offer(&mut self, position: usize, publication: &mut Publication, mut members: Vec<Member>) {
-        while let Some(member) = members.pop() {
-            match member {
-                Member::Transient(route, node) if node == *self.broker.node.name() => {
-                    if dispatch(self.broker, &publication.message, Recipients::Member(route)) {
-                        publication.is_sent = true;
-                        return;
-                    }
+    fn offer(&mut self, position: usize, publication: &mut Publication, mut group: Group) {
+        while let Some(member) = group.members.pop() {
+            let (to, node) = match member {
+                Member::Transient(route, node) => (Recipients::Member(route), node),
+                Member::Durable(row, terms, _) if terms.qos > 0 => {
+                    return self.to_queue.push_back(QueueCopy { position, row, terms, others: Some(group) });
                 }
-                Member::Transient(route, node) => {
-                    let message = Arc::clone(&publication.message);
-                    let receipt = self
-                        .broker
-                        .forwarder
-                        .send(&node, Envelope { message, to: Recipients::Member(route) });
-                    return self.receipts.push_back((receipt, Some((position, members))));
+                Member::Durable(row, terms, Some(node)) => {
+                    (Recipients::Sessions(vec![(row.session, terms)]), node)
                 }
-                Member::Durable(row, node) => match (terms_of(&row, &publication.message), node) {
-                    (Some(terms), _) if terms.qos > 0 => {
-                        return self.to_queue.push_back(QueueCopy {
-                            row,
-                            terms,
-                            fallback: (position, members),
-                        });
-                    }
-                    (Some(terms), Some(node)) => {
-                        return self.send(
-                            &node,
-                            publication,
-                            Recipients::Sessions(vec![(row.session, terms)]),
-                        );
-                    }
-                    _ => {}
-                },
+                Member::Durable(..) => continue,
+            };
+            let parcel =
+                Parcel { share: Some(Arc::clone(&group.share)), ..Parcel::new(&publication.message, to) };
+            if node != *self.broker.node.name() {
+                let receipt = self.broker.forwarder.send(&node, parcel, false);
+                return self.receipts.push_back((receipt, Some((position, group))));
+            } else if dispatch(self.broker, parcel, None) {
+                publication.is_sent = true;
+                return;
             }
         }
-        self.broker.counters.messages_dropped.add(Reason::NoMember, 1);
+        self.broker.counters.messages_dropped.add(Reason::NoMember, usize::from(!publication.is_spare()));
     }
 
-    fn send(&mut self, node: &NodeName, publication: &mut Publication, to: Recipients) {
-        publication.is_sent = true;
+    fn send(&mut self, node: &NodeName, publication: &Publication, parcel: Parcel) {
         if node == self.broker.node.name() {
-            dispatch(self.broker, &publication.message, to);
+            dispatch(self.broker, parcel, None);
         } else {
-            let receipt =
-                self.broker.forwarder.send(node, Envelope { message: Arc::clone(&publication.message), to });
-            self.receipts.push_back((receipt, None));
+            // A will is often due just when a partition ends, and other brokers still count as unreachable.
+            let may_wait = publication.message.qos > 0 || matches!(publication.scope, Scope::Rest(_));
+            self.receipts.push_back((self.broker.forwarder.send(node, parcel, may_wait), None));
         }
     }
-}
-
-/// Whether the session exists, and may have the message. Subscriptions outlast their session until the next sweep.
-fn is_entitled(broker: &Broker, row: &Subscription, message: &Message) -> Result<bool, Reason> {
-    let session = broker.sessions.stored.get(&row.client)?.filter(|session| session.id == row.session);
-    Ok(session.is_some_and(|session| {
-        broker.config.acl.allows(Action::Subscribe, &row.client, session.user.as_deref(), &message.topic)
-    }))
-}
-
-fn terms_of(row: &Subscription, message: &Message) -> Option<Terms> {
-    from_field::<Options>(&row.options)?.terms(message, &row.client)
 }

@@ -1,8 +1,13 @@
 //! From a publisher to mailboxes, other brokers and queues.
 
+mod audience;
 mod dispatch;
 mod fan_out;
+pub(crate) mod hand_over;
 mod queues;
+mod retain;
+pub(crate) mod wills;
 
 pub(crate) use dispatch::dispatch;
-pub(crate) use fan_out::{Publication, fan_out, publish_own, publish_wills, retain};
+pub(crate) use fan_out::{Publication, fan_out, publish_own};
+pub(crate) use retain::retain;

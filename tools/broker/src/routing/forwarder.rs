@@ -3,27 +3,26 @@
 //! A publisher waits for the other broker's answer, which is the backpressure. Nobody waits for a broker that is
 //! unreachable. Its messages are kept, up to a limit, until it answers again or its incarnation has ended.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tabularaft::calls::Target;
 use tabularaft::services::{Availability, Provider};
-use tabularaft::{Incarnation, Node, NodeName};
+use tabularaft::{CallError, Incarnation, Node, NodeName};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 
-use super::service::{Batch, Envelope, Peer, Recipients, SERVICE};
-use crate::chunks::chunk_length;
+use super::backlog::{Backlog, Remains};
+use super::service::{Delivered, Parcel, Peer, SERVICE, Shipment};
+use crate::clients::jobs::{Job, Orphans};
 use crate::metrics::Counters;
 use crate::mqtt::reason::Reason;
 
-/// What is kept for a broker that does not answer.
-const BACKLOG_BYTES_MAX: usize = 64 << 20;
-/// A broker that others reach counts as unreachable when it has not answered for so long.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// How often an idle link asks which of its jobs are done.
+pub(crate) const LOAN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether the message was taken. An error: that is not known.
 pub(crate) type Receipt = oneshot::Receiver<bool>;
@@ -31,6 +30,7 @@ pub(crate) type Receipt = oneshot::Receiver<bool>;
 pub(crate) struct Forwarder {
     node: Node,
     counters: Arc<Counters>,
+    orphans: Arc<Orphans>,
     links: Mutex<HashMap<NodeName, RunningLink>>,
 }
 
@@ -41,46 +41,33 @@ struct Link {
     to: Incarnation,
     backlog: Mutex<Backlog>,
     filled: Notify,
-}
-
-#[derive(Default)]
-struct Backlog {
-    /// It begins with the batch in flight.
-    envelopes: VecDeque<(Envelope, Option<oneshot::Sender<bool>>)>,
-    bytes: usize,
-    sent_at: Option<Instant>,
-    is_unreachable: bool,
+    counters: Arc<Counters>,
+    orphans: Arc<Orphans>,
 }
 
 impl Forwarder {
-    pub(crate) fn new(node: Node, counters: Arc<Counters>) -> Self {
-        Self { node, counters, links: Mutex::default() }
+    pub(crate) fn new(node: Node, counters: Arc<Counters>, orphans: Arc<Orphans>) -> Self {
+        Self { node, counters, orphans, links: Mutex::default() }
     }
 
-    pub(crate) fn send(&self, to: &NodeName, envelope: Envelope) -> Receipt {
-        let (answer, receipt) = oneshot::channel();
-        // Another member of the shared subscription takes such a message.
-        let has_alternative = matches!(envelope.to, Recipients::Member(_));
-        if let Some(link) = self.link(to) {
-            let mut backlog = link.backlog.lock();
-            if !backlog.is_unreachable
-                || (!has_alternative && envelope.message.qos > 0 && backlog.bytes < BACKLOG_BYTES_MAX)
-            {
-                let answer = (!backlog.is_unreachable).then_some(answer);
-                backlog.bytes += envelope.bytes();
-                backlog.envelopes.push_back((envelope, answer));
-                drop(backlog);
-                link.filled.notify_one();
-                return receipt;
+    /// What `may_wait` is kept for a broker that is unreachable, unless it is a job: another member takes that.
+    pub(crate) fn send(&self, to: &NodeName, parcel: Parcel, may_wait: bool) -> Receipt {
+        let ((answer, receipt), is_job) = (oneshot::channel(), parcel.share.is_some());
+        match self.link(to) {
+            Some(link) => {
+                if link.backlog.lock().push(parcel, answer, may_wait && !is_job) {
+                    link.filled.notify_one();
+                    return receipt;
+                }
             }
+            None => drop(answer.send(false)),
         }
-        self.counters.messages_dropped.add(Reason::NodeUnreachable, usize::from(!has_alternative));
-        let _ = answer.send(false);
+        self.counters.messages_dropped.add(Reason::NodeUnreachable, usize::from(!is_job));
         receipt
     }
 
     pub(crate) fn reaches(&self, node: &NodeName) -> bool {
-        node == self.node.name() || self.link(node).is_some_and(|link| !link.backlog.lock().is_unreachable)
+        node == self.node.name() || self.link(node).is_some_and(|link| link.backlog.lock().is_reachable())
     }
 
     /// Follows the failure detector and the membership.
@@ -94,14 +81,14 @@ impl Forwarder {
                     .map_or(Availability::Down, |peer| peer.state)
             });
             let mut backlog = link.backlog.lock();
-            let is_unreachable = state > Availability::Draining
-                || backlog.sent_at.is_some_and(|at| at.elapsed() > ANSWER_TIMEOUT);
-            if !std::mem::replace(&mut backlog.is_unreachable, is_unreachable) && is_unreachable {
-                backlog.envelopes.iter_mut().for_each(|(_, answer)| *answer = None);
-            }
             if state == Availability::Down {
-                self.counters.messages_dropped.add(Reason::NodeUnreachable, backlog.envelopes.len());
                 task.abort();
+                let Remains { jobs, jobs_lost, messages_lost } = backlog.end();
+                self.counters.messages_dropped.add(Reason::NodeUnreachable, messages_lost);
+                self.counters.messages_dropped.add(Reason::MemberGone, jobs_lost);
+                link.pass_on(jobs);
+            } else {
+                link.pass_on(backlog.observe(state <= Availability::Draining, Instant::now()));
             }
             state != Availability::Down
         });
@@ -114,51 +101,61 @@ impl Forwarder {
         }
         let runs = |peer: &Provider| peer.node == *to && peer.state != Availability::Down;
         let peer = self.node.providers(SERVICE).ok()?.into_iter().find(runs)?;
-        let backlog = Mutex::new(Backlog {
-            is_unreachable: peer.state == Availability::Unreachable,
-            ..Backlog::default()
+        let link = Arc::new(Link {
+            to: peer.incarnation,
+            backlog: Mutex::default(),
+            filled: Notify::new(),
+            counters: Arc::clone(&self.counters),
+            orphans: Arc::clone(&self.orphans),
         });
-        let link = Arc::new(Link { to: peer.incarnation, backlog, filled: Notify::new() });
-        let proxy = Peer(self.node.proxy(Target::at(to.as_str(), SERVICE)));
-        links.insert(
-            to.clone(),
-            (Arc::clone(&link), tokio::spawn(Arc::clone(&link).run(proxy, Arc::clone(&self.counters)))),
-        );
+        link.backlog.lock().observe(peer.state != Availability::Unreachable, Instant::now());
+        // A call that fails at once says whether it was sent.
+        let proxy = Peer(self.node.proxy(Target::at(to.as_str(), SERVICE)).fail_fast());
+        links.insert(to.clone(), (Arc::clone(&link), tokio::spawn(Arc::clone(&link).run(proxy))));
         Some(link)
     }
 }
 
 impl Link {
-    async fn run(self: Arc<Self>, peer: Peer, counters: Arc<Counters>) {
-        let link = rand::random();
-        for number in 0.. {
-            let batch = Batch { link, number, envelopes: self.next_batch().await };
-            let taken = loop {
-                match peer.forward(&batch).await {
-                    Ok(taken) => break taken,
-                    Err(error) => tracing::debug!(%error, "messages are forwarded again"),
-                }
-                tokio::time::sleep(RETRY_PAUSE).await;
+    async fn run(self: Arc<Self>, peer: Peer) {
+        let (link, mut number, mut is_current) = (rand::random(), 0, true);
+        loop {
+            self.until_call_is_due().await;
+            let shipment = Shipment { link, number, parcels: self.backlog.lock().begin_call(Instant::now()) };
+            let answer = if is_current {
+                peer.deliver(&shipment).await
+            } else {
+                let taken = peer.forward(&(&shipment).into()).await;
+                taken.map(|taken| Delivered { taken, ended_loans: Vec::new() })
             };
-            counters.forward_calls.add(1);
-            counters.messages_forwarded.add(batch.envelopes.len());
-            let mut backlog = self.backlog.lock();
-            backlog.sent_at = None;
-            backlog.bytes -= batch.envelopes.iter().map(Envelope::bytes).sum::<usize>();
-            for ((_, answer), is_taken) in backlog.envelopes.drain(..batch.envelopes.len()).zip(taken) {
-                let _ = answer.map(|answer| answer.send(is_taken));
+            match answer {
+                Ok(answer) => {
+                    self.counters.forward_calls.add(usize::from(!shipment.parcels.is_empty()));
+                    self.counters.messages_forwarded.add(shipment.parcels.len());
+                    self.pass_on(self.backlog.lock().call_answered(number, answer, is_current));
+                    number += 1;
+                }
+                Err(CallError::NoSuchMethod(_)) if is_current => is_current = false,
+                Err(error) => {
+                    tracing::debug!(%error, "messages are forwarded again");
+                    self.backlog.lock().call_failed(error.may_have_run());
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
             }
         }
     }
 
-    async fn next_batch(&self) -> Vec<Envelope> {
-        while self.backlog.lock().envelopes.is_empty() {
-            self.filled.notified().await;
+    async fn until_call_is_due(&self) {
+        while !self.backlog.lock().needs_call() {
+            if !self.backlog.lock().has_lent() {
+                self.filled.notified().await;
+            } else if tokio::time::timeout(LOAN_POLL_INTERVAL, self.filled.notified()).await.is_err() {
+                return;
+            }
         }
-        let mut backlog = self.backlog.lock();
-        backlog.sent_at = Some(Instant::now());
-        let envelopes = backlog.envelopes.iter().map(|(envelope, _)| envelope);
-        let length = chunk_length(envelopes.clone().map(Envelope::bytes));
-        envelopes.take(length).cloned().collect()
+    }
+
+    fn pass_on(&self, jobs: Vec<Job>) {
+        self.counters.messages_dropped.add(Reason::NoMember, self.orphans.add(jobs));
     }
 }

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tabularaft::LogIndex;
 
+use crate::clients::jobs::LoanId;
 use crate::mqtt::message::{Message, Terms};
-use crate::mqtt::topic::Interest;
+use crate::mqtt::topic::{Filter, Interest};
 use crate::store::tables::Channel;
 
 /// The group in which each broker registers.
@@ -16,16 +17,45 @@ pub(crate) const SERVER_REFERENCE: &str = "server_reference";
 
 tabularaft::interface! {
     pub(crate) struct Peer, version 1 {
-        /// Answers for each message whether it was taken.
+        /// Hands messages to the broker's clients.
+        DELIVER: fn deliver(Shipment) -> Result<Delivered, String>, idempotent;
+        /// As `deliver`, from or to a broker of release 0.1.0. Answers for each message whether it was taken.
         FORWARD: fn forward(Batch) -> Result<Vec<bool>, String>, idempotent;
         /// Answers when the broker has applied this index.
         AWAIT_INDEX: fn await_index(LogIndex) -> Result<(), String>, idempotent;
+        /// Answers when these turns have ended, with an index that has what they have queued.
+        AWAIT_TURNS: fn await_turns(Vec<u64>) -> Result<LogIndex, String>, idempotent;
         /// Closes a connection. Answers whether it was there, once it has released its client id.
         EVICT: fn evict(Channel) -> Result<bool, String>, idempotent;
     }
 }
 
 /// A link has one batch in flight, so its `number` is enough to recognise one that is sent again.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Shipment {
+    pub(crate) link: u64,
+    pub(crate) number: u64,
+    pub(crate) parcels: Vec<Parcel>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Parcel {
+    pub(crate) envelope: Envelope,
+    /// It follows the queued messages of its sessions below this log index.
+    pub(crate) after: u64,
+    /// The shared subscription of a job.
+    pub(crate) share: Option<Arc<Filter>>,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Delivered {
+    /// For each parcel.
+    pub(crate) taken: Vec<bool>,
+    /// The jobs of this link that need no copy any more.
+    pub(crate) ended_loans: Vec<LoanId>,
+}
+
+/// A shipment in the form of release 0.1.0.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Batch {
     pub(crate) link: u64,
@@ -49,13 +79,46 @@ pub(crate) enum Recipients {
     Sessions(Vec<(u64, Terms)>),
 }
 
-impl Envelope {
+impl Parcel {
+    pub(crate) fn new(message: &Arc<Message>, to: Recipients) -> Self {
+        Self { envelope: Envelope { message: Arc::clone(message), to }, after: 0, share: None }
+    }
+
+    /// Whether the sender keeps a copy until the member has acknowledged it.
+    pub(crate) fn is_lent(&self) -> bool {
+        self.share.is_some() && self.envelope.message.qos > 0
+    }
+
     pub(crate) fn bytes(&self) -> usize {
-        self.message.bytes()
-            + match &self.to {
+        let share = |share: &Filter| share.pattern.len() + share.group.as_ref().map_or(0, String::len);
+        self.envelope.message.bytes()
+            + self.share.as_deref().map_or(0, share)
+            + match &self.envelope.to {
                 Recipients::Subscribers => 0,
                 Recipients::Member(route) => route.bytes(),
                 Recipients::Sessions(sessions) => size_of_val(sessions.as_slice()),
             }
+    }
+}
+
+impl From<Batch> for Shipment {
+    fn from(Batch { link, number, envelopes }: Batch) -> Self {
+        let parcel = |envelope: Envelope| {
+            let share = match &envelope.to {
+                Recipients::Member(Interest { pattern, group, .. }) => {
+                    Some(Arc::new(Filter { pattern: pattern.clone(), group: group.clone() }))
+                }
+                _ => None,
+            };
+            Parcel { envelope, after: 0, share }
+        };
+        Self { link, number, parcels: envelopes.into_iter().map(parcel).collect() }
+    }
+}
+
+impl From<&Shipment> for Batch {
+    fn from(Shipment { link, number, parcels }: &Shipment) -> Self {
+        let envelopes = parcels.iter().map(|parcel| parcel.envelope.clone()).collect();
+        Self { link: *link, number: *number, envelopes }
     }
 }

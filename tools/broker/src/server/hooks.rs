@@ -10,6 +10,7 @@ use crate::broker::Broker;
 use crate::clients::registry;
 use crate::config::PartitionPolicy;
 use crate::mqtt::reason::Reason;
+use crate::routing::forwarder::LOAN_POLL_INTERVAL;
 use crate::status::{Quorum, Status};
 
 /// Below the store's deadline for a hook. What is left then goes with the incarnation.
@@ -61,6 +62,9 @@ async fn suspend(status: Arc<Status>, broker: Option<Arc<Broker>>, change: Chang
             registry::close(&clients, reason).await;
             if !clients.is_empty() && status.quorum() == Quorum::Present {
                 let _ = broker.route_writer.sync().await;
+                broker.orphans.until_none().await;
+                // Other brokers ask which jobs are done or passed on. They would repeat the rest when this one has gone.
+                tokio::time::sleep(2 * LOAN_POLL_INTERVAL).await;
             }
         };
         let _ = tokio::time::timeout(CLOSE_TIMEOUT, close).await;

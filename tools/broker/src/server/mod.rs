@@ -4,7 +4,9 @@ mod hooks;
 mod http;
 mod monitor;
 mod peer_service;
+mod reload;
 mod start;
+mod stored_jobs;
 mod sweeper;
 
 pub(crate) use start::run;

@@ -11,7 +11,7 @@ use crate::broker::Broker;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
-use crate::publish::publish_own;
+use crate::publish::{Publication, publish_own};
 use crate::routing::service::SERVICE;
 use crate::status::{OBSERVATION_LIFETIME, Quorum};
 use crate::store::tables::{Ban, Queued};
@@ -62,13 +62,16 @@ fn is_registered(node: &Node) -> bool {
     node.providers(SERVICE).is_ok_and(|brokers| brokers.iter().any(is_own))
 }
 
-/// Wakes a connection when any broker has queued a message for its session.
+/// Wakes a connection when any broker has queued a message for its session, and notes how fast full queues move.
 pub(super) async fn follow_queues(broker: Arc<Broker>) {
     let follow = async || -> Result<(), SubscribeError> {
         let (_, mut changes) = broker.node.table::<Queued>()?.subscribe()?;
         broker.clients.wake_sessions();
         while let Some(change) = changes.next().await?.filter(|change| change.kind != ChangeKind::CopyLoaded)
         {
+            if let Some(row) = &change.old {
+                broker.full_queues.pay(row.session, row.delivery.len());
+            }
             if let Some(client) = change.new.and_then(|row| broker.clients.of_session(row.session)) {
                 client.mailbox.signal(|signals| signals.has_queued = true);
             }
@@ -124,7 +127,8 @@ pub(super) async fn publish_sys_topics(broker: Arc<Broker>) {
             payload: value.to_string().into(),
             ..Message::default()
         };
-        publish_own(&broker, broker.snapshot().flattened().into_iter().map(message).map(Arc::new).collect())
+        let messages = broker.snapshot().flattened().into_iter().map(message);
+        publish_own(&broker, messages.map(|message| Publication::new(Arc::new(message), None)).collect())
             .await;
     }
 }

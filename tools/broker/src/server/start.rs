@@ -5,18 +5,20 @@ use std::error::Error;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use store_admin::toolkit::{ignore_hangup, say, secret_in};
+use store_admin::toolkit::{say, secret_in};
 use tabularaft::services::{Offer, Service};
 use tabularaft::{Node, StopCause};
 use tokio::net::TcpSocket;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
-use super::{hooks, http, monitor, peer_service, sweeper};
+use super::{hooks, http, monitor, peer_service, reload, sweeper};
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
 use crate::control::{self, protocol::CONTROL};
 use crate::listener::{self, Listener};
+use crate::publish::hand_over;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
 use crate::store::tables::User;
@@ -30,7 +32,10 @@ const BACKLOG: u32 = 8_192;
 /// Runs a broker until SIGTERM or SIGINT.
 pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
     store_admin::log_to_stderr();
-    ignore_hangup()?;
+    let hangups = signal(SignalKind::hangup())?;
+    for (rule, why) in config.acl.idle_rules() {
+        tracing::warn!(rule, %why, "an acl.rule can never match");
+    }
     let (passwords, ports) = (Passwords::new(&config.auth)?, listener::bind_all(&config.listeners)?);
     let (status, running) = (Arc::new(Status::new(config.partition.policy)), Arc::new(OnceLock::new()));
     let mut tasks = JoinSet::new();
@@ -44,6 +49,8 @@ pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
     let serve = async {
         wait_for_tables(&node).await?;
         let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);
+        let listeners = ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
+        tasks.spawn(reload::run(hangups, Arc::clone(&broker), listeners));
         open(&broker, ports, &mut tasks).await?;
         warn_if_nobody_can_connect(&broker);
         let _ = running.set(broker);
@@ -69,7 +76,7 @@ fn warn_if_nobody_can_connect(broker: &Broker) {
     let Config { auth, listeners, .. } = &broker.config;
     let takes_certificates =
         listeners.iter().flat_map(|port| &port.tls).any(|tls| tls.client_ca_file.is_some());
-    let has_users = broker.count::<User>() > 0 || broker.passwords.users_of_file().next().is_some();
+    let has_users = broker.count::<User>() > 0 || !broker.passwords.of_file().is_empty();
     if !(auth.allow_anonymous || takes_certificates || has_users) {
         tracing::warn!("no client can connect: run `broker ctl users add NAME`, or set auth.allow_anonymous");
     }
@@ -122,6 +129,7 @@ pub(crate) async fn open(
     tasks.spawn(monitor::follow_lifecycle(shared()));
     tasks.spawn(monitor::audit_clients(shared()));
     tasks.spawn(monitor::publish_sys_topics(shared()));
+    tasks.spawn(hand_over::run(shared()));
     tasks.spawn(sweeper::run(shared()));
     let writer = shared();
     tasks.spawn(async move { writer.route_writer.run(&writer.node, &writer.routes, &writer.status).await });

@@ -10,13 +10,15 @@ use std::time::{Duration, Instant};
 use tabularaft::schema::CompoundKey;
 use tabularaft::{ReadError, ReadView, Record};
 
+use super::stored_jobs::FoundJobs;
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::chunks::CHUNK_RECORDS;
 use crate::clock;
 use crate::connection::session_rules::advance;
-use crate::mqtt::message::{Delivery, from_field};
+use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
-use crate::publish::publish_wills;
+use crate::publish::hand_over::move_stored;
+use crate::publish::wills::update_session;
 use crate::routing::service::SERVICE;
 use crate::status::Quorum;
 use crate::store::messages::Write;
@@ -28,11 +30,16 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// The pause after a scan as a multiple of its duration: scans of up to 250 ms take 5 % of a core at most.
 const PAUSE_FACTOR: u32 = 20;
 
+#[derive(Default)]
 struct Findings {
     /// The client ids of sessions that have to change.
     due: Vec<String>,
     /// Their keys are never used again, so these need no condition.
     deletions: Vec<Write>,
+    /// How many of the deletions are of messages that have expired, and of jobs that were sent with QoS 2.
+    expired: usize,
+    jobs_lost: usize,
+    jobs: FoundJobs,
     retained: Vec<Retained>,
     bans: Vec<Ban>,
 }
@@ -65,17 +72,22 @@ fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
             due.push(session.client);
         }
     })?;
-    let mut deletions = obsolete_messages(view, &live, now_ms)?;
-    let subscriptions = select(view, |row: &Subscription| !live.contains(&row.session))?;
-    deletions.extend(
-        subscriptions.into_iter().map(|row| Write::Unsubscribe((row.pattern, row.session, row.group))),
-    );
-    Ok(Findings {
+    let mut findings = Findings {
         due,
-        deletions,
         retained: view.table()?.index("expires_at_ms").range(0..now_ms).limit(CHUNK_RECORDS).records()?,
         bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now_ms))?,
-    })
+        ..Findings::default()
+    };
+    find_obsolete_messages(view, &live, &mut findings)?;
+    let (members, ended): (Vec<_>, Vec<_>) =
+        select(view, |row: &Subscription| !live.contains(&row.session) || row.group.is_some())?
+            .into_iter()
+            .partition(|row| live.contains(&row.session));
+    findings
+        .deletions
+        .extend(ended.into_iter().map(|row| Write::Unsubscribe((row.pattern, row.session, row.group))));
+    findings.jobs.add_spare(view, members, now_ms)?;
+    Ok(findings)
 }
 
 fn select<R: Record>(view: &ReadView, is_wanted: impl Fn(&R) -> bool) -> Result<Vec<R>, ReadError> {
@@ -84,27 +96,50 @@ fn select<R: Record>(view: &ReadView, is_wanted: impl Fn(&R) -> bool) -> Result<
     Ok(rows)
 }
 
-/// Those of sessions that have ended, and expired ones that would keep a queue full. It reads one record of each other session.
-fn obsolete_messages(view: &ReadView, live: &HashSet<u64>, now_ms: u64) -> Result<Vec<Write>, ReadError> {
-    let has_expired = |row: &Queued| {
-        from_field::<Delivery>(&row.delivery)
-            .and_then(|delivery| delivery.message.expires_at_ms)
-            .is_some_and(|at_ms| at_ms < now_ms)
-    };
-    let mut deletions = Vec::new();
-    let dequeue = |row: Queued| Write::Dequeue((row.session, row.index, row.serial));
-    walk(
-        view,
-        |row: &Queued| (row.session, !live.contains(&row.session) || has_expired(row)),
-        |row| deletions.push(dequeue(row)),
-    )?;
-    let untrack = |row: InFlight| Write::Untrack((row.session, row.is_incoming, row.id));
+/// Those of sessions that have ended, and expired ones at the front of a queue. It reads one record of each other session.
+fn find_obsolete_messages(
+    view: &ReadView,
+    live: &HashSet<u64>,
+    findings: &mut Findings,
+) -> Result<(), ReadError> {
+    let Findings { deletions, expired, jobs_lost, jobs, .. } = findings;
     walk(
         view,
         |row: &InFlight| (row.session, !live.contains(&row.session)),
-        |row| deletions.push(untrack(row)),
+        |row| {
+            let deletion = Write::Untrack((row.session, row.is_incoming, row.id));
+            match row
+                .delivery
+                .as_deref()
+                .and_then(Delivery::from_field)
+                .filter(|delivery| delivery.share.is_some())
+            {
+                Some(job) if job.terms.qos == 1 => jobs.add(row.session, None, job, deletion),
+                job => {
+                    *jobs_lost += usize::from(job.is_some());
+                    deletions.push(deletion);
+                }
+            }
+        },
     )?;
-    Ok(deletions)
+    let has_expired = |row: &Queued| {
+        Delivery::from_field(&row.delivery).is_some_and(|delivery| delivery.message.has_expired())
+    };
+    walk(
+        view,
+        |row: &Queued| (row.session, !live.contains(&row.session) || has_expired(row)),
+        |row| {
+            let deletion = Write::Dequeue((row.session, row.index, row.serial));
+            match Delivery::from_field(&row.delivery) {
+                Some(delivery) if delivery.message.has_expired() => {
+                    *expired += 1;
+                    deletions.push(deletion);
+                }
+                Some(job) if job.share.is_some() => jobs.add(row.session, None, job, deletion),
+                _ => deletions.push(deletion),
+            }
+        },
+    )
 }
 
 /// `judge` gives the session of a record, and whether it is obsolete. A session whose first record is not is skipped.
@@ -134,21 +169,27 @@ where
 
 async fn sweep(broker: &Broker, findings: Findings) -> Result<(), Reason> {
     for clients in findings.due.chunks(SESSION_WRITES_MAX) {
-        let updates = clients.iter().map(|client| {
-            broker.sessions.update((client, None), false, |slot| advance(slot, clock::unix_ms()))
-        });
-        let wills = futures::future::join_all(updates)
-            .await
-            .into_iter()
-            .filter_map(|updated| updated.ok()?.1)
-            .collect();
-        publish_wills(broker, wills).await;
+        futures::future::join_all(clients.iter().map(|client| attend(broker, client))).await;
     }
     for chunk in findings.deletions.chunks(2 * SESSION_WRITES_MAX) {
         broker.commit(None, chunk).await?;
     }
+    broker.counters.messages_dropped.add(Reason::Expired, findings.expired);
+    broker.counters.messages_dropped.add(Reason::MemberGone, findings.jobs_lost);
+    for jobs in findings.jobs.by_session.into_values() {
+        // Its member may have come back. That is no reason to stop.
+        let _ = move_stored(broker, jobs).await;
+    }
     delete(broker, &findings.bans).await?;
     delete(broker, &findings.retained).await
+}
+
+async fn attend(broker: &Broker, client: &str) {
+    if let Ok(updated) =
+        update_session(broker, (client, None), false, |slot| advance(slot, clock::unix_ms())).await
+    {
+        updated.publish_will().await;
+    }
 }
 
 /// A record that was written again meanwhile stays.

@@ -1,15 +1,12 @@
-//! Retained messages, queues and packets in flight.
+//! Queues and packets in flight.
 
-use std::sync::Arc;
+use tabularaft::{Node, ReadError, ReadView, TransactionError, Tx, TxError};
 
-use tabularaft::{Node, ReadError, TransactionError, Tx, TxError};
-
-use super::tables::{Channel, InFlight, Queued, Retained, Subscription};
-use crate::mqtt::message::{Delivery, Message, to_field};
+use super::tables::{Channel, InFlight, Queued, Subscription};
+use crate::mqtt::message::Delivery;
 
 /// A change that is committed before a client learns of it.
 pub(crate) enum Write {
-    Retain(Arc<Message>),
     Subscribe(Subscription),
     Unsubscribe((String, u64, Option<String>)),
     Enqueue { session: u64, serial: u64, delivery: Delivery },
@@ -31,6 +28,27 @@ pub(crate) async fn commit(
     .await
 }
 
+/// Commits writes that move messages out of a session: only if these are still there, and the `absent` client has no
+/// connection.
+pub(crate) async fn commit_moves(
+    node: &Node,
+    absent: Option<&str>,
+    writes: &[Write],
+) -> Result<(), TransactionError> {
+    node.transaction(|tx| {
+        absent.map_or(Ok(()), |client| fence(tx, client, None))?;
+        writes.iter().try_for_each(|write| {
+            let is_there = match write {
+                Write::Dequeue(key) => tx.table::<Queued>()?.contains(key)?,
+                Write::Untrack(key) => tx.table::<InFlight>()?.contains(key)?,
+                _ => true,
+            };
+            if is_there { apply(tx, write) } else { tx.abort("the message has moved") }
+        })
+    })
+    .await
+}
+
 /// The leader checks this read when it commits, so a connection of an older epoch can change nothing.
 pub(super) fn fence(tx: &Tx, client: &str, holder: Option<u64>) -> Result<(), TxError> {
     let current = tx.table::<Channel>()?.get(client)?.map(|channel| channel.connection);
@@ -39,19 +57,15 @@ pub(super) fn fence(tx: &Tx, client: &str, holder: Option<u64>) -> Result<(), Tx
 
 pub(super) fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
     match write {
-        Write::Retain(message) if message.payload.is_empty() => {
-            tx.table::<Retained>()?.delete(&message.topic)
-        }
-        Write::Retain(message) => {
-            let (topic, expires_at_ms) = (message.topic.clone(), message.expires_at_ms);
-            tx.table()?.insert(&Retained { topic, message: to_field(message), expires_at_ms })
-        }
         Write::Subscribe(subscription) => tx.table()?.insert(subscription),
         Write::Unsubscribe(key) => tx.table::<Subscription>()?.delete(key),
         // The key needs no counter in the table, so publishers never conflict.
-        &Write::Enqueue { session, serial, ref delivery } => {
-            tx.table()?.insert(&Queued { session, index: tx.index().0, serial, delivery: to_field(delivery) })
-        }
+        &Write::Enqueue { session, serial, ref delivery } => tx.table()?.insert(&Queued {
+            session,
+            index: tx.index().0,
+            serial,
+            delivery: delivery.to_field(),
+        }),
         Write::Dequeue(key) => tx.table::<Queued>()?.delete(key),
         Write::Track(packet) => tx.table()?.insert(packet),
         Write::Untrack(key) => tx.table::<InFlight>()?.delete(key),
@@ -59,8 +73,12 @@ pub(super) fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
 }
 
 /// The oldest messages of a queue: at most `limit`, and about as many as reach `bytes`.
-pub(crate) fn queued(node: &Node, session: u64, limit: usize, bytes: u64) -> Result<Vec<Queued>, ReadError> {
-    let view = node.view()?;
+pub(crate) fn queued(
+    view: &ReadView,
+    session: u64,
+    limit: usize,
+    bytes: u64,
+) -> Result<Vec<Queued>, ReadError> {
     let table = view.table::<Queued>()?;
     let oldest = |limit| table.scan().leading(session..=session).limit(limit);
     let (count, size) = oldest(limit).size()?;
@@ -72,6 +90,20 @@ pub(crate) fn queue_size(node: &Node, session: u64) -> Result<(u64, u64), ReadEr
     node.view()?.table::<Queued>()?.scan().leading(session..=session).size()
 }
 
-pub(crate) fn first_retained(node: &Node, from: &str, to: &str) -> Result<Option<Retained>, ReadError> {
-    node.view()?.table::<Retained>()?.scan().range(from..=to).first()
+pub(crate) fn has_queued(view: &ReadView, session: u64) -> Result<bool, ReadError> {
+    Ok(view.table::<Queued>()?.scan().leading(session..=session).limit(1).count()? > 0)
+}
+
+/// Visits the first messages of a queue, each with its key.
+pub(crate) fn each_queued(
+    view: &ReadView,
+    session: u64,
+    limit: usize,
+    mut visit: impl FnMut((u64, u64, u64), Delivery),
+) -> Result<(), ReadError> {
+    view.table::<Queued>()?.scan().leading(session..=session).limit(limit).fold((), |(), row| {
+        if let Some(delivery) = Delivery::from_field(&row.delivery) {
+            visit((session, row.index, row.serial), delivery);
+        }
+    })
 }

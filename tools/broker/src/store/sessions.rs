@@ -3,19 +3,59 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tabularaft::{Node, ReadError, Rejection, Table, TransactionError, TransactionOptions, Tx, WriteError};
+use tabularaft::{
+    Node, ReadError, Rejection, Table, TransactionError, TransactionOptions, Tx, TxError, WriteError,
+};
 
 use super::messages::{Write, apply, fence};
+use super::retained::{self, Turn};
 use super::tables::{Channel, InFlight, Session, Subscription};
 use crate::mqtt::message::Message;
 
-/// An update waits out the loss of a quorum. If its outcome were unknown, nobody would publish the will that it takes.
+/// An update waits out the loss of a quorum. If its outcome were unknown, nobody would send the will that it takes to the
+/// subscribers without a queue.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct Sessions {
     node: Node,
     pub(crate) channels: Table<Channel>,
     pub(crate) stored: Table<Session>,
+}
+
+/// What is written in the transaction that takes a will.
+#[derive(Default)]
+pub(crate) struct WillPlan {
+    /// The will for which the copies are.
+    pub(crate) expected: Option<Arc<Message>>,
+    /// For the queues of durable sessions.
+    pub(crate) copies: Vec<Write>,
+    pub(crate) turn: Option<Turn>,
+}
+
+/// A will that has left its session.
+pub(crate) struct TakenWill {
+    pub(crate) message: Arc<Message>,
+    /// The copies of the plan are committed.
+    pub(crate) is_queued: bool,
+    /// The turn of the retained message that it has replaced.
+    pub(crate) replaced: Option<Turn>,
+}
+
+impl WillPlan {
+    fn write(
+        &self,
+        tx: &Tx,
+        message: Arc<Message>,
+        retains: bool,
+        queues: bool,
+    ) -> Result<TakenWill, TxError> {
+        let timeless = |will: &Message| Message { expires_at_ms: None, ..will.clone() };
+        let is_queued = queues && self.expected.as_deref().map(timeless) == Some(timeless(&message));
+        self.copies.iter().filter(|_| is_queued).try_for_each(|copy| apply(tx, copy))?;
+        let replaced =
+            if retains && message.retain { retained::put(tx, &message, self.turn.as_ref())? } else { None };
+        Ok(TakenWill { message, is_queued, replaced })
+    }
 }
 
 impl Sessions {
@@ -32,14 +72,15 @@ impl Sessions {
     }
 
     /// Changes a session while `holder` (`None`: nobody) has its client id, and `releases` the id with it.
-    /// Returns the session's id, and the will that `change` has taken out. That is retained at the same index.
+    /// Returns the session's id, and the will that `change` has taken out. That is retained and queued at the same index.
     pub(crate) async fn update(
         &self,
         (client, holder): (&str, Option<u64>),
         releases: bool,
         change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
-    ) -> Result<(Option<u64>, Option<Arc<Message>>), TransactionError> {
-        let update = |tx: &Tx, retains: bool| {
+        plan: &WillPlan,
+    ) -> Result<(Option<u64>, Option<TakenWill>), TransactionError> {
+        let update = |tx: &Tx, (retains, queues)| {
             fence(tx, client, holder)?;
             if releases {
                 tx.open(&self.channels)?.delete(client)?;
@@ -52,19 +93,19 @@ impl Sessions {
                 None if existed => sessions.delete(client)?,
                 None => {}
             }
-            if let Some(will) = will.clone().filter(|will| will.retain && retains) {
-                apply(tx, &Write::Retain(will))?;
-            }
+            let will = will.map(|will| plan.write(tx, will, retains, queues)).transpose()?;
             Ok((session.map(|session| session.id), will))
         };
         let options = TransactionOptions { timeout: Some(UPDATE_TIMEOUT), ..TransactionOptions::default() };
-        let run = |retains| self.node.transaction_with(options, move |tx| update(tx, retains));
-        let committed = match run(true).await {
-            Err(TransactionError::Write(WriteError::Rejected(Rejection::TableFull { .. }))) => {
-                run(false).await
+        let run = |parts| self.node.transaction_with(options, move |tx| update(tx, parts));
+        let mut committed = run((true, true)).await;
+        // A full table must not keep the session from ending.
+        for parts in [(false, true), (true, false), (false, false)] {
+            if let Err(TransactionError::Write(WriteError::Rejected(Rejection::TableFull { .. }))) = committed
+            {
+                committed = run(parts).await;
             }
-            outcome => outcome,
-        };
+        }
         Ok(committed?.value)
     }
 

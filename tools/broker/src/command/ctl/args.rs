@@ -41,9 +41,9 @@ pub(super) enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
-    /// Lists the connected clients
-    Clients(Noun<Infallible>),
-    /// Lists and discards the sessions that are durable or have a will
+    /// Lists and shows the connected clients
+    Clients(Noun<Clients>),
+    /// Lists, shows and discards the sessions that are durable or have a will
     Sessions(Noun<Sessions>),
     /// Lists the subscriptions of all clients
     Subscriptions(Noun<Infallible>),
@@ -130,7 +130,15 @@ pub(super) enum Cluster {
 }
 
 #[derive(Subcommand)]
+pub(super) enum Clients {
+    /// Prints the connection of one client id, with its session and its subscriptions
+    Show { client: String },
+}
+
+#[derive(Subcommand)]
 pub(super) enum Sessions {
+    /// Prints the session of one client id, with its connection and its subscriptions
+    Show { client: String },
     /// Disconnects the client, and deletes its session with its subscriptions and queued messages
     Discard { client: String },
 }
@@ -151,7 +159,7 @@ pub(super) enum Users {
     Set(UserName),
     /// Deletes a user; its open connections are not closed
     Delete { name: String },
-    /// Adds or replaces the users of a file with lines of NAME:HASH
+    /// Adds or replaces the users of a file with lines of NAME:HASH, such as a password file of mosquitto
     Import { file: PathBuf },
     /// Prints a line for `auth.users_file` or `import`; needs no broker
     Hash(UserName),

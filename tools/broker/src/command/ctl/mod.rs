@@ -4,6 +4,7 @@ mod args;
 mod output;
 mod remote;
 mod run;
+mod show;
 mod status;
 mod trace;
 mod users;

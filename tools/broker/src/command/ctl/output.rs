@@ -11,30 +11,41 @@ use crate::control::protocol::Unanswered;
 pub(super) fn listing(names: &[&str], listing: &Listing, json: bool) -> Outcome {
     let Listing { rows, is_cut, is_stale, unanswered } = listing;
     if json {
-        let rows: Vec<Value> =
-            rows.iter().map(|row| names.iter().copied().zip(row.iter().map(value)).collect()).collect();
+        let rows = objects(names, listing);
         return print_json(
             &json!({ "rows": rows, "cut": is_cut, "stale": is_stale, "unanswered": unanswered }),
         );
     }
-    let headings: Vec<_> = names.iter().map(|name| name.to_uppercase()).collect();
-    let has_numbers =
-        |column: &usize| rows.iter().any(|row| matches!(row.get(*column), Some(Cell::Number(_))));
-    let numeric: Vec<_> = (0..names.len()).filter(has_numbers).collect();
-    let mut columns = Columns::new(headings.iter().map(String::as_str)).right(&numeric);
-    rows.iter().for_each(|row| columns.row(row.iter().map(text)));
-    print(&columns.text())?;
+    print(&table(names, listing))?;
     if *is_cut {
         note(&format!(
             "warning: there are more rows than these {}; use --filter, or raise --limit",
             rows.len()
         ));
     }
-    if *is_stale {
-        note("warning: this node reaches no leader, so its tables may be out of date");
-    }
+    warn_if_stale(*is_stale);
     warn_of(unanswered);
     Ok(())
+}
+
+pub(super) fn objects(names: &[&str], listing: &Listing) -> Vec<Value> {
+    listing.rows.iter().map(|row| names.iter().copied().zip(row.iter().map(value)).collect()).collect()
+}
+
+pub(super) fn table(names: &[&str], Listing { rows, .. }: &Listing) -> String {
+    let headings: Vec<_> = names.iter().map(|name| name.to_uppercase()).collect();
+    let has_numbers =
+        |column: &usize| rows.iter().any(|row| matches!(row.get(*column), Some(Cell::Number(_))));
+    let numeric: Vec<_> = (0..names.len()).filter(has_numbers).collect();
+    let mut columns = Columns::new(headings.iter().map(String::as_str)).right(&numeric);
+    rows.iter().for_each(|row| columns.row(row.iter().map(text)));
+    columns.text()
+}
+
+pub(super) fn warn_if_stale(is_stale: bool) {
+    if is_stale {
+        note("warning: this node reaches no leader, so its tables may be out of date");
+    }
 }
 
 pub(super) fn warn_of(unanswered: &Unanswered) {

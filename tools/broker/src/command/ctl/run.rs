@@ -12,9 +12,9 @@ use store_admin::toolkit::{
 };
 use tabularaft::discovery::DiscoveryPhase;
 
-use super::args::{Bans, Cluster, Command, CtlArgs, ListArgs, Noun, Retained, Sessions, Verb};
+use super::args::{Bans, Clients, Cluster, Command, CtlArgs, ListArgs, Noun, Retained, Sessions, Verb};
 use super::remote::Remote;
-use super::{output, status, trace, users};
+use super::{output, show, status, trace, users};
 use crate::control::listing::{Kind, Query};
 use crate::control::protocol::{Change, Control};
 use crate::mqtt::message::Message;
@@ -32,7 +32,7 @@ pub(crate) async fn run(CtlArgs { json, global, command }: CtlArgs) -> ExitCode 
         Command::Broker => status::figures(remote).await,
         Command::Cluster(command) => cluster(&remote.global, command).await,
         Command::Store { arguments } => return store(remote, arguments).await,
-        Command::Clients(noun) => list_or(remote, Kind::Clients, noun, nothing).await,
+        Command::Clients(noun) => list_or(remote, Kind::Clients, noun, clients).await,
         Command::Sessions(noun) => list_or(remote, Kind::Sessions, noun, sessions).await,
         Command::Subscriptions(noun) => list_or(remote, Kind::Subscriptions, noun, nothing).await,
         Command::Routes(noun) => list_or(remote, Kind::Routes, noun, nothing).await,
@@ -59,7 +59,8 @@ async fn list_or<C: Subcommand>(
         }
         Verb::List(ListArgs { limit, filter, topic }) => {
             let limit = limit.unwrap_or(ROWS_BY_DEFAULT);
-            let listing = remote.call(Control::LIST, &Query { kind, limit, filter, topic }).await?;
+            let listing =
+                remote.call(Control::LIST, &Query { kind, limit, filter, topic, client: None }).await?;
             output::listing(kind.columns(), &listing, remote.json)
         }
     }
@@ -102,8 +103,17 @@ async fn store(Remote { global, json, .. }: &Remote, arguments: Vec<OsString>) -
     store_admin::run(line).await
 }
 
-async fn sessions(remote: &Remote, Sessions::Discard { client }: Sessions) -> Outcome {
-    remote.change(&format!("discarded the session of {client}"), Change::DiscardSession(client)).await
+async fn clients(remote: &Remote, Clients::Show { client }: Clients) -> Outcome {
+    show::run(remote, Kind::Clients, client).await
+}
+
+async fn sessions(remote: &Remote, command: Sessions) -> Outcome {
+    match command {
+        Sessions::Show { client } => show::run(remote, Kind::Sessions, client).await,
+        Sessions::Discard { client } => {
+            remote.change(&format!("discarded the session of {client}"), Change::DiscardSession(client)).await
+        }
+    }
 }
 
 async fn retained(remote: &Remote, command: Retained) -> Outcome {

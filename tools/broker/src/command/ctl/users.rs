@@ -7,7 +7,7 @@ use store_admin::toolkit::{Context, Failure, Outcome, print};
 
 use super::args::{UserName, Users};
 use super::remote::Remote;
-use crate::access::passwords;
+use crate::access::{hashes, passwords};
 use crate::chunks::chunks;
 use crate::control::protocol::{Change, Control, Unanswered};
 
@@ -52,7 +52,7 @@ fn read_hash() -> Outcome<String> {
             "the first line of stdin must be a password of 1 to {PASSWORD_BYTES_MAX} bytes"
         )));
     }
-    passwords::hash(password).map_err(Failure::new)
+    hashes::hash(password).map_err(Failure::new)
 }
 
 fn read_line() -> std::io::Result<Vec<u8>> {

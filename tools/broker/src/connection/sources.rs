@@ -1,0 +1,148 @@
+//! The order of the messages to one client. They come from its mailbox, its queue, and the retained messages.
+//!
+//! A letter says which queued messages it follows. A replay of retained messages follows all that waited when the client
+//! subscribed, and precedes the rest. So no older message of a topic comes after a newer one.
+
+use std::collections::{HashSet, VecDeque};
+
+use super::attachment::Attachment;
+use super::outbound::Outbound;
+use super::subscriptions::{Mark, Subscriptions};
+use super::wire::{BACKLOG_BYTES, Wire};
+use crate::mqtt::message::Delivery;
+use crate::mqtt::reason::Reason;
+use crate::status::Quorum;
+use crate::store::messages::{self, Write};
+use crate::store::tables::Queued;
+
+/// Messages of one round.
+const STEPS_MAX: usize = 256;
+/// A replay looks at this many queued messages for the topics that it can leave out.
+const LOOK_AHEAD_MAX: usize = 1_024;
+
+pub(super) struct Sources {
+    /// The queue in the store may have messages.
+    pub(super) has_queued: bool,
+    /// A letter waits until this node has applied more of the log.
+    pub(super) is_behind: bool,
+}
+
+/// The front of a queue, as one round has read it.
+struct Front {
+    rows: VecDeque<Queued>,
+    /// Set if nothing is queued below this log index.
+    empty_below: Option<u64>,
+}
+
+impl Front {
+    /// All queued messages below this log index are sent.
+    fn sent_below(&self) -> u64 {
+        self.rows.front().map(|row| row.index).or(self.empty_below).unwrap_or(0)
+    }
+}
+
+impl Sources {
+    pub(super) fn new() -> Self {
+        Self { has_queued: true, is_behind: false }
+    }
+
+    /// Returns whether another round would send more.
+    pub(super) fn send(
+        &mut self,
+        of: &Attachment<'_>,
+        wire: &mut Wire<'_>,
+        outbound: &mut Outbound,
+        subscriptions: &mut Subscriptions,
+        writes: &mut Vec<Write>,
+    ) -> Result<bool, Reason> {
+        self.is_behind = false;
+        if wire.is_backlogged() {
+            return Ok(true);
+        }
+        let (mut queue, mut coming) = (self.read_queue(of, outbound.room())?, None);
+        for _ in 0..STEPS_MAX {
+            if wire.is_backlogged() {
+                break;
+            }
+            let (has_room, sent_below, replay) =
+                (outbound.room() > 0, queue.sent_below(), subscriptions.replay_mark());
+            let Mark { letters, index } = replay.unwrap_or(Mark { letters: u64::MAX, index: u64::MAX });
+            let mut waits_for_queue = false;
+            let letter = of.client.mailbox.pop_if(|number, letter| {
+                waits_for_queue = letter.after > sent_below;
+                !waits_for_queue && number < letters && (has_room || letter.delivery.terms.qos == 0)
+            });
+            if let Some(letter) = letter {
+                outbound.send(of, wire, letter.delivery, letter.loan, writes);
+            } else if has_room
+                && sent_below < index
+                && let Some(row) = queue.rows.pop_front()
+            {
+                if let Some(delivery) = Delivery::from_field(&row.delivery) {
+                    outbound.send(of, wire, delivery, None, writes);
+                }
+                writes.push(Write::Dequeue((row.session, row.index, row.serial)));
+            } else if has_room && replay.is_some() && sent_below >= index {
+                let coming = match &mut coming {
+                    Some(topics) => topics,
+                    None => coming.insert(coming_topics(of, index)?),
+                };
+                let retained = subscriptions.replay_step(of, writes)?;
+                if let Some(delivery) = retained.filter(|delivery| !coming.contains(&delivery.message.topic))
+                {
+                    outbound.send(of, wire, delivery, None, writes);
+                }
+            } else {
+                // The queue is read again, unless it has messages that wait for room, or is known to be empty.
+                let may_read = of.durable.is_some() && of.broker.status.quorum() == Quorum::Present;
+                self.has_queued |= waits_for_queue || replay.is_some();
+                self.is_behind = may_read && waits_for_queue && queue.empty_below.is_some();
+                let is_unknown = queue.rows.is_empty() && queue.empty_below.is_none();
+                return Ok(may_read && is_unknown && (waits_for_queue || (self.has_queued && has_room)));
+            }
+        }
+        Ok(true)
+    }
+
+    fn read_queue(&mut self, of: &Attachment<'_>, room: usize) -> Result<Front, Reason> {
+        let none = |empty_below| Ok(Front { rows: VecDeque::new(), empty_below });
+        let Some(session) = of.durable else { return none(Some(u64::MAX)) };
+        // Without room the first message only shows whether a letter may pass.
+        let limit = room.min(STEPS_MAX).max(of.client.mailbox.len().min(1));
+        match of.broker.status.quorum() {
+            Quorum::Present if self.has_queued && limit > 0 => {}
+            Quorum::Present | Quorum::Awaited => return none(None),
+            // A queue needs writes. Under `serve-local` the letters do not wait for it.
+            Quorum::Lost => return none(Some(u64::MAX)),
+        }
+        let view = of.broker.node.view()?;
+        let rows = messages::queued(&view, session, limit, BACKLOG_BYTES as u64)?;
+        self.has_queued = !rows.is_empty();
+        Ok(Front { empty_below: rows.is_empty().then(|| view.index().0), rows: rows.into() })
+    }
+}
+
+/// The topics whose retained messages have changed since a subscription began, and wait to be sent as they came. A replay
+/// would send the newest of them first.
+fn coming_topics(of: &Attachment<'_>, since_index: u64) -> Result<HashSet<String>, Reason> {
+    let mut topics = HashSet::new();
+    let mut note = |Delivery { message, share, .. }: &Delivery| {
+        if message.retain && share.is_none() && !topics.contains(&message.topic) {
+            topics.insert(message.topic.clone());
+        }
+    };
+    of.client.mailbox.each(&mut note);
+    if let Some(session) = of.durable {
+        messages::each_queued(
+            &of.broker.node.view()?,
+            session,
+            LOOK_AHEAD_MAX,
+            |(_, index, _), delivery| {
+                if index >= since_index {
+                    note(&delivery);
+                }
+            },
+        )?;
+    }
+    Ok(topics)
+}

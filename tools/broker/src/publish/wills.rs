@@ -1,0 +1,109 @@
+//! A will, from its session to its subscribers.
+//!
+//! The transaction that takes it also retains it and queues it, so no failure loses those copies. Subscribers without a
+//! queue get it afterwards.
+
+use std::sync::Arc;
+
+use tabularaft::TransactionError;
+
+use super::audience::{Audience, Member, Scope, Served};
+use super::fan_out::{Publication, publish_own};
+use super::queues::Queues;
+use crate::broker::Broker;
+use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
+use crate::mqtt::message::{Delivery, Message};
+use crate::mqtt::reason::Reason;
+use crate::routing::turns::OwnTurn;
+use crate::status::Quorum;
+use crate::store::messages::Write;
+use crate::store::sessions::{TakenWill, WillPlan};
+use crate::store::tables::Session;
+
+/// A change of a session that is committed.
+#[must_use = "it may have a will to publish"]
+pub(crate) struct Updated<'a> {
+    pub(crate) session: Option<u64>,
+    broker: &'a Broker,
+    holder: Option<u64>,
+    will: Option<TakenWill>,
+    served: Served,
+    turn: Option<OwnTurn<'a>>,
+}
+
+/// As [`Sessions::update`](crate::store::sessions::Sessions::update), with the copies of the will that `change` takes.
+pub(crate) async fn update_session<'a>(
+    broker: &'a Broker,
+    (client, holder): (&str, Option<u64>),
+    releases: bool,
+    change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
+) -> Result<Updated<'a>, TransactionError> {
+    let expected = broker.sessions.stored.get(client).ok().and_then(|mut session| change(&mut session));
+    let turn = expected.as_ref().filter(|will| will.retain).map(|_| broker.turns.begin(&broker.node));
+    let mut plan = WillPlan { expected, copies: Vec::new(), turn: turn.as_ref().map(|own| own.turn.clone()) };
+    if let Some(will) = &plan.expected {
+        // The fan-out serves all who have no copy.
+        plan.copies = Box::pin(queue_copies(broker, will)).await.unwrap_or_default();
+    }
+    let (session, will) = broker.sessions.update((client, holder), releases, change, &plan).await?;
+    let mut served = Served::default();
+    for copy in plan.copies.into_iter().filter(|_| will.as_ref().is_some_and(|will| will.is_queued)) {
+        match copy {
+            Write::Enqueue { delivery: Delivery { share: Some(share), .. }, .. } => {
+                served.shares.insert(share)
+            }
+            Write::Enqueue { session, .. } => served.sessions.insert(session),
+            _ => continue,
+        };
+    }
+    broker.counters.wills_published.add(usize::from(will.is_some()));
+    Ok(Updated { session, broker, holder, will, served, turn })
+}
+
+impl Updated<'_> {
+    /// The transient subscribers on this node have the will already.
+    pub(crate) fn served_here(mut self, here: bool) -> Self {
+        self.served.here = here;
+        self
+    }
+
+    /// Hands the will to all who do not have it, unless a later connection of its client may have published by now.
+    pub(crate) async fn publish_will(self) {
+        let Self { broker, holder, will, served, turn, .. } = self;
+        let Some(TakenWill { message, replaced, .. }) = will else { return };
+        // The commit may be the first sign that a lost quorum is back.
+        broker.status.until(Quorum::Present).await;
+        if let Some(own) = &turn {
+            own.follow(replaced.into_iter().collect(), &broker.node, &broker.forwarder).await;
+        }
+        let current = broker.sessions.channels.get(&*message.publisher).ok().flatten();
+        if current.is_some_and(|current| Some(current.connection) != holder) {
+            return broker.counters.messages_dropped.add(Reason::TakenOver, 1);
+        }
+        Box::pin(publish_own(broker, vec![Publication::within(message, Scope::Rest(Box::new(served)))]))
+            .await;
+    }
+}
+
+/// The copies for durable sessions that have room, as far as one transaction holds them.
+async fn queue_copies(broker: &Broker, will: &Arc<Message>) -> Result<Vec<Write>, Reason> {
+    let Audience { sessions, groups, .. } = Audience::of(broker, &broker.node.view()?, will, &Scope::All)?;
+    let members = groups.into_iter().filter_map(|mut group| match group.members.pop()? {
+        Member::Durable(row, terms, _) => Some((row, terms, Some(group.share))),
+        Member::Transient(..) => None,
+    });
+    let wanted: Vec<_> = sessions.into_iter().map(|(row, terms)| (row, terms, None)).chain(members).collect();
+    // The transaction also has the session, and the retained copy.
+    let (mut queues, mut copies, mut bytes) = (Queues::new(broker), Vec::new(), 0);
+    for (row, terms, share) in wanted {
+        let delivery = Delivery { message: Arc::clone(will), terms, share };
+        if bytes + delivery.bytes() > CHUNK_BYTES || copies.len() >= CHUNK_RECORDS {
+            break;
+        }
+        if delivery.terms.qos > 0 && queues.reserve(row.session, &row.client, will).await? {
+            bytes += delivery.bytes();
+            copies.push(queues.write(row.session, delivery));
+        }
+    }
+    Ok(copies)
+}
