@@ -21,15 +21,15 @@ use crate::config::Config;
 use crate::metrics::{Counters, Incident, Incidents, Party, Snapshot};
 use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
+use crate::routing::broadcasts::Broadcasts;
 use crate::routing::forwarder::Forwarder;
 use crate::routing::route_writer::RouteWriter;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
-use crate::routing::turns::Turns;
 use crate::status::Status;
 use crate::store::messages::{self, Write};
 use crate::store::routes::Routes;
 use crate::store::sessions::Sessions;
-use crate::store::tables::{Channel, FilterRoute, InFlight, Queued, Retained, Route, Session, Subscription};
+use crate::store::tables::{Channel, FilterRoute, InFlight, Queued, Route, Session, Subscription};
 use crate::trace::Tracer;
 use crate::{clock, store};
 
@@ -55,7 +55,7 @@ pub(crate) struct Broker {
     /// Orders this broker's queued messages. It starts at random, so that the keys of brokers differ.
     pub(crate) serial: AtomicU64,
     pub(crate) full_queues: FullQueues,
-    pub(crate) turns: Turns,
+    pub(crate) broadcasts: Broadcasts,
     pub(crate) orphans: Arc<Orphans>,
     pub(crate) pending_wills: PendingWills,
     started_at: Instant,
@@ -82,7 +82,7 @@ impl Broker {
             serial: AtomicU64::new(rand::random::<u64>() >> 1),
             incidents: Incidents::default(),
             full_queues: FullQueues::default(),
-            turns: Turns::default(),
+            broadcasts: Broadcasts::default(),
             pending_wills: PendingWills::default(),
             started_at: Instant::now(),
             config,
@@ -150,7 +150,7 @@ impl Broker {
             cluster_sessions: self.count::<Session>(),
             cluster_subscriptions: self.count::<Subscription>(),
             cluster_routes: self.count::<Route>() + self.count::<FilterRoute>(),
-            cluster_retained: self.count::<Retained>(),
+            cluster_retained: self.node.view().and_then(|view| store::retained::count(&view)).unwrap_or(0),
             cluster_queued: self.count::<Queued>(),
             cluster_in_flight: self.count::<InFlight>(),
             applied_index: self.node.applied().0,

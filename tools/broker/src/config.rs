@@ -121,7 +121,7 @@ pub(crate) struct Limits {
     pub(crate) queue_messages_max: u32,
     /// It also limits the bytes in flight.
     pub(crate) queue_bytes_max: u32,
-    /// How long a publisher waits for room in the queue of a connected client.
+    /// How long the full queue of a connected client may hold up publishers, beyond what it earns by taking messages.
     pub(crate) queue_wait_ms: u32,
     /// The sessions in the store, of all clients together.
     pub(crate) sessions_max: u32,

@@ -14,8 +14,8 @@ const FULL_QUEUES_MAX: usize = 1 << 20;
 /// What a client pays off with a message, and with each [`PAYMENT_BYTES`] of it.
 const PAYMENT: Duration = Duration::from_millis(1);
 const PAYMENT_BYTES: usize = 4 << 10;
-/// A debt also shrinks by this part of the time that passes.
-const TIME_DIVISOR: u32 = 10;
+/// A debt is forgotten when nobody has waited for so long.
+const MEMORY: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(crate) struct FullQueues(Mutex<HashMap<u64, FullQueue>>);
@@ -44,7 +44,7 @@ impl FullQueue {
     }
 
     pub(crate) fn debt(&self, now: Instant) -> Duration {
-        self.debt.saturating_sub(now.duration_since(self.charged_until) / TIME_DIVISOR)
+        if now.duration_since(self.charged_until) < MEMORY { self.debt } else { Duration::ZERO }
     }
 
     /// Publishers that wait at the same time count once.
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waiting_counts_once_and_is_paid_off_by_messages_and_by_time() {
+    fn waiting_counts_once_and_is_paid_off_by_messages_or_forgotten() {
         let (queues, start, ms) = (FullQueues::default(), Instant::now(), Duration::from_millis);
         queues.update(1, |queue| *queue = FullQueue::new(start));
         for (since, now) in [(0, 60), (10, 100)] {
@@ -91,6 +91,6 @@ mod tests {
         }
         queues.pay(1, 2 * PAYMENT_BYTES);
         let debt_at = |now| queues.get(1).unwrap().debt(start + ms(now));
-        assert_eq!([100, 600, 2_000].map(debt_at), [97, 47, 0].map(ms));
+        assert_eq!([100, 60_000, 60_100].map(debt_at), [97, 97, 0].map(ms));
     }
 }

@@ -110,8 +110,8 @@ impl Mailbox {
         self.content.lock().arrivals
     }
 
-    pub(crate) fn each(&self, mut visit: impl FnMut(&Delivery)) {
-        self.content.lock().letters.iter().for_each(|(_, letter)| visit(&letter.delivery));
+    pub(crate) fn each(&self, mut visit: impl FnMut(&Letter)) {
+        self.content.lock().letters.iter().for_each(|(_, letter)| visit(letter));
     }
 
     /// Empties the mailbox of a connection that has ended. It takes no more jobs.

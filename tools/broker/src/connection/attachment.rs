@@ -1,7 +1,7 @@
 //! What ties a connection to the store: the claim on its client id, and its session.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::FutureExt;
 use tabularaft::calls::Target;
@@ -10,21 +10,15 @@ use super::session_rules;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
-use crate::config::PartitionPolicy;
-use crate::mqtt::message::{Will, from_field};
 use crate::mqtt::reason::Reason;
-use crate::publish::dispatch;
 use crate::publish::wills::{Updated, update_session};
-use crate::routing::service::{Parcel, Peer, Recipients, SERVICE};
-use crate::status::Quorum;
+use crate::routing::service::{Peer, SERVICE};
 use crate::store::messages::Write;
-use crate::store::sessions::WillPlan;
 use crate::store::tables::{Channel, Session};
 
 /// How long a take-over waits for the connection before it. That one is fenced by the claim in any case.
 const EVICT_TIMEOUT: Duration = Duration::from_secs(1);
 const CLAIM_ATTEMPTS_MAX: usize = 16;
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 pub(super) struct Attachment<'a> {
     pub(super) broker: &'a Broker,
@@ -38,8 +32,10 @@ pub(super) struct Attachment<'a> {
     pub(super) epoch: Option<u64>,
     pub(super) is_bridge: bool,
     /// A claim was sent, so the store may have it.
-    has_claimed: bool,
-    is_open: bool,
+    pub(super) has_claimed: bool,
+    /// The store has got its session, if that needs a record.
+    pub(super) is_stored: bool,
+    pub(super) is_open: bool,
 }
 
 impl<'a> Attachment<'a> {
@@ -58,6 +54,7 @@ impl<'a> Attachment<'a> {
             epoch: None,
             is_bridge,
             has_claimed: false,
+            is_stored: false,
             is_open: false,
         }
     }
@@ -169,6 +166,7 @@ impl<'a> Attachment<'a> {
         if !session_rules::needs_record(&self.session)
             && !broker.sessions.stored.contains(&self.channel.client)?
         {
+            self.is_stored = true;
             return Ok((false, None));
         }
         let open = |slot: &mut Option<Session>| {
@@ -177,7 +175,7 @@ impl<'a> Attachment<'a> {
         };
         let updated = broker.status.unless_lost(update_session(broker, self.holder(), false, open)).await?;
         let resumed = updated.session.filter(|id| *id != self.session.id);
-        self.session.id = resumed.unwrap_or(self.session.id);
+        (self.session.id, self.is_stored) = (resumed.unwrap_or(self.session.id), true);
         Ok((resumed.is_some(), Some(updated)))
     }
 
@@ -193,9 +191,17 @@ impl<'a> Attachment<'a> {
             Some(holder) if holder.connection == self.channel.connection => Ok(Some(&self.channel)),
             Some(holder) if holder.node != self.channel.node => Err(Reason::TakenOver),
             // Another connection may have used the session meanwhile.
-            _ if self.durable.is_some() => Err(Reason::Unavailable),
+            _ if self.durable.is_some() || self.has_lost_will()? => Err(Reason::Unavailable),
             _ => Ok(None),
         }
+    }
+
+    /// Whether its will was published while this node was cut off. For subscribers the connection has ended then.
+    fn has_lost_will(&self) -> Result<bool, Reason> {
+        let stored = || self.broker.sessions.stored.get(&self.channel.client);
+        Ok(self.is_stored
+            && self.session.will.is_some()
+            && stored()?.is_none_or(|stored| stored.id != self.session.id))
     }
 
     /// After a partition: claims the client id if it is free. A connection on the side of the quorum wins.
@@ -203,8 +209,12 @@ impl<'a> Attachment<'a> {
         let (broker, _slot) = (self.broker, self.broker.opening.acquire().await);
         let holder = broker.sessions.channels.get_versioned(&self.channel.client)?;
         let expected = holder.map_or(0, |holder| holder.version);
-        if self.held_channel()?.is_some() || !self.acquire(expected).await? {
+        let is_held = self.held_channel()?.is_some();
+        if (is_held && self.is_stored) || (!is_held && !self.acquire(expected).await?) {
             return Ok(());
+        }
+        if self.has_lost_will()? {
+            return Err(Reason::Unavailable);
         }
         if broker.sessions.stored.get(&self.channel.client)?.is_some_and(|other| other.expiry_s > 0) {
             return Err(Reason::TakenOver);
@@ -212,106 +222,7 @@ impl<'a> Attachment<'a> {
         self.store_session(None).await.map(drop)
     }
 
-    /// Releases the client id, and publishes the will if it is due. Without a quorum it waits for one, and a new
-    /// connection of the client does not wait for it.
-    pub(super) async fn close(&mut self) {
-        let (broker, client, durable) = (self.broker, Arc::clone(&self.client), self.durable);
-        self.session.will.take_if(|_| !self.is_open);
-        let is_served_here = !self.has_claimed;
-        if let Some(will) = self.session.will.as_deref().and_then(from_field::<Will>) {
-            broker.pending_wills.add(&client);
-            if is_served_here {
-                dispatch(
-                    broker,
-                    Parcel::new(&will.into_message(clock::unix_ms()), Recipients::Subscribers),
-                    None,
-                );
-            }
-        }
-        let mut release = std::pin::pin!(async {
-            let (began, grace) =
-                (Instant::now(), Duration::from_millis(broker.config.store.owner_grace_ms.into()));
-            while self.release(is_served_here).await.is_err_and(|reason| reason != Reason::TakenOver) {
-                tokio::time::sleep(RETRY_PAUSE).await;
-                if self.has_claimed {
-                    broker.status.until(Quorum::Present).await;
-                } else if began.elapsed() > grace {
-                    // Any number of such connections can begin and end while a partition lasts.
-                    broker.counters.messages_dropped.add(Reason::Unavailable, 1);
-                    break;
-                }
-            }
-            broker.pending_wills.remove(&client);
-        });
-        // The release is not given up: it might still commit, and take the will with it.
-        let is_released = tokio::select! {
-            biased;
-            () = &mut release => true,
-            () = broker.status.until(Quorum::Lost) => false,
-        };
-        broker.clients.remove(&client, durable);
-        if !is_released {
-            release.await;
-        }
-    }
-
-    async fn release(&mut self, is_served_here: bool) -> Result<(), Reason> {
-        let broker = self.broker;
-        if self.session.will.is_some() && broker.status.policy == PartitionPolicy::ServeLocal {
-            Box::pin(self.confirm_will()).await?;
-        }
-        if !self.has_claimed {
-            return Ok(());
-        }
-        let close = |slot: &mut Option<Session>| {
-            // An attempt whose outcome was unknown may have done this.
-            if let Some(stored) = slot
-                .as_mut()
-                .filter(|stored| stored.id == self.session.id && stored.offline_since_ms.is_none())
-            {
-                stored.clone_from(&self.session);
-            }
-            session_rules::advance(slot, clock::unix_ms())
-        };
-        // The client id is held until all have the will, so the next connection waits for that.
-        let holds_on = self.session.will.is_some();
-        let slot = broker.closing.acquire().await;
-        let updated = Box::pin(update_session(broker, self.holder(), !holds_on, close)).await?;
-        drop(slot);
-        Box::pin(updated.served_here(is_served_here).publish_will()).await;
-        if holds_on {
-            let _slot = broker.closing.acquire().await;
-            Box::pin(broker.sessions.update(self.holder(), true, |_| None, &WillPlan::default())).await?;
-        }
-        Ok(())
-    }
-
-    /// Under `serve-local` the client may come back without a quorum, which cancels its will. That is impossible once the
-    /// transaction is sent, so it is sent only after a leader has answered.
-    async fn confirm_will(&mut self) -> Result<(), Reason> {
-        let broker = self.broker;
-        if broker.pending_wills.contains(&self.client) {
-            broker.status.unless_lost(broker.routes.catch_up()).await?;
-        }
-        let is_back = || {
-            broker
-                .clients
-                .get(&self.client.id)
-                .is_some_and(|other| other.connection != self.client.connection)
-        };
-        if !broker.pending_wills.begin_taking(&self.client) || (self.epoch.is_none() && is_back()) {
-            self.session.will = None;
-        } else if self.epoch.is_none() {
-            // The store has yet to learn of this connection, and of its will.
-            match self.reassert().await {
-                Err(Reason::TakenOver) => self.session.will = None,
-                outcome => outcome?,
-            }
-        }
-        Ok(())
-    }
-
-    fn holder(&self) -> (&str, Option<u64>) {
+    pub(super) fn holder(&self) -> (&str, Option<u64>) {
         (&self.channel.client, Some(self.channel.connection))
     }
 }

@@ -106,14 +106,14 @@ impl Inbound {
         if batch.iter().any(|publication| publication.message.qos == 0) {
             commit_copies(of, wire, writes).await?;
         }
-        let (can_write, turn) = retain(of.broker, &mut batch, || of.held_channel()).await?;
+        let (can_write, broadcast) = retain(of.broker, &mut batch, || of.held_channel()).await?;
         loop {
             let routed = fan_out(of.broker, &mut batch, can_write).await?;
             for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
                 wire.send(&self.answer(of, publication, id, writes)?)?;
             }
             // The last copies wait for the commit of the round, unless another publisher may be waiting for them.
-            if !batch.is_empty() || turn.is_some() {
+            if !batch.is_empty() || broadcast.is_some() {
                 commit_copies(of, wire, writes).await?;
             }
             if batch.is_empty() {

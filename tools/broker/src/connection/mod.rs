@@ -6,6 +6,7 @@
 mod attachment;
 mod inbound;
 mod outbound;
+mod release;
 mod round;
 pub(crate) mod session_rules;
 mod sources;

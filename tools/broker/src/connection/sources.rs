@@ -3,13 +3,14 @@
 //! A letter says which queued messages it follows. A replay of retained messages follows all that waited when the client
 //! subscribed, and precedes the rest. So no older message of a topic comes after a newer one.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 
 use super::attachment::Attachment;
 use super::outbound::Outbound;
 use super::subscriptions::{Mark, Subscriptions};
 use super::wire::{BACKLOG_BYTES, Wire};
-use crate::mqtt::message::Delivery;
+use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
@@ -17,8 +18,11 @@ use crate::store::tables::Queued;
 
 /// Messages of one round.
 const STEPS_MAX: usize = 256;
-/// A replay looks at this many queued messages for the topics that it can leave out.
+/// A replay looks at this many queued messages for earlier values of its topics.
 const LOOK_AHEAD_MAX: usize = 1_024;
+
+/// Messages by topic, each with the log index that orders it.
+type Coming = HashMap<String, (u64, Arc<Message>)>;
 
 pub(super) struct Sources {
     /// The queue in the store may have messages.
@@ -73,23 +77,24 @@ impl Sources {
                 !waits_for_queue && number < letters && (has_room || letter.delivery.terms.qos == 0)
             });
             if let Some(letter) = letter {
+                coming = None;
                 outbound.send(of, wire, letter.delivery, letter.loan, writes);
             } else if has_room
                 && sent_below < index
                 && let Some(row) = queue.rows.pop_front()
             {
+                coming = None;
                 if let Some(delivery) = Delivery::from_field(&row.delivery) {
                     outbound.send(of, wire, delivery, None, writes);
                 }
                 writes.push(Write::Dequeue((row.session, row.index, row.serial)));
             } else if has_room && replay.is_some() && sent_below >= index {
                 let coming = match &mut coming {
-                    Some(topics) => topics,
-                    None => coming.insert(coming_topics(of, index)?),
+                    Some(messages) => messages,
+                    None => coming.insert(first_coming(of, index)?),
                 };
-                let retained = subscriptions.replay_step(of, writes)?;
-                if let Some(delivery) = retained.filter(|delivery| !coming.contains(&delivery.message.topic))
-                {
+                let earlier = |topic: &str| coming.get(topic).map(|(_, message)| Arc::clone(message));
+                if let Some(delivery) = subscriptions.replay_step(of, earlier, writes)? {
                     outbound.send(of, wire, delivery, None, writes);
                 }
             } else {
@@ -122,16 +127,19 @@ impl Sources {
     }
 }
 
-/// The topics whose retained messages have changed since a subscription began, and wait to be sent as they came. A replay
-/// would send the newest of them first.
-fn coming_topics(of: &Attachment<'_>, since_index: u64) -> Result<HashSet<String>, Reason> {
-    let mut topics = HashSet::new();
-    let mut note = |Delivery { message, share, .. }: &Delivery| {
-        if message.retain && share.is_none() && !topics.contains(&message.topic) {
-            topics.insert(message.topic.clone());
+/// By topic, the first of the retained messages that have come since a subscription began and still wait. A replay sends
+/// that one: the newest would be followed by older ones.
+fn first_coming(of: &Attachment<'_>, since_index: u64) -> Result<Coming, Reason> {
+    let mut first = Coming::new();
+    let mut note = |position, Delivery { message, share, .. }: &Delivery| {
+        if message.retain
+            && share.is_none()
+            && first.get(&message.topic).is_none_or(|(other, _)| position < *other)
+        {
+            first.insert(message.topic.clone(), (position, Arc::clone(message)));
         }
     };
-    of.client.mailbox.each(&mut note);
+    of.client.mailbox.each(|letter| note(letter.after, &letter.delivery));
     if let Some(session) = of.durable {
         messages::each_queued(
             &of.broker.node.view()?,
@@ -139,10 +147,10 @@ fn coming_topics(of: &Attachment<'_>, since_index: u64) -> Result<HashSet<String
             LOOK_AHEAD_MAX,
             |(_, index, _), delivery| {
                 if index >= since_index {
-                    note(&delivery);
+                    note(index, &delivery);
                 }
             },
         )?;
     }
-    Ok(topics)
+    Ok(first)
 }

@@ -164,10 +164,11 @@ impl Subscriptions {
         self.replays.front().map(|replay| replay.mark)
     }
 
-    /// Looks at one retained message, and returns it if it matches.
+    /// Looks at one retained message, and returns it if it matches. An `earlier` one of its topic takes its place.
     pub(super) fn replay_step(
         &mut self,
         of: &Attachment<'_>,
+        earlier: impl FnOnce(&str) -> Option<Arc<Message>>,
         writes: &mut Vec<Write>,
     ) -> Result<Option<Delivery>, Reason> {
         let Some(replay) = self.replays.front_mut() else { return Ok(None) };
@@ -179,15 +180,12 @@ impl Subscriptions {
             self.replays.shrink_to(2 * self.replays.len());
             return Ok(None);
         };
-        let message = topic::covers(&replay.filter.pattern, &row.topic)
-            .then(|| from_field::<Message>(&row.message))
-            .flatten()
-            // A deletion leaves an empty message for a moment.
-            .filter(|message| !message.payload.is_empty());
+        let matches = topic::covers(&replay.filter.pattern, &row.topic) && !retained::is_tombstone(&row);
+        let message = matches.then(|| earlier(&row.topic).or_else(|| from_field(&row.message))).flatten();
         replay.from = row.topic + "\0";
-        Ok(message.and_then(|message| {
+        Ok(message.filter(|message| !message.payload.is_empty()).and_then(|message| {
             let terms = Terms { retain: true, ..replay.options.terms(&message, &of.client.id)? };
-            Some(Delivery { message: Arc::new(message), terms, share: None })
+            Some(Delivery { message, terms, share: None })
         }))
     }
 

@@ -14,6 +14,7 @@ use crate::connection::session_rules::advance;
 use crate::mqtt::reason::Reason;
 use crate::publish::wills::update_session;
 use crate::routing::service::{Peer, SERVICE};
+use crate::store::retained;
 use crate::store::tables::{Ban, Retained, Session, User};
 
 const DISCARD_ATTEMPTS_MAX: usize = 8;
@@ -61,7 +62,9 @@ async fn write(broker: Arc<Broker>, change: Change, patience: Duration) -> Reply
             format!("{subject} is not banned; `broker ctl ban` lists the bans")
         }),
         Change::DeleteRetained(topic) => {
-            require(delete::<Retained>(&broker, &topic).await?, || not_retained(&topic))
+            let is_deleted =
+                broker.node.table::<Retained>()?.get(&topic)?.as_ref().is_some_and(retained::is_tombstone);
+            require(!is_deleted && delete::<Retained>(&broker, &topic).await?, || not_retained(&topic))
         }
         Change::DiscardSession(client) => discard(&broker, client, patience).await,
     }

@@ -6,17 +6,17 @@ use super::fan_out::Publication;
 use crate::broker::Broker;
 use crate::chunks::chunks;
 use crate::mqtt::reason::Reason;
-use crate::routing::turns::OwnTurn;
+use crate::routing::broadcasts::OwnBroadcast;
 use crate::store::retained;
 use crate::store::tables::Channel;
 
-/// Returns whether the broker can write, and the turn that lasts until all subscribers have the retained messages.
+/// Returns whether the broker can write, and the broadcast that lasts until all subscribers have the retained messages.
 /// `held_channel` is asked for the publisher's claim on its client id when this node has caught up.
 pub(crate) async fn retain<'b, 'c>(
     broker: &'b Broker,
     batch: &mut [Publication],
     held_channel: impl FnOnce() -> Result<Option<&'c Channel>, Reason>,
-) -> Result<(bool, Option<OwnTurn<'b>>), Reason> {
+) -> Result<(bool, Option<OwnBroadcast<'b>>), Reason> {
     let makes_promises = batch.iter().any(|Publication { message, .. }| message.qos > 0 || message.retain);
     let can_write = makes_promises && broker.status.can_write().await?;
     let holder = if can_write { held_channel()? } else { None };
@@ -37,9 +37,9 @@ pub(crate) async fn retain<'b, 'c>(
     }
     // Boxed, since each idle connection would otherwise carry the room for it.
     let commit = Box::pin(async move {
-        let (own, mut replaced) = (broker.turns.begin(&broker.node), Vec::new());
+        let (own, mut replaced) = (broker.broadcasts.begin(&broker.node), Vec::new());
         for chunk in chunks(&messages, |message| message.bytes() + 2 * message.topic.len()) {
-            let committed = retained::commit(&broker.node, holder, chunk, &own.turn);
+            let committed = retained::commit(&broker.node, holder, chunk, &own.broadcast);
             replaced.append(&mut broker.status.unless_lost(committed).await?);
         }
         own.follow(replaced, &broker.node, &broker.forwarder).await;

@@ -14,7 +14,7 @@ use crate::broker::Broker;
 use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
-use crate::routing::turns::OwnTurn;
+use crate::routing::broadcasts::OwnBroadcast;
 use crate::status::Quorum;
 use crate::store::messages::Write;
 use crate::store::sessions::{TakenWill, WillPlan};
@@ -28,7 +28,7 @@ pub(crate) struct Updated<'a> {
     holder: Option<u64>,
     will: Option<TakenWill>,
     served: Served,
-    turn: Option<OwnTurn<'a>>,
+    broadcast: Option<OwnBroadcast<'a>>,
 }
 
 /// As [`Sessions::update`](crate::store::sessions::Sessions::update), with the copies of the will that `change` takes.
@@ -39,8 +39,13 @@ pub(crate) async fn update_session<'a>(
     change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
 ) -> Result<Updated<'a>, TransactionError> {
     let expected = broker.sessions.stored.get(client).ok().and_then(|mut session| change(&mut session));
-    let turn = expected.as_ref().filter(|will| will.retain).map(|_| broker.turns.begin(&broker.node));
-    let mut plan = WillPlan { expected, copies: Vec::new(), turn: turn.as_ref().map(|own| own.turn.clone()) };
+    let broadcast =
+        expected.as_ref().filter(|will| will.retain).map(|_| broker.broadcasts.begin(&broker.node));
+    let mut plan = WillPlan {
+        expected,
+        copies: Vec::new(),
+        broadcast: broadcast.as_ref().map(|own| own.broadcast.clone()),
+    };
     if let Some(will) = &plan.expected {
         // The fan-out serves all who have no copy.
         plan.copies = Box::pin(queue_copies(broker, will)).await.unwrap_or_default();
@@ -57,7 +62,7 @@ pub(crate) async fn update_session<'a>(
         };
     }
     broker.counters.wills_published.add(usize::from(will.is_some()));
-    Ok(Updated { session, broker, holder, will, served, turn })
+    Ok(Updated { session, broker, holder, will, served, broadcast })
 }
 
 impl Updated<'_> {
@@ -69,11 +74,11 @@ impl Updated<'_> {
 
     /// Hands the will to all who do not have it, unless a later connection of its client may have published by now.
     pub(crate) async fn publish_will(self) {
-        let Self { broker, holder, will, served, turn, .. } = self;
+        let Self { broker, holder, will, served, broadcast, .. } = self;
         let Some(TakenWill { message, replaced, .. }) = will else { return };
         // The commit may be the first sign that a lost quorum is back.
         broker.status.until(Quorum::Present).await;
-        if let Some(own) = &turn {
+        if let Some(own) = &broadcast {
             own.follow(replaced.into_iter().collect(), &broker.node, &broker.forwarder).await;
         }
         let current = broker.sessions.channels.get(&*message.publisher).ok().flatten();

@@ -1,9 +1,9 @@
 //! How a message finds the connections that want it, on this node and on others.
 
 mod backlog;
+pub(crate) mod broadcasts;
 pub(crate) mod forwarder;
 pub(crate) mod route_writer;
 pub(crate) mod router;
 pub(crate) mod service;
 pub(crate) mod subscribers;
-pub(crate) mod turns;

@@ -23,8 +23,8 @@ tabularaft::interface! {
         FORWARD: fn forward(Batch) -> Result<Vec<bool>, String>, idempotent;
         /// Answers when the broker has applied this index.
         AWAIT_INDEX: fn await_index(LogIndex) -> Result<(), String>, idempotent;
-        /// Answers when these turns have ended, with an index that has what they have queued.
-        AWAIT_TURNS: fn await_turns(Vec<u64>) -> Result<LogIndex, String>, idempotent;
+        /// Answers when these broadcasts have ended, with an index that has what they have queued.
+        AWAIT_BROADCASTS: fn await_broadcasts(Vec<u64>) -> Result<LogIndex, String>, idempotent;
         /// Closes a connection. Answers whether it was there, once it has released its client id.
         EVICT: fn evict(Channel) -> Result<bool, String>, idempotent;
     }

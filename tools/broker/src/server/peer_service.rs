@@ -41,7 +41,7 @@ pub(super) fn build(broker: &Arc<Broker>) -> Service {
             ))
         })
         .on(Peer::AWAIT_INDEX, move |index, context| await_index(Arc::clone(&awaiting), index, context))
-        .on(Peer::AWAIT_TURNS, move |numbers, _| await_turns(Arc::clone(&following), numbers))
+        .on(Peer::AWAIT_BROADCASTS, move |numbers, _| await_broadcasts(Arc::clone(&following), numbers))
         .on(Peer::EVICT, move |channel, _| evict(Arc::clone(&evicting), channel))
         .concurrency(CALLS_MAX)
         .build()
@@ -61,8 +61,8 @@ fn deliver(broker: &Broker, last: &mut Answered, Shipment { link, number, parcel
     last.answer.clone()
 }
 
-async fn await_turns(broker: Arc<Broker>, numbers: Vec<u64>) -> Result<LogIndex, String> {
-    broker.turns.until_ended(&numbers).await;
+async fn await_broadcasts(broker: Arc<Broker>, numbers: Vec<u64>) -> Result<LogIndex, String> {
+    broker.broadcasts.until_ended(&numbers).await;
     Ok(broker.node.applied())
 }
 

@@ -22,6 +22,7 @@ use crate::publish::wills::update_session;
 use crate::routing::service::SERVICE;
 use crate::status::Quorum;
 use crate::store::messages::Write;
+use crate::store::retained;
 use crate::store::tables::{Ban, Channel, InFlight, Queued, Retained, Session, Subscription};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -74,7 +75,7 @@ fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
     })?;
     let mut findings = Findings {
         due,
-        retained: view.table()?.index("expires_at_ms").range(0..now_ms).limit(CHUNK_RECORDS).records()?,
+        retained: retained::obsolete(view, now_ms, CHUNK_RECORDS)?,
         bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now_ms))?,
         ..Findings::default()
     };

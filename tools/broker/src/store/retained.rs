@@ -1,60 +1,89 @@
-//! Retained messages. Each names the turn in which it is handed to subscribers, so the next one can wait for that.
+//! Retained messages. Each names the broadcast in which it is handed to subscribers, so the next one can wait for that.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::{Node, NodeName, ReadError, Rejection, TransactionError, Tx, TxError, WriteError};
+use tabularaft::{Node, NodeName, ReadError, ReadView, Rejection, TransactionError, Tx, TxError, WriteError};
 
 use super::messages::fence;
 use super::tables::{Channel, Retained};
-use crate::clock;
 use crate::mqtt::message::{Message, from_extended_field, to_extended_field};
 
-/// The time from the commit of retained messages until their subscribers have them. Persistent: it follows the message
+/// A deletion has a broadcast too, so it leaves a tombstone: an empty message that has this time of expiry.
+const TOMBSTONE: u64 = 0;
+
+/// It lasts from the commit of retained messages until their subscribers have them. Persistent: it follows the message
 /// in its field.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Turn {
+pub(crate) struct Broadcast {
     pub(crate) node: NodeName,
     pub(crate) number: u64,
+    /// Nobody waits for it after this time.
+    pub(crate) until_ms: u64,
 }
 
-/// Commits all messages or none; with a `holder`, only while that has its client id. Returns the turns of those that
+/// Commits all messages or none; with a `holder`, only while that has its client id. Returns the broadcasts of those that
 /// they replace.
 pub(crate) async fn commit(
     node: &Node,
     holder: Option<&Channel>,
     messages: &[Arc<Message>],
-    turn: &Turn,
-) -> Result<Vec<Turn>, TransactionError> {
-    let run = |turn| {
+    broadcast: &Broadcast,
+) -> Result<Vec<Broadcast>, TransactionError> {
+    let run = |broadcast| {
         node.transaction(move |tx| {
             holder.map_or(Ok(()), |holder| fence(tx, &holder.client, Some(holder.connection)))?;
-            messages.iter().filter_map(|message| put(tx, message, turn).transpose()).collect()
+            messages.iter().filter_map(|message| put(tx, message, broadcast).transpose()).collect()
         })
     };
-    match run(Some(turn)).await {
-        // Without a turn a deletion needs no room.
+    match run(Some(broadcast)).await {
+        // Without a broadcast a deletion needs no room.
         Err(TransactionError::Write(WriteError::Rejected(Rejection::TableFull { .. }))) => run(None).await,
         outcome => outcome,
     }
 }
 
-/// Returns the turn of the message that it replaces.
-pub(super) fn put(tx: &Tx, message: &Message, turn: Option<&Turn>) -> Result<Option<Turn>, TxError> {
+/// Returns the broadcast of the message that it replaces.
+pub(super) fn put(
+    tx: &Tx,
+    message: &Message,
+    broadcast: Option<&Broadcast>,
+) -> Result<Option<Broadcast>, TxError> {
     let (table, topic) = (tx.table::<Retained>()?, message.topic.clone());
     let replaced = table.get_for_update(&topic)?;
     if !message.payload.is_empty() {
         let expires_at_ms = message.expires_at_ms;
-        table.insert(&Retained { topic, message: to_extended_field(message, turn), expires_at_ms })?;
-    } else if turn.is_some() {
-        // A deletion has a turn too. It leaves a message that has expired, which the sweeper deletes.
-        let expired = Message { expires_at_ms: Some(0), ..Message::default() };
-        let message = to_extended_field(&expired, turn);
-        table.insert(&Retained { topic, message, expires_at_ms: Some(clock::unix_ms()) })?;
+        table.insert(&Retained { topic, message: to_extended_field(message, broadcast), expires_at_ms })?;
+    } else if broadcast.is_some() {
+        let (message, expires_at_ms) = (Message::default(), Some(TOMBSTONE));
+        let message = to_extended_field(&Message { expires_at_ms, ..message }, broadcast);
+        table.insert(&Retained { topic, message, expires_at_ms })?;
     } else {
         table.delete(&topic)?;
     }
-    Ok(replaced.and_then(|row| from_extended_field::<Message, Turn>(&row.message)?.1))
+    Ok(replaced.as_ref().and_then(broadcast_of))
+}
+
+pub(crate) fn is_tombstone(row: &Retained) -> bool {
+    row.expires_at_ms == Some(TOMBSTONE)
+}
+
+fn broadcast_of(row: &Retained) -> Option<Broadcast> {
+    from_extended_field::<Message, Broadcast>(&row.message)?.1
+}
+
+pub(crate) fn count(view: &ReadView) -> Result<u64, ReadError> {
+    let table = view.table::<Retained>()?;
+    Ok(table.count()? - table.index("expires_at_ms").value(TOMBSTONE).count()?)
+}
+
+/// Messages that have expired, and tombstones that nobody needs any more: at most `limit` of each.
+pub(crate) fn obsolete(view: &ReadView, now_ms: u64, limit: usize) -> Result<Vec<Retained>, ReadError> {
+    let table = view.table::<Retained>()?;
+    let mut rows = table.index("expires_at_ms").value(TOMBSTONE).limit(limit).records()?;
+    rows.retain(|row| broadcast_of(row).is_none_or(|broadcast| broadcast.until_ms < now_ms));
+    rows.append(&mut table.index("expires_at_ms").range(TOMBSTONE + 1..now_ms).limit(limit).records()?);
+    Ok(rows)
 }
 
 pub(crate) fn first(node: &Node, from: &str, to: &str) -> Result<Option<Retained>, ReadError> {

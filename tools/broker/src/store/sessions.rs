@@ -8,7 +8,7 @@ use tabularaft::{
 };
 
 use super::messages::{Write, apply, fence};
-use super::retained::{self, Turn};
+use super::retained::{self, Broadcast};
 use super::tables::{Channel, InFlight, Session, Subscription};
 use crate::mqtt::message::Message;
 
@@ -29,7 +29,7 @@ pub(crate) struct WillPlan {
     pub(crate) expected: Option<Arc<Message>>,
     /// For the queues of durable sessions.
     pub(crate) copies: Vec<Write>,
-    pub(crate) turn: Option<Turn>,
+    pub(crate) broadcast: Option<Broadcast>,
 }
 
 /// A will that has left its session.
@@ -37,8 +37,8 @@ pub(crate) struct TakenWill {
     pub(crate) message: Arc<Message>,
     /// The copies of the plan are committed.
     pub(crate) is_queued: bool,
-    /// The turn of the retained message that it has replaced.
-    pub(crate) replaced: Option<Turn>,
+    /// The broadcast of the retained message that it has replaced.
+    pub(crate) replaced: Option<Broadcast>,
 }
 
 impl WillPlan {
@@ -52,8 +52,11 @@ impl WillPlan {
         let timeless = |will: &Message| Message { expires_at_ms: None, ..will.clone() };
         let is_queued = queues && self.expected.as_deref().map(timeless) == Some(timeless(&message));
         self.copies.iter().filter(|_| is_queued).try_for_each(|copy| apply(tx, copy))?;
-        let replaced =
-            if retains && message.retain { retained::put(tx, &message, self.turn.as_ref())? } else { None };
+        let replaced = if retains && message.retain {
+            retained::put(tx, &message, self.broadcast.as_ref())?
+        } else {
+            None
+        };
         Ok(TakenWill { message, is_queued, replaced })
     }
 }
