@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::shell::ctl;
+use super::shell::{ctl, fits};
 use crate::harness::{Cluster, Options, QoS, retained};
 
 #[tokio::test]
@@ -95,4 +95,39 @@ async fn a_kick_keeps_the_session_a_discard_ends_it_and_retained_messages_are_sh
     for line in ["retained show a/1", "retained delete a/1"] {
         ctl(n1, line).await.fails(1, "has no retained message");
     }
+}
+
+#[tokio::test]
+async fn show_prints_the_connection_the_session_and_the_subscriptions_of_exactly_one_client() {
+    let cluster = Cluster::start("").await;
+    let [n1, n2, n3] = &*cluster else { unreachable!() };
+    // The first id is a part of the second, and of the name of a node.
+    let (mut one, mut eleven) = (n2.client("1").await, Options::durable("11").connect(n3).await);
+    one.subscribe("a", QoS::AtMostOnce).await;
+    eleven.subscribe("$share/g/b", QoS::AtLeastOnce).await;
+    let shown = ctl(n1, "clients show 1").await;
+    let lines = [
+        "connection:",
+        "CLIENT NODE USER ADDRESS MQTT CONNECTED_S MAILBOX",
+        "1 n2@localhost - … 5 … 0",
+        "",
+        "session: none",
+        "",
+        "subscriptions:",
+        "TOPIC GROUP CLIENT NODE QOS DURABLE",
+        "a - 1 n2@localhost 0 no",
+    ];
+    assert!(fits(&lines, shown.done()), "{shown:?}");
+    ctl(n1, "sessions show 1").await.fails(1, "has no session");
+
+    eleven.disconnect().await;
+    cluster.until_metric("cluster_connections", 1).await;
+    one.publish(retained("b", "job")).await;
+    let shown = ctl(n1, "sessions show 11 --json").await.json();
+    assert_eq!((&shown["connections"], &shown["session"]["queued"]), (&json!([]), &json!(1)));
+    let subscription =
+        json!({ "topic": "b", "group": "g", "client": "11", "node": null, "qos": 1, "durable": true });
+    assert_eq!(shown["subscriptions"], json!([subscription]));
+    ctl(n1, "clients show 11").await.fails(1, "`broker ctl sessions show`");
+    ctl(n1, "clients show 111").await.fails(1, "is not connected");
 }

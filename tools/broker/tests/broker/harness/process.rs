@@ -198,6 +198,10 @@ impl Broker {
         self.signal(Signal::CONT);
     }
 
+    pub(crate) fn hang_up(&self) {
+        self.signal(Signal::HUP);
+    }
+
     fn signal(&self, signal: Signal) {
         kill_process(Pid::from_raw(self.pid().cast_signed()).unwrap(), signal).unwrap();
     }
@@ -205,6 +209,12 @@ impl Broker {
     /// The stderr of all starts.
     pub(crate) fn log(&self) -> String {
         super::text(&fs::read(self.dir.path().join("stderr")).unwrap_or_default())
+    }
+
+    /// Waits for a line of the log that has all these parts.
+    pub(crate) async fn until_logged(&self, parts: &[&str]) {
+        let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
+        self.until(&format!("it logs {parts:?}"), async || self.log().lines().any(has_all)).await;
     }
 
     /// A client with a transient session.

@@ -3,7 +3,8 @@
 use argon2::password_hash::PasswordHasher as _;
 use argon2::{Argon2, Params};
 
-use super::peer::{CONNECT_3, CONNECT_5, Peer};
+use super::peer::{CONNECT_3, CONNECT_5, Peer, bytes};
+use crate::commands::shell::ctl;
 use crate::harness::Broker;
 
 /// The users ann, bob and `a/b` have the password `secret`.
@@ -109,4 +110,96 @@ async fn no_wildcard_alias_or_will_gets_past_a_denial() {
     peer.hears_nothing().await;
     assert_eq!(broker.metric("messages_dropped/not_authorized").await, 5);
     assert_eq!(broker.metric("subscribes_refused/not_authorized").await, 1);
+}
+
+#[tokio::test]
+async fn a_rule_for_shared_subscriptions_applies_to_filters_and_to_each_job() {
+    let broker = Broker::start(
+        "acl.default = 'deny'
+         acl.rule = [{ permission = 'allow', action = 'publish', topics = ['#'] },
+                     { permission = 'deny', topics = ['$share/+/jobs/secret'] },
+                     { permission = 'allow', client = 'worker', topics = ['$share/workers/#'] },
+                     { permission = 'deny', topics = ['$share/#'] },
+                     { permission = 'allow', client = 'screen', topics = ['jobs/#'] },
+                     { permission = 'deny', topics = ['$share/workers'] }]",
+    )
+    .await;
+    let subscribe = "82(0001 () '$share/workers/jobs/#' 01 '$share/others/jobs/#' 01 'jobs/a' 00)";
+    let mut screen = Peer::with(&broker, "10('MQTT' 05 02 0000 () 'screen')").await;
+    screen.ask(subscribe, "90(0001 () 87 87 00)").await;
+    for expiry in ["", "11 0000FFFF"] {
+        let mut worker = Peer::with(&broker, &format!("10('MQTT' 05 02 0000 ({expiry}) 'worker')")).await;
+        worker.ask(subscribe, "90(0001 () 01 87 87)").await;
+        screen.publish("jobs/secret", "").await;
+        screen.publish("jobs/b", "").await;
+        worker.hears("32('jobs/b' ~1 ())").await;
+        worker.say("40(~1) 30('jobs/c' ())").await.hears("30('jobs/c' ())").await;
+    }
+    broker.until_logged(&["can never match", "rule=6", "$share/GROUP/#"]).await;
+    assert_eq!(broker.log().matches("can never match").count(), 1);
+}
+
+/// The lines of `mosquitto_passwd` for the password `secret`, in its two forms.
+const OF_MOSQUITTO: &str = "\
+    old:$6$aYngeydPdKPFasfX$lxp/8X95M+RBI1sYWSdcW/+0DvBsEH360yW3IjVgIJ6ez2Z4Qhh0UXKWe2/BXXHCBVsqqok5mjCk3f/JL8KKwA==\r\n\
+    new:$7$101$Jrj0d8vkIcqpUTm0$u7gvTH7bKc2LFuwkxS0fOov1uipfDycgUx56l4r+m8cjNj8u9KRzJ9axLp3DH6jvrJIcgidJgHXmG4e+cnyEVA==\r\n";
+
+async fn code(broker: &Broker, connect: &str) -> Option<u8> {
+    Peer::open(broker.mqtt).await.connect(connect).await
+}
+
+#[tokio::test]
+async fn the_users_of_a_password_file_of_mosquitto_connect() {
+    let broker = Broker::start("auth.allow_anonymous = false").await;
+    std::fs::write(broker.dir.path().join("passwd"), format!("\u{feff}{OF_MOSQUITTO}")).unwrap();
+    assert_eq!(ctl(&broker, "users import passwd").await.done(), "imported 2 users\n");
+    for user in ["old", "new"] {
+        assert_eq!(code(&broker, &login(user, user)).await, Some(0));
+        assert_eq!(code(&broker, &login(user, user).replace("secret", "Secret")).await, Some(0x86));
+    }
+}
+
+#[tokio::test]
+async fn sighup_reloads_the_users_file_unless_it_is_broken() {
+    let broker = start("auth.allow_anonymous = false").await;
+    let (mut ann, file) = (Peer::with(&broker, &login("ann", "c")).await, broker.dir.path().join("users"));
+    let renamed = std::fs::read_to_string(&file).unwrap().replace("ann:", "cat:");
+    std::fs::write(&file, renamed).unwrap();
+    broker.hang_up();
+    broker.until("the new user connects", async || code(&broker, &login("cat", "d")).await == Some(0)).await;
+    assert_eq!(code(&broker, &login("ann", "e")).await, Some(0x86));
+    std::fs::write(&file, "eve:plain").unwrap();
+    broker.hang_up();
+    broker.until_logged(&["cannot be reloaded", "users line 1"]).await;
+    assert_eq!(code(&broker, &login("bob", "f")).await, Some(0));
+    ann.hears_nothing().await;
+}
+
+/// More CONNECTs of an unknown user than the broker checks in some seconds.
+async fn storm(broker: &Broker) -> Vec<Peer> {
+    let mut peers = Vec::new();
+    for _ in 0..100 * std::thread::available_parallelism().unwrap().get() {
+        peers.push(Peer::open(broker.mqtt).await);
+        peers.last_mut().unwrap().say(&login("eve", "c")).await;
+    }
+    peers
+}
+
+#[tokio::test]
+async fn the_password_of_a_client_that_has_given_up_is_not_checked() {
+    let broker = start("auth.allow_anonymous = false").await;
+    broker.pause();
+    let count = storm(&broker).await.len() as u64;
+    broker.resume();
+    broker.until_metric("connects_refused", count).await;
+    assert!(broker.metric("connects_refused/connection_lost").await > count / 2);
+}
+
+#[tokio::test]
+async fn under_overload_the_newest_password_is_checked_first() {
+    let broker = start("auth.allow_anonymous = false\nlimits.connect_timeout_ms = 600000").await;
+    let waiting = storm(&broker).await;
+    broker.until_metric("bytes_received", (waiting.len() * bytes(&login("eve", "c")).len()) as u64).await;
+    Peer::with(&broker, &login("ann", "d")).await;
+    assert!(broker.metric("connects_refused").await < waiting.len() as u64 * 9 / 10);
 }

@@ -1,10 +1,13 @@
 //! TLS and WebSocket. The certificates come from openssl, so that no key is in the repository.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures::{SinkExt as _, StreamExt as _};
 use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -13,6 +16,8 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
@@ -120,6 +125,43 @@ async fn a_broker_does_not_start_with_an_expired_or_unfit_certificate() {
     }
 }
 
+/// `openssl x509 -req` before version 3.2 writes this without `-extfile`: the first field of a certificate is missing.
+fn as_version_1(pem: &Path) -> String {
+    let der = CertificateDer::from_pem_file(pem).unwrap();
+    assert_eq!(der[8..13], bytes("A0(02(02))"));
+    let shorter = |at: usize| (u16::from_be_bytes([der[at], der[at + 1]]) - 5).to_be_bytes();
+    let der = [&der[..2], &shorter(2), &der[4..6], &shorter(6), &der[13..]].concat();
+    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", STANDARD.encode(der))
+}
+
+#[tokio::test]
+async fn a_certificate_of_version_1_is_refused_with_the_way_to_a_new_one() {
+    let certificates = Certificates::issue();
+    let dir = certificates.dir.path();
+    std::fs::write(dir.join("first"), as_version_1(&dir.join("valid"))).unwrap();
+    assert_refused(&certificates.listener("first", ""), "not X.509 version 3").await;
+}
+
+#[tokio::test]
+async fn sighup_reloads_the_certificates_unless_they_are_broken() {
+    let (old, new) = (Certificates::issue(), Certificates::issue());
+    let broker = Broker::start(&old.listener("valid", "")).await;
+    let mut connected = old.open(broker.listener(1), Some("valid")).await;
+    assert_eq!(connected.connect(CONNECT_5).await, Some(0));
+    for (files, logged) in [(&["ca", "key", "valid"][..], "failed=0"), (&["expired"], "failed=1")] {
+        new.until_expired().await;
+        for file in files {
+            let to = old.dir.path().join(file.replace("expired", "valid"));
+            std::fs::copy(new.dir.path().join(file), to).unwrap();
+        }
+        broker.hang_up();
+        broker.until_logged(&["are reloaded", logged]).await;
+        assert_eq!(new.open(broker.listener(1), Some("valid")).await.connect(CONNECT_5).await, Some(0));
+    }
+    broker.until_logged(&["cannot be reloaded", "the certificate expired at"]).await;
+    connected.hears_nothing().await;
+}
+
 async fn upgrade(
     peer: Peer,
     protocol: &str,
@@ -153,6 +195,33 @@ async fn packets_span_and_share_the_frames_of_a_websocket_with_and_without_tls()
                 heard.extend_from_slice(&frame.into_data());
             }
             assert!(heard == expected, "with frames of {frame_bytes} bytes");
+        }
+    }
+}
+
+#[tokio::test]
+async fn one_message_of_a_websocket_holds_any_number_of_packets_in_one_frame_or_in_several() {
+    let broker = Broker::start(
+        "limits.packet_bytes_max = 2000\n[[listener]]\naddress = '127.0.0.1:0'\nwebsocket = true",
+    )
+    .await;
+    let mut subscriber = Peer::new(&broker).await;
+    subscriber.subscribe("a", 0).await;
+    let payloads: Vec<_> = (0..500).map(|number| format!("{number:01001}")).collect();
+    let packets: Vec<_> =
+        payloads.iter().flat_map(|payload| bytes(&format!("30('a' <{payload}>)"))).collect();
+    let mut socket = upgrade(Peer::open(broker.listener(1)).await, "mqtt").await.unwrap();
+    socket.send(Message::binary(bytes(CONNECT_3))).await.unwrap();
+    for frame_bytes in [packets.len(), 70_001] {
+        let frames = packets.chunks(frame_bytes);
+        let last = frames.len() - 1;
+        for (number, part) in frames.enumerate() {
+            let kind = OpCode::Data(if number == 0 { Data::Binary } else { Data::Continue });
+            socket.send(Message::Frame(Frame::message(part.to_vec(), kind, number == last))).await.unwrap();
+            socket.send(Message::Ping("".into())).await.unwrap();
+        }
+        for payload in &payloads {
+            subscriber.hears(&format!("30('a' () <{payload}>)")).await;
         }
     }
 }

@@ -72,6 +72,9 @@ impl Fault {
                 retry("the node leaves", PATIENCE, || admin.leave(|_| {})).await;
             }
         }
+        if matches!(self, Self::Kill | Self::KillAll | Self::KillWhileAnotherIsIsolated) {
+            traffic.excuse_jobs_in_memory();
+        }
     }
 
     async fn heal(self, cluster: &mut Cluster, node: usize) {
@@ -100,7 +103,8 @@ async fn nothing_acknowledged_is_lost_under_random_faults() {
     println!("chaos for {minutes} minutes with seed {seed}");
     let cluster = Cluster::start_on_machines(&(short_grace() + traffic::SETTINGS)).await;
     let mut cluster = cluster.expect("chaos needs root and the program `ip`");
-    let traffic = Traffic::start(&cluster, MESSAGES_PER_SECOND, CLIENT_PATIENCE).await;
+    let mut traffic = Traffic::start(&cluster, MESSAGES_PER_SECOND, CLIENT_PATIENCE).await;
+    traffic.add_departures().await;
     let (mut random, began, mut counts) = (SmallRng::seed_from_u64(seed), Instant::now(), BTreeMap::new());
     // Each fault has its turn, also in a short run.
     let mut turns = Vec::new();

@@ -8,12 +8,17 @@
 //! | 9 a node dies with its clients, 14 mass connects and disconnects | `crowds` |
 //! | 10 drain and leave, 12 join, 13 rolling restart; learners | `membership` |
 //! | 11 partitions | `partitions` |
+//! | wills without a quorum | `wills` |
+//! | members of shared subscriptions that go | `jobs` |
+//! | the order of the messages of a topic | `order` |
 
 mod chaos;
 mod crowds;
 mod durability;
 mod epochs;
+mod jobs;
 mod membership;
+mod order;
 mod other_clients;
 mod partitions;
 mod routing;
@@ -21,3 +26,4 @@ pub(crate) mod scale;
 mod sessions;
 mod store;
 pub(crate) mod traffic;
+mod wills;

@@ -30,7 +30,7 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    async fn attempt<T>(&self, exchange: impl Future<Output = io::Result<T>>) -> Option<T> {
+    pub(super) async fn attempt<T>(&self, exchange: impl Future<Output = io::Result<T>>) -> Option<T> {
         let outcome = timeout(self.patience, exchange).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
         outcome.map_err(|why| self.history.lock().interruptions.push(why.to_string())).ok()
     }
@@ -51,7 +51,7 @@ impl Shared {
         }
     }
 
-    fn is_running(&self) -> bool {
+    pub(super) fn is_running(&self) -> bool {
         !self.is_ending.load(Ordering::Relaxed)
     }
 
@@ -79,7 +79,7 @@ fn topic(publisher: usize, number: u64) -> String {
     format!("load/{publisher}/{}", number % TOPICS)
 }
 
-fn origin(message: &Publish) -> (usize, u64) {
+pub(super) fn origin(message: &Publish) -> (usize, u64) {
     serde_json::from_str(&text(&message.payload)).unwrap()
 }
 
@@ -108,16 +108,20 @@ pub(super) async fn publish(shared: Arc<Shared>, publisher: usize, interval: Dur
 }
 
 /// The session has its subscription, and never subscribes again.
-pub(super) async fn receive(shared: Arc<Shared>, subscriber: usize, options: Options) {
-    let (mut node, mut unreleased) = (subscriber, BTreeSet::new());
+pub(super) async fn receive(
+    shared: Arc<Shared>,
+    mut node: usize,
+    options: Options,
+    note: impl Fn(&mut History, &Publish),
+) {
+    let mut unreleased = BTreeSet::new();
     loop {
         let mut client = shared.connect(&options, &mut node).await;
         while let Some(packet) = shared.attempt(next_or_pong(&mut client)).await {
             match packet {
                 Packet::Publish(message) => {
                     if message.qos != ExactlyOnce || unreleased.insert(message.pkid) {
-                        let (publisher, number) = origin(&message);
-                        shared.history.lock().delivered[subscriber][publisher].push(number);
+                        note(&mut shared.history.lock(), &message);
                     }
                     client.acknowledge(&message).await;
                 }

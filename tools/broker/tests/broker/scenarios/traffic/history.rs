@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::ledger::Ledger;
+
 pub(super) const PUBLISHERS: usize = 6;
 pub(super) const SUBSCRIBERS: usize = 3;
 
@@ -20,6 +22,7 @@ pub(crate) struct History {
     pub(super) connections: BTreeMap<String, Vec<(u64, bool)>>,
     /// The number that was acknowledged for a topic before a client subscribed, and the retained one that it got.
     pub(super) retained_reads: Vec<(u64, Option<u64>)>,
+    pub(super) ledger: Ledger,
     /// Why clients have lost their connections, or got none.
     pub(crate) interruptions: Vec<String>,
 }
@@ -44,7 +47,7 @@ impl History {
         }
         match self.retained_reads.iter().find(|(acknowledged, read)| *read < Some(*acknowledged)) {
             Some((acknowledged, read)) => Err(format!("{read:?} was retained after {acknowledged}")),
-            None => Ok(()),
+            None => self.ledger.check(self.acknowledged),
         }
     }
 
@@ -55,7 +58,8 @@ impl History {
         let (connections, reads) = (self.connections.values().flatten().count(), self.retained_reads.len());
         format!(
             "{acknowledged} messages acknowledged, {delivered} delivered ({again} of QoS 1 again), \
-             {connections} durable connections, {reads} retained reads"
+             {connections} durable connections, {reads} retained reads, {}",
+            self.ledger.summary()
         )
     }
 }

@@ -8,6 +8,7 @@ use tabularaft_tests::wait_for;
 use tokio::task::JoinSet;
 
 use super::clients::{self, RETAINERS, Shared, TOPICS};
+use super::departures;
 use super::history::{History, PUBLISHERS, SUBSCRIBERS};
 use crate::harness::{Cluster, Options, PATIENCE, QoS};
 use crate::scenarios::scale::{at_once, report};
@@ -33,7 +34,15 @@ impl Traffic {
         for subscriber in 0..SUBSCRIBERS {
             let options = Options::durable(&format!("subscriber{subscriber}"));
             shared.connect(&options, &mut 0).await.subscribe("load/#", QoS::ExactlyOnce).await;
-            subscribers.spawn(clients::receive(Arc::clone(&shared), subscriber, options));
+            subscribers.spawn(clients::receive(
+                Arc::clone(&shared),
+                subscriber,
+                options,
+                move |history, message| {
+                    let (publisher, number) = clients::origin(message);
+                    history.delivered[subscriber][publisher].push(number);
+                },
+            ));
         }
         let interval = Duration::from_secs(PUBLISHERS as u64) / messages_per_second;
         for publisher in 0..PUBLISHERS {
@@ -43,6 +52,17 @@ impl Traffic {
         let traffic = Self { shared, writers, subscribers, began: Instant::now() };
         traffic.progress().await;
         traffic
+    }
+
+    /// Adds clients whose wills and jobs are checked.
+    pub(crate) async fn add_departures(&mut self) {
+        departures::start(&self.shared, &mut self.writers, &mut self.subscribers).await;
+    }
+
+    /// To be called when a broker has been killed.
+    pub(crate) fn excuse_jobs_in_memory(&self) {
+        let History { ledger, acknowledged, .. } = &mut *self.shared.history.lock();
+        ledger.excuse_open_jobs(*acknowledged);
     }
 
     /// Waits until each subscriber has a message that each publisher has sent after this call.
@@ -77,6 +97,10 @@ impl Traffic {
             })
             .await;
         }
+        wait_for("all wills and jobs come", PATIENCE, || {
+            self.shared.history.lock().ledger.check(acknowledged)
+        })
+        .await;
         cluster.until_metric("cluster_queued", 0).await;
         cluster.until_metric("cluster_in_flight", 0).await;
         self.subscribers.shutdown().await;

@@ -1,0 +1,119 @@
+//! A member of a shared subscription goes, and another one gets its jobs.
+
+use std::collections::BTreeSet;
+
+use super::store::leader;
+use crate::harness::QoS::{AtLeastOnce, ExactlyOnce};
+use crate::harness::{Broker, Client, Cluster, Options, QoS, message, text};
+
+const JOBS: usize = 10;
+/// The other jobs of a member wait in its mailbox or its queue.
+const IN_FLIGHT: usize = 3;
+const SETTINGS: &str = "limits.in_flight_max = 3\n";
+
+async fn member(options: Options, broker: &Broker) -> Client {
+    let mut member = options.connect(broker).await;
+    member.subscribe("$share/workers/jobs", ExactlyOnce).await;
+    member
+}
+
+async fn publish_jobs(broker: &Broker, qos: QoS) {
+    let mut source = broker.client("source").await;
+    for job in 0..JOBS {
+        source.publish(message("jobs", qos, &job.to_string())).await;
+    }
+}
+
+/// The only member gets all jobs, and acknowledges none.
+async fn hung_member(options: Options, broker: &Broker, source: &Broker, qos: QoS) -> Client {
+    let mut hung = member(options, broker).await;
+    publish_jobs(source, qos).await;
+    for _ in 0..IN_FLIGHT {
+        hung.receive_unacknowledged().await;
+    }
+    hung
+}
+
+/// The jobs from `first` on must come, each once.
+async fn assert_gets(worker: &mut Client, first: usize) {
+    let mut jobs = BTreeSet::new();
+    for _ in first..JOBS {
+        jobs.insert(text(&worker.receive().await.payload).parse::<usize>().unwrap());
+    }
+    assert_eq!(jobs, (first..JOBS).collect());
+    worker.publish(message("jobs", AtLeastOnce, "end")).await;
+    assert_eq!(worker.payloads_until("end").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn the_jobs_of_a_member_whose_session_ends_go_to_another_unless_they_were_sent_with_qos_2() {
+    let cluster = Cluster::start(SETTINGS).await;
+    let mut lost = 0;
+    for options in [Options::transient("hung"), Options::durable("hung").expiry_s(1)] {
+        for (qos, first) in [(AtLeastOnce, 0), (ExactlyOnce, IN_FLIGHT)] {
+            let hung = hung_member(options.clone(), &cluster[1], &cluster[0], qos).await;
+            let mut worker = member(Options::transient("worker"), &cluster[2]).await;
+            drop(hung);
+            assert_gets(&mut worker, first).await;
+            worker.disconnect().await;
+            cluster.until_metric("cluster_routes", 0).await;
+            lost += first as u64;
+        }
+    }
+    let are_counted = async || {
+        let counts = cluster.iter().map(|broker| broker.metric("messages_dropped/member_gone"));
+        futures::future::join_all(counts).await.into_iter().sum::<u64>() == lost
+    };
+    cluster[0].until("the jobs of QoS 2 are counted", are_counted).await;
+}
+
+#[tokio::test]
+async fn a_durable_member_that_stays_away_keeps_only_the_jobs_that_were_sent_with_qos_2() {
+    let broker = Broker::start(SETTINGS).await;
+    let hung = hung_member(Options::durable("hung"), &broker, &broker, ExactlyOnce).await;
+    let mut worker = member(Options::durable("worker"), &broker).await;
+    drop(hung);
+    assert_gets(&mut worker, IN_FLIGHT).await;
+    let mut returned = Options::durable("hung").connect(&broker).await;
+    for job in 0..IN_FLIGHT {
+        assert_eq!(returned.receive().await.payload, job.to_string());
+    }
+    assert_eq!((broker.metric("cluster_queued").await, broker.metric("messages_dropped").await), (0, 0));
+}
+
+#[tokio::test]
+async fn the_jobs_of_the_last_member_are_counted_as_dropped() {
+    let broker = Broker::start(SETTINGS).await;
+    for (options, round) in [(Options::transient("hung"), 1), (Options::durable("hung").expiry_s(1), 2)] {
+        drop(hung_member(options, &broker, &broker, AtLeastOnce).await);
+        broker.until_metric("messages_dropped/no_member", round * JOBS as u64).await;
+    }
+    broker.until_metric("cluster_queued", 0).await;
+}
+
+#[tokio::test]
+async fn a_broker_that_stops_passes_the_jobs_of_its_members_on() {
+    let mut cluster = Cluster::start(SETTINGS).await;
+    let _hung = hung_member(Options::transient("hung"), &cluster[1], &cluster[1], AtLeastOnce).await;
+    let mut worker = member(Options::transient("worker"), &cluster[2]).await;
+    cluster[1].stop().await;
+    assert_gets(&mut worker, 0).await;
+}
+
+#[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
+async fn the_jobs_on_a_killed_node_and_those_that_follow_go_to_a_member_elsewhere() {
+    let mut cluster = Cluster::start(SETTINGS).await;
+    let first = leader(&cluster).await;
+    cluster.rotate_left(first);
+    let _hung = hung_member(Options::transient("hung"), &cluster[2], &cluster[0], AtLeastOnce).await;
+    let mut worker = member(Options::transient("worker"), &cluster[1]).await;
+    cluster[2].kill();
+    assert_gets(&mut worker, 0).await;
+
+    cluster[2].restart().await;
+    let _doomed = member(Options::transient("doomed"), &cluster[2]).await;
+    cluster[2].kill();
+    publish_jobs(&cluster[0], ExactlyOnce).await;
+    assert_gets(&mut worker, 0).await;
+}
