@@ -63,6 +63,8 @@ impl Sources {
         if wire.is_backlogged() {
             return Ok(true);
         }
+        // A replay begins in this round, before the client's next packets change what is retained.
+        self.has_queued |= subscriptions.replay_mark().is_some();
         let (mut queue, mut coming) = (self.read_queue(of, outbound.room())?, None);
         for _ in 0..STEPS_MAX {
             if wire.is_backlogged() {
