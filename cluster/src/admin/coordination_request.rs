@@ -74,7 +74,7 @@ pub enum CoordinationReply {
     Singletons(Listing<SingletonInfo>),
     /// Where it runs.
     Singleton(SingletonInfo),
-    /// The schedule begins anew.
+    /// The schedule begins again.
     ResetJob,
 }
 

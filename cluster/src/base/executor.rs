@@ -1,5 +1,5 @@
 //! The only place that spawns tasks. Each spawn names its runtime, so that no task of a node ends up on the runtime of
-//! whoever called first.
+//! the first caller.
 #![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
 
 use std::pin::Pin;

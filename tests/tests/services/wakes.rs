@@ -5,7 +5,7 @@ use tabularaft::needs::Component;
 
 use crate::harness::{MINUTE, SLEEP, cluster, ms};
 
-/// How many polls of tasks `work` takes, beside so many `bystanders`.
+/// How many polls of tasks `work` takes, beside this many `bystanders`.
 fn polls<F: Future<Output = ()> + Send + 'static>(
     bystanders: usize,
     add_bystander: fn(Node, usize),

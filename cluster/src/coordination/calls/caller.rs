@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::connections::{CountedRequest, PeerLink};
-use super::order::{CallOrder, Place};
+use super::order::{CallOrder, Ticket};
 use super::route::{Obstacle, Origin, Pick, Route, Target};
 use crate::base::runtime;
 use crate::base::simulation;
@@ -94,7 +94,7 @@ struct SentRequest {
 
 /// One attempt's choice among the present routes.
 struct Choice<'a> {
-    place: &'a Place<'a>,
+    ticket: &'a Ticket<'a>,
     route: &'a Route,
     /// `None` if the caller spreads its requests over them.
     in_order_on: Option<&'a [Route]>,
@@ -155,14 +155,14 @@ impl Caller {
 
     /// An error in `last` that says "may have run" is never replaced by one that denies it.
     async fn attempts(&self, request: &mut Outgoing, last: &mut Option<RawError>) -> Result<Bytes, RawError> {
-        let place = self.stream.order.enter();
+        let ticket = self.stream.order.enter();
         loop {
-            let Some(dispatched) = place.in_turn(self.dispatch(&place, request, last)).await else {
-                place.come_back();
+            let Some(dispatched) = ticket.in_turn(self.dispatch(&ticket, request, last)).await else {
+                ticket.come_back();
                 continue;
             };
             let (sent, route, routes) = dispatched?;
-            place.sent();
+            ticket.sent();
             let earlier = last.replace(CallError::Deadline);
             if earlier.as_ref().is_some_and(CallError::may_have_run) {
                 self.stream.repeated.fetch_add(1, Ordering::Relaxed);
@@ -195,8 +195,8 @@ impl Caller {
             if !may_repeat {
                 return Err(error);
             }
-            place.come_back();
-            if !self.keeps_order(&place, request, &error, routes > 1)
+            ticket.come_back();
+            if !self.keeps_order(&ticket, request, &error, routes > 1)
                 || !self.recover(request, Some(route.address)).await
             {
                 return Err(error);
@@ -205,23 +205,23 @@ impl Caller {
     }
 
     /// Whether another attempt after this error keeps the order of the caller's requests.
-    fn keeps_order(&self, place: &Place, request: &Outgoing, error: &RawError, had_choice: bool) -> bool {
+    fn keeps_order(&self, ticket: &Ticket, request: &Outgoing, error: &RawError, had_choice: bool) -> bool {
         // Later requests on the same way have failed too, unless this one has started before them.
         let way_has_ended =
             !matches!(error, CallError::NodeDown(_) | CallError::NoSuchService { moved: false, .. });
         match (had_choice, request.is_idempotent) {
-            _ if place.is_newest() => true,
+            _ if ticket.is_newest() => true,
             // Later requests have started at other members, and one of those would get this one.
             (true, false) => false,
             (true, true) if self.pick.spreads() => true,
-            _ => way_has_ended && !place.is_overtaken(),
+            _ => way_has_ended && !ticket.is_overtaken(),
         }
     }
 
     /// Waits until the request is sent. Returns it with its route, and the number of routes that there were.
     async fn dispatch(
         &self,
-        place: &Place<'_>,
+        ticket: &Ticket<'_>,
         request: &mut Outgoing,
         last: &mut Option<RawError>,
     ) -> Result<(SentRequest, Route, usize), RawError> {
@@ -233,16 +233,19 @@ impl Caller {
                     let in_order_on =
                         Some(&*routes).filter(|routes| routes.len() == 1 || !self.pick.spreads());
                     let is_current = || origin.routes(target).is_ok_and(|routes| routes.contains(route));
-                    match while_true(is_current, self.send_by(&Choice { place, route, in_order_on }, request))
-                        .await
+                    match while_true(
+                        is_current,
+                        self.send_by(&Choice { ticket, route, in_order_on }, request),
+                    )
+                    .await
                     {
                         Some(Ok(sent)) => return Ok((sent, route.clone(), routes.len())),
                         Some(Err(obstacle)) => {
-                            place.come_back();
+                            ticket.come_back();
                             (obstacle, Some(route.address.clone()))
                         }
                         None => {
-                            place.come_back();
+                            ticket.come_back();
                             continue;
                         }
                     }
@@ -317,7 +320,7 @@ impl Caller {
 
     async fn start(
         &self,
-        &Choice { place, route, in_order_on }: &Choice<'_>,
+        &Choice { ticket, route, in_order_on }: &Choice<'_>,
         link: Arc<PeerLink>,
         request: &mut Outgoing,
         subject: RequestSubject,
@@ -327,7 +330,7 @@ impl Caller {
         let connection = if local.is_some() { None } else { Some(self.connect(route, &link).await?) };
         if !matches!(subject, RequestSubject::Ping) {
             let patience = || COME_BACK + link.info.lock().round_trip.unwrap_or_default();
-            place.take_way(route, connection.as_ref(), in_order_on, patience).await;
+            ticket.take_way(route, connection.as_ref(), in_order_on, patience).await;
         }
         let body = if let RequestSubject::Ping = subject { &mut Bytes::new() } else { &mut request.body };
         let header = || RequestHeader {

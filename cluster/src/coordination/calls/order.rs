@@ -37,21 +37,21 @@ struct Way {
 }
 
 /// A request's place in the order, until it is dropped.
-pub(super) struct Place<'a> {
+pub(super) struct Ticket<'a> {
     order: &'a CallOrder,
     number: u64,
 }
 
 impl CallOrder {
-    pub(super) fn enter(&self) -> Place<'_> {
+    pub(super) fn enter(&self) -> Ticket<'_> {
         let state = &mut *self.0.lock();
         state.newest += 1;
         state.waiting.insert(state.newest, None);
-        Place { order: self, number: state.newest }
+        Ticket { order: self, number: state.newest }
     }
 }
 
-impl Place<'_> {
+impl Ticket<'_> {
     /// Runs `work` while this is the first request that waits. `None`: an earlier one has come back.
     pub(super) async fn in_turn<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         self.until(|state| state.is_first(self.number)).await;
@@ -138,7 +138,7 @@ impl Place<'_> {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         self.change(|state| {
             state.waiting.remove(&self.number);

@@ -1,11 +1,9 @@
 //! The time of day for jobs. A run is recorded for all nodes, so one that a wrong clock begins early would postpone the job
 //! everywhere. The node therefore compares its clock with those of the voters, and follows their majority.
 
-use std::time::Instant;
-
 use futures::future::join_all;
-use tokio::sync::Mutex;
 
+use super::local::ClockComparison;
 use crate::base::runtime;
 use crate::membership::roster::details;
 use crate::node::shared::NodeShared;
@@ -15,40 +13,24 @@ const TOLERANCE_MS: u64 = 5_000;
 const COMPARE_EVERY_MS: u64 = 60_000;
 const ANSWER_MS: u64 = 500;
 
-#[derive(Default)]
-pub(super) struct JobClock(Mutex<Option<Comparison>>);
-
-#[derive(Clone, Copy)]
-struct Comparison {
-    at: Instant,
-    /// What this node's clock showed then.
-    own_unix_ms: u64,
-    correction_ms: i64,
-}
-
-impl JobClock {
-    /// Milliseconds since 1970.
-    pub(super) async fn now(&self, node: &NodeShared) -> u64 {
-        let mut last = self.0.lock().await;
-        loop {
-            let own_unix_ms = runtime::unix_ms();
-            if let Some(comparison) = last.filter(|comparison| comparison.still_holds(own_unix_ms)) {
-                return own_unix_ms.saturating_add_signed(comparison.correction_ms);
-            }
-            let at = runtime::now();
-            let correction_ms = correction_ms(differences_ms(node, own_unix_ms).await);
-            if correction_ms != 0 {
-                tracing::warn!(
-                    correction_ms,
-                    "the clock of this node is wrong; its jobs follow the other nodes"
-                );
-            }
-            *last = Some(Comparison { at, own_unix_ms, correction_ms });
+/// Milliseconds since 1970.
+pub(super) async fn now(node: &NodeShared) -> u64 {
+    let mut last = node.coordination.singletons.clock.lock().await;
+    loop {
+        let own_unix_ms = runtime::unix_ms();
+        if let Some(comparison) = last.filter(|comparison| comparison.still_holds(own_unix_ms)) {
+            return own_unix_ms.saturating_add_signed(comparison.correction_ms);
         }
+        let at = runtime::now();
+        let correction_ms = correction_ms(differences_ms(node, own_unix_ms).await);
+        if correction_ms != 0 {
+            tracing::warn!(correction_ms, "the clock of this node is wrong; its jobs follow the other nodes");
+        }
+        *last = Some(ClockComparison { at, own_unix_ms, correction_ms });
     }
 }
 
-impl Comparison {
+impl ClockComparison {
     /// Whether it is recent, and the clock has not jumped since.
     fn still_holds(&self, own_unix_ms: u64) -> bool {
         let age_ms = (runtime::now() - self.at).as_millis() as u64;

@@ -8,6 +8,7 @@ use futures::{FutureExt, TryFutureExt};
 use tabularaft_schema::Record;
 
 use super::api::{Singleton, SingletonHandle};
+use super::clock;
 use super::context::SingletonContext;
 use super::instance::contained;
 use crate::base::runtime;
@@ -112,7 +113,7 @@ impl Node {
         self.singleton(singleton, move |context| run(context, schedule, Arc::clone(&task)))
     }
 
-    /// Forgets the last run of a job, so that its schedule begins anew from now. It is for a job that waits because a wrong
+    /// Forgets the last run of a job, so that its schedule begins again from now. It is for a job that waits because a wrong
     /// clock has recorded a run in the future. Missed runs are not made up. False: no run of such a job is recorded.
     ///
     /// # Errors
@@ -157,15 +158,12 @@ fn run(
 /// Waits until a run is due, and returns when it was. Cancel-safe.
 async fn next_run(context: &SingletonContext, schedule: Schedule) -> Result<u64, TaskError> {
     let node = &context.node.inner;
-    let (clock, resets) = (
-        &node.coordination.singletons.clock,
-        node.coordination.watchers.watch([Topic::Job(context.name.clone())]),
-    );
+    let resets = node.coordination.watchers.watch([Topic::Job(context.name.clone())]);
     // This node has applied its grant, and so all that the instance before has written.
     let last_run = || {
         read::get::<JobRecord>(&*store_view(node)?, &context.name).map(|job| job.map(|job| job.done_unix_ms))
     };
-    let (mut now_ms, mut has_warned) = (clock.now(node).await, false);
+    let (mut now_ms, mut has_warned) = (clock::now(node).await, false);
     loop {
         let Some(done_ms) = last_run()? else {
             record(context, now_ms).await?;
@@ -181,7 +179,7 @@ async fn next_run(context: &SingletonContext, schedule: Schedule) -> Result<u64,
         let due_ms = schedule.next(done_ms, now_ms);
         if now_ms < due_ms {
             runtime::within(runtime::ms((due_ms - now_ms).min(SLEEP_MS_MAX)), resets.changed()).await;
-            now_ms = clock.now(node).await;
+            now_ms = clock::now(node).await;
         }
         if now_ms >= due_ms && last_run()? == Some(done_ms) {
             return Ok(due_ms);

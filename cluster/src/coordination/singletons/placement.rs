@@ -34,8 +34,8 @@ pub struct SingletonInfo {
 
 /// What a node with the task of a singleton does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Claim {
-    /// It runs the singleton, or asks for its lock after so many preferred nodes have had their turn.
+pub(super) enum Stance {
+    /// It runs the singleton, or asks for its lock after this many preferred nodes have had their turn.
     Runs { after: u32 },
     /// It leaves the singleton to another node, but finishes the run of a job.
     Yields,
@@ -45,22 +45,22 @@ pub(super) enum Claim {
 
 impl SingletonInfo {
     /// `leads` is whether the node leads, if the singleton follows the leader.
-    pub(super) fn claim_of(&self, node: &NodeName, leads: Option<bool>) -> Claim {
+    pub(super) fn stance_of(&self, node: &NodeName, leads: Option<bool>) -> Stance {
         let Some(rank) = self.eligible.iter().position(|eligible| eligible == node) else {
-            return Claim::None;
+            return Stance::None;
         };
         let mut preferred = self.eligible.iter().take(rank);
         match (leads, &self.running) {
-            (Some(true), _) => Claim::Runs { after: 0 },
-            (Some(false), _) => Claim::Yields,
-            (None, Some(lock)) if rank > 0 && lock.holder != *node => Claim::Yields,
+            (Some(true), _) => Stance::Runs { after: 0 },
+            (Some(false), _) => Stance::Yields,
+            (None, Some(lock)) if rank > 0 && lock.holder != *node => Stance::Yields,
             (None, Some(lock)) => match preferred.find(|other| lock.waiters.contains(other)) {
                 // An operator's move does not wait for a run.
-                Some(waiter) if self.pinned.as_ref() == Some(waiter) => Claim::None,
-                Some(_) => Claim::Yields,
-                None => Claim::Runs { after: rank as u32 },
+                Some(waiter) if self.pinned.as_ref() == Some(waiter) => Stance::None,
+                Some(_) => Stance::Yields,
+                None => Stance::Runs { after: rank as u32 },
             },
-            (None, None) => Claim::Runs { after: rank as u32 },
+            (None, None) => Stance::Runs { after: rank as u32 },
         }
     }
 
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn a_holder_yields_only_to_a_preferred_node_that_waits() {
         let nodes = ["a@h", "b@h", "c@h"].map(|name| name.parse::<NodeName>().unwrap());
-        let claims = |holder: Option<usize>, waiter: Option<usize>, pinned: Option<usize>| {
+        let stances = |holder: Option<usize>, waiter: Option<usize>, pinned: Option<usize>| {
             let running = holder.map(|at| LockInfo {
                 name: "s".to_owned(),
                 holder: nodes[at].clone(),
@@ -153,14 +153,14 @@ mod tests {
                 pinned,
                 on_leader: false,
             };
-            nodes.each_ref().map(|node| info.claim_of(node, None))
+            nodes.each_ref().map(|node| info.stance_of(node, None))
         };
-        let [first, second, third] = [0, 1, 2].map(|after| Claim::Runs { after });
-        assert_eq!(claims(None, None, None), [first, second, third]);
-        assert_eq!(claims(Some(1), None, None), [first, second, Claim::Yields]);
-        assert_eq!(claims(Some(1), Some(2), None), [first, second, Claim::Yields]);
-        assert_eq!(claims(Some(1), Some(0), None), [first, Claim::Yields, Claim::Yields]);
-        assert_eq!(claims(Some(1), Some(0), Some(0)), [first, Claim::None, Claim::Yields]);
+        let [first, second, third] = [0, 1, 2].map(|after| Stance::Runs { after });
+        assert_eq!(stances(None, None, None), [first, second, third]);
+        assert_eq!(stances(Some(1), None, None), [first, second, Stance::Yields]);
+        assert_eq!(stances(Some(1), Some(2), None), [first, second, Stance::Yields]);
+        assert_eq!(stances(Some(1), Some(0), None), [first, Stance::Yields, Stance::Yields]);
+        assert_eq!(stances(Some(1), Some(0), Some(0)), [first, Stance::None, Stance::Yields]);
     }
 
     #[test]

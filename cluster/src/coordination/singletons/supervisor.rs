@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::context::SingletonContext;
 use super::instance::{SingletonTask, end_service, restart_until_stopped};
-use super::placement::{Claim, SingletonInfo};
+use super::placement::{SingletonInfo, Stance};
 use crate::base::executor::OwnedTask;
 use crate::base::runtime;
 use crate::coordination::locks::lock_guard::LockGuard;
@@ -54,15 +54,15 @@ impl Supervisor {
     async fn compete(&self) {
         let lock = self.node.lock(&singleton_lock(&self.record.name));
         loop {
-            let has_claim = |claim| matches!(claim, Claim::Runs { .. });
-            let claim = self.until(|claim| has_claim(claim) || *self.withdrawn.borrow()).await;
-            let Claim::Runs { after } = claim else { return };
+            let competes = |stance| matches!(stance, Stance::Runs { .. });
+            let stance = self.until(|stance| competes(stance) || *self.withdrawn.borrow()).await;
+            let Stance::Runs { after } = stance else { return };
             let head_start = self.node.inner.config.patience(HEAD_START) * after;
-            if after > 0 && runtime::within(head_start, self.until(|now| now != claim)).await.is_some() {
+            if after > 0 && runtime::within(head_start, self.until(|now| now != stance)).await.is_some() {
                 continue;
             }
             let running = self.node.inner.coordination.singletons.running.subscribe();
-            match runtime::unless(self.until(|now| !has_claim(now)), lock.request(after == 0)).await {
+            match runtime::unless(self.until(|now| !competes(now)), lock.request(after == 0)).await {
                 Some(Ok(guard)) => {
                     let instance = self.run_instance(guard).await;
                     drop(running);
@@ -90,7 +90,7 @@ impl Supervisor {
         };
         tracing::info!(singleton, token = guard.token().number(), "a singleton starts on this node");
         let overdue = async {
-            let must_stop = self.until(|claim| claim == Claim::None);
+            let must_stop = self.until(|stance| stance == Stance::None);
             let _no_further_run = runtime::unless(must_stop, self.yields_between_runs(&context)).await;
             stop.send_replace(true);
             runtime::sleep(runtime::ms(self.node.inner.config.lease_ms())).await;
@@ -120,26 +120,26 @@ impl Supervisor {
         context: &'c SingletonContext,
     ) -> tokio::sync::MutexGuard<'c, ()> {
         loop {
-            self.until(|claim| claim == Claim::Yields).await;
+            self.until(|stance| stance == Stance::Yields).await;
             let between_runs = context.run.lock().await;
-            if self.claim() == Some(Claim::Yields) {
+            if self.stance() == Some(Stance::Yields) {
                 return between_runs;
             }
         }
     }
 
     /// `None`: that is not known at the moment, so nothing starts and nothing stops.
-    fn claim(&self) -> Option<Claim> {
+    fn stance(&self) -> Option<Stance> {
         let node = &self.node.inner;
         if *self.withdrawn.borrow() || *node.lifecycle.are_stopped.borrow() {
-            return Some(Claim::None);
+            return Some(Stance::None);
         }
         let replica = node.replica()?;
         let info = SingletonInfo::of(&replica.store.view(), &self.record.name).ok()?;
-        Some(info.claim_of(&node.name, self.record.on_leader.then(|| replica.is_leading())))
+        Some(info.stance_of(&node.name, self.record.on_leader.then(|| replica.is_leading())))
     }
 
-    async fn until(&self, holds: impl Fn(Claim) -> bool) -> Claim {
+    async fn until(&self, holds: impl Fn(Stance) -> bool) -> Stance {
         let (node, name) = (&self.node.inner, &self.record.name);
         let topics = [Topic::Sessions, Topic::Singleton(name.clone()), Topic::Lock(singleton_lock(name))];
         let tables = node.coordination.watchers.watch(topics);
@@ -148,8 +148,8 @@ impl Supervisor {
         loop {
             let mut leadership = node.replica().map(|replica| replica.leadership.clone());
             leadership.iter_mut().for_each(watch::Receiver::mark_unchanged);
-            if let Some(claim) = self.claim().filter(|claim| holds(*claim)) {
-                return claim;
+            if let Some(stance) = self.stance().filter(|stance| holds(*stance)) {
+                return stance;
             }
             tokio::select! {
                 // Each arm only waits.

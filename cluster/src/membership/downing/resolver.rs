@@ -69,7 +69,7 @@ impl Resolver {
             return status == MemberStatus::Down || replica.set_own_status(MemberStatus::Down).await.is_ok();
         }
         let (mut members, checked) = (participants(node, &replica), Arc::downgrade(&replica));
-        let rests_on_refusals = note_gone_voters(&replica, &mut members).await;
+        let relies_on_refusals = note_gone_voters(&replica, &mut members).await;
         let may_be_removed = may_be_removed(&replica, &members);
         drop(replica);
         let verdict = self.verdict(node, &members, may_be_removed).await;
@@ -85,7 +85,7 @@ impl Resolver {
             _ if !status.is_active() => Step::Restart,
             _ if is_down && !may_resume(&checked, &verdict, &members).await => return false,
             _ if is_down => Step::Resume,
-            verdict => return matches!(verdict, Verdict::Whole) && !self.guards_lease && !rests_on_refusals,
+            verdict => return matches!(verdict, Verdict::Whole) && !self.guards_lease && !relies_on_refusals,
         };
         // A change of the membership is not interrupted, and may make the step obsolete.
         if let Ok(_cycle) = node.cycle.try_lock()
@@ -103,7 +103,7 @@ impl Resolver {
         let lost_lease = || Verdict::Down("the side of this node has lost the lease".to_owned());
         let partition = self.stability.observe(config, runtime::now(), unreachable);
         let guards_lease = self.lease.has_losers(members) && partition == Partition::None;
-        // The next partition may have other sides, so it is decided anew.
+        // The next partition may have other sides, so it is decided again.
         if !guards_lease && (self.guards_lease || partition == Partition::None) {
             self.lease.release(node).await;
         }

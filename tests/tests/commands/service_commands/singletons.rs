@@ -46,7 +46,7 @@ async fn a_reset_forgets_the_last_run_of_a_job() {
     let is_recorded = || node.table::<JobRecord>().and_then(|jobs| jobs.contains("invoices")) == Ok(true);
     eventually("the job has begun", PATIENCE, is_recorded).await;
     job.stop().await;
-    operator.prints("singletons reset invoices", &["the schedule of invoices begins anew"]).await;
+    operator.prints("singletons reset invoices", &["the schedule of invoices begins again"]).await;
     assert!(!is_recorded());
     operator.refused("singletons reset invoices", "no run of a job invoices is recorded").await;
 }

@@ -22,7 +22,7 @@ pub(crate) enum SingletonsCommand {
         #[command(flatten)]
         output: JsonFlag,
     },
-    /// Lets the schedule of a job begin anew from now, after a wrong clock has postponed it
+    /// Lets the schedule of a job begin again from now, after a wrong clock has postponed it
     Reset {
         /// The job
         name: String,

@@ -19,7 +19,7 @@ pub(super) async fn run(global: &GlobalArgs, command: SingletonsCommand) -> Outc
         }
         SingletonsCommand::Reset { name, output: flag } => {
             client.reset_job(&name).await?;
-            let text = |_: &_| format!("the schedule of {name} begins anew from now\n");
+            let text = |_: &_| format!("the schedule of {name} begins again from now\n");
             output::show(flag.json, &serde_json::json!({ "name": name, "reset": true }), text)
         }
     }
