@@ -190,21 +190,19 @@ fn only_an_idempotent_call_is_repeated_when_its_node_dies() {
 }
 
 #[test]
-fn all_idempotent_calls_of_one_proxy_are_repeated_when_a_member_dies() {
-    for pick in [Pick::First, Pick::RoundRobin] {
-        let ((mut cluster, ledger), is_ordered) = (group(), pick == Pick::First);
-        let calls = cluster.with_node(0, |node| {
-            let proxy = node.proxy("web").pick(pick);
-            tokio::spawn(async move {
-                let times = Vec::from_iter(500..512);
-                join_all(times.iter().map(|for_ms| proxy.call(SLEEP.idempotent(), for_ms))).await
-            })
-        });
-        cluster.wait_until("all run", |_| ledger.all().len() == 12);
-        cluster.kill(1);
-        assert!(cluster.run(0, |_| calls).unwrap().iter().all(|reply| matches!(reply, Ok(2 | 3))));
-        assert!(!is_ordered || ledger.all().into_iter().eq((500..512).chain(500..512)), "{:?}", ledger.all());
-    }
+fn the_idempotent_calls_of_one_proxy_are_repeated_in_order_when_their_member_dies() {
+    let (mut cluster, ledger) = group();
+    let calls = cluster.with_node(0, |node| {
+        let proxy = node.proxy("web").pick(Pick::First);
+        tokio::spawn(async move {
+            let times = Vec::from_iter(500..512);
+            join_all(times.iter().map(|for_ms| proxy.call(SLEEP.idempotent(), for_ms))).await
+        })
+    });
+    cluster.wait_until("all run", |_| ledger.all().len() == 12);
+    cluster.kill(1);
+    assert_eq!(cluster.run(0, |_| calls).unwrap(), vec![Ok(2); 12]);
+    assert!(ledger.all().into_iter().eq((500..512).chain(500..512)), "{:?}", ledger.all());
 }
 
 /// SV-14

@@ -84,6 +84,8 @@ pub(super) struct Outgoing {
     pub(super) deadline: Instant,
     /// The addresses at which it has failed.
     failed: Vec<String>,
+    /// The addresses at which later requests may have started. It must not start there again.
+    passed_at: Vec<String>,
 }
 
 /// A request that waits for its reply.
@@ -129,6 +131,7 @@ impl Caller {
                 trace,
                 deadline: runtime::after(self.timeout),
                 failed: Vec::new(),
+                passed_at: Vec::new(),
             }),
         }
     }
@@ -196,7 +199,10 @@ impl Caller {
                 return Err(error);
             }
             ticket.come_back();
-            if !self.keeps_order(&ticket, request, &error, routes > 1)
+            if error.may_have_run() && !ticket.is_newest() {
+                request.passed_at.push(route.address.clone());
+            }
+            if !self.keeps_order(&ticket, &error, routes > 1)
                 || !self.recover(request, Some(route.address)).await
             {
                 return Err(error);
@@ -205,17 +211,13 @@ impl Caller {
     }
 
     /// Whether another attempt after this error keeps the order of the caller's requests.
-    fn keeps_order(&self, ticket: &Ticket, request: &Outgoing, error: &RawError, had_choice: bool) -> bool {
+    fn keeps_order(&self, ticket: &Ticket, error: &RawError, had_choice: bool) -> bool {
         // Later requests on the same way have failed too, unless this one has started before them.
         let way_has_ended =
             !matches!(error, CallError::NodeDown(_) | CallError::NoSuchService { moved: false, .. });
-        match (had_choice, request.is_idempotent) {
-            _ if ticket.is_newest() => true,
-            // Later requests have started at other members, and one of those would get this one.
-            (true, false) => false,
-            (true, true) if self.pick.spreads() => true,
-            _ => way_has_ended && !ticket.is_overtaken(),
-        }
+        // Later requests have started at the other members, and one of those would get this one.
+        let is_spread = had_choice && self.pick.spreads();
+        ticket.is_newest() || (way_has_ended && !is_spread && !ticket.is_overtaken())
     }
 
     /// Waits until the request is sent. Returns it with its route, and the number of routes that there were.
@@ -328,6 +330,11 @@ impl Caller {
         let Destination { origin, target, .. } = &*self.destination;
         let local = origin.node.as_ref().filter(|node| route.member.as_ref() == Some(&node.name));
         let connection = if local.is_some() { None } else { Some(self.connect(route, &link).await?) };
+        if request.passed_at.contains(&route.address) {
+            return Err(Obstacle::Final(CallError::NotSent(
+                "a later call may have started in its place".to_owned(),
+            )));
+        }
         if !matches!(subject, RequestSubject::Ping) {
             let patience = || COME_BACK + link.info.lock().round_trip.unwrap_or_default();
             ticket.take_way(route, connection.as_ref(), in_order_on, patience).await;

@@ -24,7 +24,7 @@ struct State {
     /// The requests that wait to be sent.
     waiting: BTreeMap<u64, Option<Waker>>,
     ways: Vec<Way>,
-    /// This request has not waited for earlier ones, which may still come back.
+    /// The newest request that was sent while an earlier one waited for its reply on another way.
     overtaker: u64,
 }
 
@@ -79,8 +79,13 @@ impl Ticket<'_> {
             if !state.is_first(number) || (waits && state.ways.iter().any(comes_back)) {
                 return false;
             }
-            if state.ways.extract_if(.., |way| is_left_behind(way)).count() > 0 {
+            let is_passed = |way: &Way| {
+                way.sent.first().is_some_and(|first| *first < number)
+                    && (way.route != *route || way.is_closed())
+            };
+            if state.ways.iter().any(is_passed) {
                 state.overtaker = state.overtaker.max(number);
+                state.ways.retain(|way| !is_left_behind(way));
             }
             state.newest_sent = state.newest_sent.max(number);
             if routes.is_some() {
@@ -114,7 +119,7 @@ impl Ticket<'_> {
         self.order.0.lock().newest_sent <= self.number
     }
 
-    /// Whether a later request was sent without waiting for this one, although its way had ended.
+    /// Whether a later request was sent on another way while this one waited for its reply.
     pub(super) fn is_overtaken(&self) -> bool {
         self.order.0.lock().overtaker > self.number
     }
