@@ -7,11 +7,11 @@ use tabularaft_discovery::dial::Resolutions;
 use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
+#[cfg(any(test, feature = "test-hooks"))]
 use super::Links;
 use super::Secret;
 use super::known_addresses::KnownAddresses;
 use super::network::Network;
-#[cfg(any(test, feature = "test-hooks"))]
 use crate::base::runtimes::Runtimes;
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
