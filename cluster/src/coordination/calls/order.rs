@@ -69,7 +69,7 @@ impl Ticket<'_> {
     ) {
         let number = self.number;
         let is_left_behind = |way: &Way| {
-            way.sent.first().is_some_and(|first| *first < number)
+            way.has_before(number)
                 && routes.is_some_and(|routes| way.is_closed() || !routes.contains(&way.route))
         };
         let take = |state: &mut State, waits: bool| {
@@ -79,10 +79,7 @@ impl Ticket<'_> {
             if !state.is_first(number) || (waits && state.ways.iter().any(comes_back)) {
                 return false;
             }
-            let is_passed = |way: &Way| {
-                way.sent.first().is_some_and(|first| *first < number)
-                    && (way.route != *route || way.is_closed())
-            };
+            let is_passed = |way: &Way| way.has_before(number) && (way.route != *route || way.is_closed());
             if state.ways.iter().any(is_passed) {
                 state.overtaker = state.overtaker.max(number);
                 state.ways.retain(|way| !is_left_behind(way));
@@ -185,6 +182,10 @@ impl State {
 }
 
 impl Way {
+    fn has_before(&self, number: u64) -> bool {
+        self.sent.first().is_some_and(|first| *first < number)
+    }
+
     fn is_closed(&self) -> bool {
         self.connection.as_ref().is_some_and(Connection::is_closed)
     }
