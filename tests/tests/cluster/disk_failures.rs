@@ -230,12 +230,17 @@ fn a_process_on_a_disk_that_is_really_full_says_so_and_comes_back_when_there_is_
     node.done(&["put", "note", r#"{"id":1,"text":"before"}"#]);
 
     let ballast = disc.path().join("ballast");
-    let full =
-        Command::new("dd").args(["if=/dev/zero", "bs=1M"]).arg(format!("of={}", ballast.display())).output();
-    assert!(full.is_ok());
     let text = "x".repeat(100_000);
     let mut written = Vec::new();
     for id in 2..200 {
+        // A node that has noticed the full volume refuses the next write, so one large record is written before.
+        if id == 3 {
+            let full = Command::new("dd")
+                .args(["if=/dev/zero", "bs=1M"])
+                .arg(format!("of={}", ballast.display()))
+                .output();
+            assert!(full.is_ok());
+        }
         let output =
             node.admin(&["--timeout", "5", "put", "note", &format!(r#"{{"id":{id},"text":"{text}"}}"#)]);
         if !output.status.success() {
