@@ -1,5 +1,6 @@
 //! One caller's requests: they wait for their service, are sent in order, and are repeated only where that is safe.
 
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -29,6 +30,9 @@ use crate::transport::{Connection, Order, PendingCall, RequestError};
 
 /// How often a request that waits looks at its route again.
 const PAUSE: Duration = Duration::from_millis(100);
+/// When a request that was sent first looks whether its node is still there. It is later than the next nudge of the runtime
+/// (`registry/start.rs`), so its timer wakes no thread.
+const FIRST_PAUSE: Duration = Duration::from_millis(510);
 /// How long a request waits for earlier ones to come back from a provider that is gone, in addition to a round trip.
 const COME_BACK: Duration = Duration::from_millis(300);
 
@@ -141,7 +145,7 @@ impl Caller {
         Box::pin(async move {
             // The outcome if time runs out now.
             let mut last = None;
-            let result = runtime::until(request.deadline, self.attempts(&mut request, &mut last)).await;
+            let result = runtime::until(request.deadline, pin!(self.attempts(&mut request, &mut last))).await;
             match (result, last) {
                 (Some(Err(error)), Some(earlier)) if earlier.may_have_run() && !error.may_have_run() => {
                     Err(earlier)
@@ -160,7 +164,8 @@ impl Caller {
     async fn attempts(&self, request: &mut Outgoing, last: &mut Option<RawError>) -> Result<Bytes, RawError> {
         let ticket = self.stream.order.enter();
         loop {
-            let Some(dispatched) = ticket.in_turn(self.dispatch(&ticket, request, last)).await else {
+            let dispatched = ticket.in_turn(pin!(self.dispatch(&ticket, request, last))).await;
+            let Some(dispatched) = dispatched else {
                 ticket.come_back();
                 continue;
             };
@@ -172,12 +177,8 @@ impl Caller {
             }
             // An unreachable node may still answer, which is the only hope of a call that must not be repeated.
             let hopeless = if request.is_idempotent { Availability::Unreachable } else { Availability::Down };
-            let error = match while_true(
-                || self.destination.origin.availability(&route) < Some(hopeless),
-                sent.reply(),
-            )
-            .await
-            {
+            let has_hope = || self.destination.origin.availability(&route) < Some(hopeless);
+            let error = match while_true(FIRST_PAUSE, has_hope, pin!(sent.reply())).await {
                 Some(Ok(reply)) => return Ok(reply),
                 Some(Err(error)) => error,
                 None => CallError::Unknown(format!("the node at {} is {hopeless}", route.address)),
@@ -235,12 +236,9 @@ impl Caller {
                     let in_order_on =
                         Some(&*routes).filter(|routes| routes.len() == 1 || !self.pick.spreads());
                     let is_current = || origin.routes(target).is_ok_and(|routes| routes.contains(route));
-                    match while_true(
-                        is_current,
-                        self.send_by(&Choice { ticket, route, in_order_on }, request),
-                    )
-                    .await
-                    {
+                    let choice = Choice { ticket, route, in_order_on };
+                    let sent = while_true(PAUSE, is_current, pin!(self.send_by(&choice, request))).await;
+                    match sent {
                         Some(Ok(sent)) => return Ok((sent, route.clone(), routes.len())),
                         Some(Err(obstacle)) => {
                             ticket.come_back();
@@ -407,11 +405,15 @@ impl SentRequest {
     }
 }
 
-/// Runs `work` until a condition is found to be false; `None` then.
-async fn while_true<T>(holds: impl Fn() -> bool, work: impl Future<Output = T>) -> Option<T> {
-    let mut work = std::pin::pin!(work);
+/// Runs `work` until a condition is found to be false; `None` then. It takes a reference, so that the future of a call holds
+/// `work` only once.
+async fn while_true<T>(
+    mut pause: Duration,
+    holds: impl Fn() -> bool,
+    mut work: Pin<&mut impl Future<Output = T>>,
+) -> Option<T> {
     loop {
-        let done = runtime::within(PAUSE, &mut work).await;
+        let done = runtime::within(std::mem::replace(&mut pause, PAUSE), &mut work).await;
         if done.is_some() || !holds() {
             return done;
         }

@@ -119,7 +119,8 @@ impl ServiceConnections {
             return Ok(connection);
         }
         let _connecting = Connecting::new(link);
-        let connected = self.pool.get(address, Lane::Services, None).await;
+        // Boxed, so that the future of each call is small.
+        let connected = Box::pin(self.pool.get(address, Lane::Services, None)).await;
         *link.connection.lock() = connected.as_ref().ok().cloned();
         connected.inspect(|connection| link.info.lock().node.clone_from(&connection.peer().name))
     }

@@ -31,6 +31,8 @@ async fn nudge(application: Executor) {
     loop {
         runtime::sleep(NUDGE_EVERY).await;
         let _ = application.spawn(async {}).await;
+        // A timer that is due before all others of its runtime costs a system call. This one spares the timers of calls that.
+        application.spawn(async { runtime::sleep(NUDGE_EVERY).await });
     }
 }
 
