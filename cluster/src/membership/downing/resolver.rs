@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tabularaft_discovery::Lease;
 use tabularaft_schema::NodeId;
-use tabularaft_store::{Member, MemberStatus};
+use tabularaft_store::{Incarnation, Member, MemberStatus};
 
 use super::decision::{
     Decision, Participant, Partition, Stability, decide, is_majority_of_voters, other_side,
@@ -195,6 +195,15 @@ fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
             && view.system().members.get(id).is_some_and(|member| member.status.is_active())
     };
     let newest_known = replica.matrix.borrow().newest_known_to_all(is_away);
+    // Reports are lost when all their holders restart. A member that has not restarted would have the report of an observer, had
+    // it joined while that one was reachable.
+    let unreported = |id: &NodeId| is_away(id) && !replica.matrix.borrow().reports.contains_key(id);
+    let oldest_unreported = view.system().members.keys().copied().find(unreported);
+    let is_new = |id: NodeId, member: &Member| {
+        let has_restarted = Incarnation { node: id, start: member.start }.starts() > 1;
+        newest_known.is_some_and(|newest| id > newest)
+            || (!has_restarted && oldest_unreported.is_some_and(|oldest| id > oldest))
+    };
     let participant = |(id, member): (&NodeId, &Member)| Participant {
         name: member.name.clone(),
         votes: voters.contains_key(id),
@@ -204,7 +213,7 @@ fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
         has_role: node.config.downing.role.as_ref().is_some_and(|role| member.roles().contains(role)),
         is_reachable: !unreachable.contains(id),
         is_gone: false,
-        is_new: !unreachable.contains(id) && newest_known.is_some_and(|newest| *id > newest),
+        is_new: !unreachable.contains(id) && is_new(*id, member),
     };
     view.system().members.iter().map(participant).collect()
 }

@@ -68,6 +68,30 @@ fn a_member_that_autoclean_may_have_removed_does_not_take_the_lease() {
 }
 
 #[test]
+fn a_member_that_joins_counts_as_new_when_restarts_have_lost_the_report_of_the_other_side() {
+    let mut sides = Sides::new(1, 3);
+    let downing = &mut sides.fleet.config.downing;
+    (downing.strategy, downing.role) =
+        (DowningStrategy::KeepOldest { down_if_alone: true }, Some("r".to_owned()));
+    downing.stable_after_ms = 1_000;
+    let give_role = |sides: &mut Sides, host| {
+        sides.fleet.config.roles = (host != 2).then(|| "r".to_owned()).into_iter().collect()
+    };
+    for host in 0..3 {
+        give_role(&mut sides, host);
+        sides.add(host).unwrap();
+    }
+    [1, 2].into_iter().for_each(|host| sides.shut_down(host).unwrap());
+    sides.fleet.world.partition(&[0]);
+    for host in 1..4 {
+        give_role(&mut sides, host);
+        sides.start(host).unwrap();
+    }
+    sides.fleet.pass(20_000);
+    assert_eq!((sides.fleet.node(1).members().len(), sides.running()), (4, vec![0]));
+}
+
+#[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn at_most_one_side_of_a_random_partition_continues() {
     for seed in 0..6 {
