@@ -83,6 +83,7 @@ pub use admin::backup::{
     BackupFailure, BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreReport,
     Restored, RestoredTable,
 };
+pub use admin::monitoring::{Health, Metrics};
 pub use base::progress::Progress;
 pub use data::ddl::sequence::Sequence;
 pub use data::ddl::versions::MemberVersions;

@@ -49,6 +49,9 @@ pub(super) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> Admi
     let held = node.admin.backups.get(backup).ok_or_else(gone)?;
     let read = runtime::blocking(move || held.lock().part(part)).await;
     let part = read.map_err(AdminError::internal)??;
+    if part.end.is_some() {
+        node.transport.counters.last_backup_unix_ms.raise_to(runtime::unix_ms());
+    }
     Ok(AdminReply::BackupPart {
         last: part.end.is_some(),
         records: part.records,

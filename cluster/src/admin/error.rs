@@ -36,6 +36,8 @@ pub enum AdminErrorKind {
     Internal,
     /// The node could not be reached, refused the connection, or did not answer a read; nothing was changed.
     Unreachable,
+    /// The token is not valid, or its role does not allow the request; nothing was changed.
+    Forbidden,
 }
 
 impl AdminError {

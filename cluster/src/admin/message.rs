@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::error::AdminError;
-use super::protocol::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest};
+use super::protocol::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest, TokenRequest};
 use crate::transport::confirmed;
 
 impl AdminRequest {
@@ -70,6 +70,9 @@ impl AdminRequest {
             Self::Coordination(_) => "coordination",
             Self::DetailedStatus => "detailed-status",
             Self::Layouts(_) => "layouts",
+            Self::Tokens(_) => "tokens",
+            Self::Events => "events",
+            Self::Reports => "reports",
         }
     }
 
@@ -83,6 +86,9 @@ impl AdminRequest {
             Self::Status
                 | Self::DetailedStatus
                 | Self::Layouts(LayoutRequest::Layout(_) | LayoutRequest::Versions(_))
+                | Self::Tokens(TokenRequest::List)
+                | Self::Events
+                | Self::Reports
                 | Self::Membership
                 | Self::Reachability
                 | Self::DiscoveryStatus

@@ -2,9 +2,11 @@
 //! imports from `coordination` and the layers below it.
 
 mod access;
+mod auth;
 pub(crate) mod backup;
 mod backups;
 mod client;
+mod client_access;
 mod client_coordination;
 mod client_members;
 mod client_tables;
@@ -16,13 +18,17 @@ mod document;
 mod error;
 mod filter;
 pub(crate) mod former_names;
+#[doc(hidden)]
+pub mod gateway;
 mod indexes;
 mod layout_request;
 mod layouts;
+mod link;
 mod listings;
 mod local;
 mod members;
 mod message;
+pub mod monitoring;
 pub(crate) mod operation_status;
 mod operations;
 pub mod protocol;
@@ -36,12 +42,14 @@ mod table_changes;
 mod table_ref;
 #[cfg(test)]
 mod tests;
+mod token_request;
 mod verify;
 mod watch;
 pub(crate) mod watch_request;
 
 pub use crate::engine::replica::held_views::HeldView;
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
+pub use auth::caller::TokenRole;
 pub use client::{AdminClient, Written};
 pub use document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
@@ -52,5 +60,6 @@ pub(crate) use filter::RecordFilter;
 pub(crate) use layouts::is_unknown_request;
 pub use scans::ScanPlan;
 
-pub(crate) use server::{answer, serve};
+pub(crate) use auth::audit::serve;
+pub(crate) use server::answer;
 pub(crate) use state::AdminState;

@@ -23,11 +23,15 @@ struct State {
     /// Starts at a random number, so that a client of an earlier incarnation does not poll an unrelated operation.
     next: u64,
     known: BTreeMap<u64, OperationStatus>,
+    /// For running operations.
+    on_failure: BTreeMap<u64, OnFailure>,
 }
+
+type OnFailure = Box<dyn FnOnce(&AdminError) + Send>;
 
 impl Default for State {
     fn default() -> Self {
-        Self { next: runtime::random_u64() >> 1, known: BTreeMap::new() }
+        Self { next: runtime::random_u64() >> 1, known: BTreeMap::new(), on_failure: BTreeMap::new() }
     }
 }
 
@@ -48,6 +52,16 @@ impl Operations {
         Reporter { state: Arc::clone(&self.state), id }
     }
 
+    /// Calls `notify` if the operation has failed, or when it does.
+    pub(super) fn on_failure(&self, id: OperationId, notify: OnFailure) {
+        let mut state = self.state.lock();
+        match state.known.get(&id.0).map(|status| &status.finished) {
+            Some(None) => drop(state.on_failure.insert(id.0, notify)),
+            Some(Some(Err(error))) => notify(error),
+            _ => {}
+        }
+    }
+
     /// Answers with the progress of an operation.
     pub(super) fn status(&self, id: OperationId) -> Result<OperationStatus, AdminError> {
         let progress = self.state.lock().known.get(&id.0).cloned();
@@ -63,7 +77,11 @@ impl Reporter {
     }
 
     pub(super) fn finish(&self, outcome: Result<Outcome, AdminError>) {
-        self.change(|status| status.finished = Some(outcome));
+        self.change(|status| status.finished = Some(outcome.clone()));
+        let notify = self.state.lock().on_failure.remove(&self.id);
+        if let (Some(notify), Err(error)) = (notify, outcome) {
+            notify(&error);
+        }
     }
 
     pub(crate) fn phase(&self, phase: &str) {

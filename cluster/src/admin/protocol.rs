@@ -32,6 +32,7 @@ pub use super::scans::{
     Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan, ScanRequest,
 };
 pub use super::table_ref::TableRef;
+pub use super::token_request::{TokenInfo, TokenRequest};
 pub use super::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
@@ -290,6 +291,12 @@ pub enum AdminRequest {
     DetailedStatus,
     /// About the layout of a table, or with records of a known version. Release 0.1.0 refuses it.
     Layouts(LayoutRequest),
+    /// About tokens. Release 0.1.0 refuses it, and the next two.
+    Tokens(TokenRequest),
+    /// The last events. Answered with [`AdminReply::Json`].
+    Events,
+    /// What each member says about itself. Answered with [`AdminReply::Json`].
+    Reports,
 }
 
 /// What a node answers.
@@ -371,6 +378,12 @@ pub enum AdminReply {
     Layout(TableLayout),
     /// To [`LayoutRequest::Versions`].
     Versions(Vec<MemberVersions>),
+    /// To [`TokenRequest::Create`]: the text of the token.
+    Token(String),
+    /// To [`TokenRequest::List`].
+    Tokens(Vec<TokenInfo>),
+    /// A document to which fields can be added.
+    Json(String),
 }
 
 pub(super) type AdminResult = Result<AdminReply, AdminError>;

@@ -16,7 +16,7 @@ use super::protocol::{
     ScanRequest, TableRef,
 };
 use super::response::{no_table, replica, same_table, written};
-use super::state::HeldScan;
+use super::state::{HeldScan, SCANS_MAX};
 use super::{AdminError, RecordFilter};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
@@ -64,7 +64,7 @@ pub(super) async fn put_many(
     Ok(AdminReply::Written { records: written, log_index: committed.index.0 })
 }
 
-fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError> {
+pub(super) fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError> {
     def.check_record(&record)
         .map_err(|error| AdminError::invalid(format!("table {}: {error}", table.name)))?;
     let key = def.key_of_record(&record).map_err(AdminError::invalid)?;
@@ -155,6 +155,19 @@ pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResu
     page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
 
+/// Ends the scan of this first page if it takes one of the views that are kept for administrators.
+pub(super) fn leave_room_for_administrators(node: &NodeShared, first: &Page) -> Result<(), AdminError> {
+    let Some(cursor) = first.next.as_ref().filter(|_| node.admin.scans.count() > SCANS_MAX / 2) else {
+        return Ok(());
+    };
+    node.admin.scans.close(resume(node, cursor)?.1.view);
+    Err(too_many_scans())
+}
+
+fn too_many_scans() -> AdminError {
+    AdminError::not_ready("too many scans are open on this node; try again later")
+}
+
 fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCursor), AdminError> {
     let resumed_at: ScanCursor = postcard::from_bytes(&cursor.0)
         .map_err(|_| AdminError::invalid("the cursor was not issued by this node"))?;
@@ -165,7 +178,7 @@ fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCurs
 }
 
 impl HeldScan {
-    fn begin(view: Arc<View>) -> Self {
+    pub(super) fn begin(view: Arc<View>) -> Self {
         Self { view, sorted: OnceLock::new() }
     }
 
@@ -212,42 +225,67 @@ fn page(
     resumed_at: Option<ScanCursor>,
     scan: &ScanRequest,
 ) -> Result<Page, AdminError> {
-    let log_index = held.view.applied_index().0;
-    let copy = copy(&held.view, &scan.table)?;
-    let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters)?;
-    let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
-    let (access, _) = Access::choose(copy, &filter).map_err(AdminError::internal)?;
-    let prefix = match &access {
-        Access::KeyPrefix(prefix) => Some(prefix.as_slice()),
-        _ => None,
-    };
-    let (low, high) = bounds(scan, prefix, resumed_at.as_ref().map(|resumed_at| resumed_at.key.as_slice()));
-    let (low, high) = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
-    let (mut records, mut bytes, mut last) = (Vec::new(), 0, None);
-    // For a set in memory the first page sorts no more than it returns: most scans have no second page.
-    let few = (resumed_at.is_none() && scan.filters.is_empty()).then_some(limit.saturating_add(1));
-    let found = match access {
-        Access::Key(key) => keyed(copy, &key, (low, high), scan.reverse)?,
-        Access::Index(index, value) => indexed(copy, index, &value, (low, high), scan.reverse),
-        Access::KeyPrefix(_) | Access::All => held.records(copy, (low, high), scan.reverse, few)?,
-    };
-    for (looked_at, stored) in found.enumerate() {
-        let stored = stored.map_err(AdminError::internal)?;
-        if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
-            let token = resumed_at.map(|resumed_at| resumed_at.view);
-            return Ok(Page { records, next: next(node, held, token, last)?, log_index });
-        }
-        last = Some(stored.key().to_vec());
-        let record = copy.record_bytes(&stored).map_err(AdminError::internal)?;
-        if filter.passes(copy.def(), &record) {
-            bytes += record.len();
-            records.push(Bytes::copy_from_slice(&record));
-        }
+    let (token, after) = resumed_at.map(|resumed_at| (resumed_at.view, resumed_at.key)).unzip();
+    let ReadRecords { records, more_after } = held.read(scan, None, after.as_deref(), token.is_some())?;
+    if let Some(token) = token.filter(|_| more_after.is_none()) {
+        node.admin.scans.close(token);
     }
-    if let Some(resumed_at) = resumed_at {
-        node.admin.scans.close(resumed_at.view);
+    let records = records.into_iter().map(|(record, _)| record).collect();
+    Ok(Page { records, next: next(node, held, token, more_after)?, log_index: held.view.applied_index().0 })
+}
+
+/// One page of a scan.
+pub(super) struct ReadRecords {
+    /// Each with its version.
+    pub(super) records: Vec<(Bytes, u64)>,
+    /// The storage key after which the next page begins.
+    pub(super) more_after: Option<Vec<u8>>,
+}
+
+impl HeldScan {
+    /// A page of the scan, or of the records of one `key`. `is_resumed`: this view has served a page before.
+    pub(super) fn read(
+        &self,
+        scan: &ScanRequest,
+        key: Option<Vec<u8>>,
+        after: Option<&[u8]>,
+        is_resumed: bool,
+    ) -> Result<ReadRecords, AdminError> {
+        let copy = copy(&self.view, &scan.table)?;
+        let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters)?;
+        let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
+        let access = match key {
+            Some(key) => Access::Key(key),
+            None => Access::choose(copy, &filter).map_err(AdminError::internal)?.0,
+        };
+        let prefix = match &access {
+            Access::KeyPrefix(prefix) => Some(prefix.as_slice()),
+            _ => None,
+        };
+        let (low, high) = bounds(scan, prefix, after);
+        let (low, high) = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
+        let (mut records, mut bytes, mut last) = (Vec::new(), 0, None);
+        // For a set in memory the first page sorts no more than it returns: most scans have no second page.
+        let few = (!is_resumed && scan.filters.is_empty()).then_some(limit.saturating_add(1));
+        let found = match access {
+            Access::Key(key) => keyed(copy, &key, (low, high), scan.reverse)?,
+            Access::Index(index, value) => indexed(copy, index, &value, (low, high), scan.reverse),
+            Access::KeyPrefix(_) | Access::All => self.records(copy, (low, high), scan.reverse, few)?,
+        };
+        for (looked_at, stored) in found.enumerate() {
+            let stored = stored.map_err(AdminError::internal)?;
+            if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
+                return Ok(ReadRecords { records, more_after: last });
+            }
+            last = Some(stored.key().to_vec());
+            let record = copy.record_bytes(&stored).map_err(AdminError::internal)?;
+            if filter.passes(copy.def(), &record) {
+                bytes += record.len();
+                records.push((Bytes::copy_from_slice(&record), stored.version()));
+            }
+        }
+        Ok(ReadRecords { records, more_after: None })
     }
-    Ok(Page { records, next: None, log_index })
 }
 
 /// The records of one key, in the order of their storage keys.
@@ -293,8 +331,7 @@ fn next(
     last: Option<Vec<u8>>,
 ) -> Result<Option<Cursor>, AdminError> {
     let Some(key) = last else { return Ok(None) };
-    let busy = || AdminError::not_ready("too many scans are open on this node; try again later");
-    let view = token.or_else(|| node.admin.scans.hold(Arc::clone(held))).ok_or_else(busy)?;
+    let view = token.or_else(|| node.admin.scans.hold(Arc::clone(held))).ok_or_else(too_many_scans)?;
     let bytes = postcard::to_stdvec(&ScanCursor { view, key }).map_err(AdminError::internal)?;
     Ok(Some(Cursor(bytes.into())))
 }

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 use tabularaft_schema::SchemaChange;
 
+use super::auth::tokens;
+use super::error::AdminError;
+use super::monitoring::reports;
 use super::protocol::{AdminReply, AdminRequest, AdminResult};
 use super::table_changes::{self, changed};
 use super::{backups, coordination, indexes, layouts, members, records, status, verify, watch};
@@ -15,15 +17,6 @@ use crate::node::shared::NodeShared;
 
 /// How long a request waits for a node that is restarting.
 const RESTART_WAIT_MS: u64 = 3_000;
-
-/// Serves one encoded request.
-pub(crate) async fn serve(node: &Arc<NodeShared>, request: &[u8]) -> Bytes {
-    let answer = match AdminRequest::decode(request) {
-        Ok(request) => answer(node, request).await,
-        Err(error) => Err(error),
-    };
-    AdminReply::encode(&answer)
-}
 
 /// Answers one request.
 pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture<'_, AdminResult> {
@@ -50,6 +43,9 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::Control(request) => members::control(node, request),
             Ask::Coordination(request) => coordination::answer(node, request).await,
             Ask::Layouts(request) => layouts::answer(node, request).await,
+            Ask::Tokens(request) => tokens::answer(node, request).await,
+            Ask::Events => as_json(&reports::events(node).await),
+            Ask::Reports => as_json(&reports::of_all(node).await),
             Ask::TableList => status::tables(node).map(AdminReply::Tables),
             Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
             Ask::TableCreate { def } => table_changes::create(node, def).await,
@@ -84,4 +80,8 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::SwapTables { swaps, empty } => backups::swap(node, &swaps, empty).await,
         }
     })
+}
+
+fn as_json(document: &impl serde::Serialize) -> AdminResult {
+    serde_json::to_string(document).map(AdminReply::Json).map_err(AdminError::internal)
 }

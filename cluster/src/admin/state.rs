@@ -10,7 +10,7 @@ use crate::base::executor::Executor;
 use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.
-const SCANS_MAX: usize = 64;
+pub(super) const SCANS_MAX: usize = 64;
 
 /// Backups that may be under way at once.
 const BACKUPS_MAX: usize = 8;

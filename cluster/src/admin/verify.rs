@@ -41,7 +41,9 @@ async fn all(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminError
             .all(|pair| matches!(pair, [a, b] if a.digest == b.digest && a.records == b.records));
         TableVerdict { table: table.def.name.clone(), equal, copies }
     });
-    Ok(VerifyReport { log_index, tables: tables.collect(), unreachable })
+    let tables: Vec<_> = tables.collect();
+    node.transport.counters.verify_mismatches.add(tables.iter().filter(|table| !table.equal).count() as u64);
+    Ok(VerifyReport { log_index, tables, unreachable })
 }
 
 /// A digest as operators read it.

@@ -16,6 +16,7 @@ use super::reason::Reason;
 use crate::base::executor::Executor;
 use crate::base::progress::Progress;
 use crate::node::any_record::AnyRecord;
+use crate::node::journal::{EventKind, Journal};
 use crate::node::shutdown_hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};
 
 /// One step of a node's lifecycle, in the order in which the steps happen.
@@ -94,6 +95,24 @@ pub enum Lifecycle {
     },
 }
 
+impl Lifecycle {
+    fn for_operator(&self) -> Option<String> {
+        Some(match self {
+            Self::Running { incarnation } => format!("this node runs as incarnation {incarnation}"),
+            Self::RolledBack { why } => format!("a change of membership was undone: {why}"),
+            Self::OwnedRecordsDeleted { .. } => {
+                "the leader has deleted records that this node owns".to_owned()
+            }
+            Self::Removed { .. } => "this node was removed from the cluster".to_owned(),
+            Self::Duplicate { at } => format!("a node at {at} runs on a copy of this node's data"),
+            Self::Down { why } => format!("the services of this node are down: {why}"),
+            Self::Resumed => "the services of this node have resumed".to_owned(),
+            Self::TaskFailed { task } => format!("the task `{task}` has panicked"),
+            _ => return None,
+        })
+    }
+}
+
 /// Hooks that run before the replica stops: the first error stops the change, and nothing was touched.
 pub type PrepareHook = Arc<dyn Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 /// Hooks that run after the replica started again.
@@ -109,6 +128,9 @@ pub(crate) struct LifecycleHub {
     pub(crate) prepare: Vec<(String, PrepareHook)>,
     pub(crate) reboot: Vec<(String, RebootHook)>,
     events: broadcast::Sender<Lifecycle>,
+    pub(crate) journal: Arc<Journal>,
+    /// The table that a join is copying.
+    pub(crate) copying: Arc<Mutex<Option<(TableName, Progress)>>>,
     pub(crate) shutdown: ShutdownPlan,
     /// Where the hooks run.
     pub(crate) application: Executor,
@@ -133,6 +155,8 @@ impl LifecycleHub {
             prepare: Vec::new(),
             reboot: Vec::new(),
             events: broadcast::channel(EVENTS_KEPT).0,
+            journal: Arc::default(),
+            copying: Arc::default(),
             shutdown: ShutdownPlan::default(),
             application: Executor::default(),
             services: Arc::default(),
@@ -157,6 +181,13 @@ impl LifecycleHub {
                 );
             }
             event => tracing::info!(?event, "lifecycle"),
+        }
+        *self.copying.lock() = match &event {
+            Lifecycle::Copying { table, progress } => Some((table.clone(), *progress)),
+            _ => None,
+        };
+        if let Some(what) = event.for_operator() {
+            self.journal.note(EventKind::Node, what);
         }
         // It is no error if there are no subscribers.
         let _ = self.events.send(event);

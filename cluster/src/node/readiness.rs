@@ -48,19 +48,15 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
 
 /// Whether these tables can be read here (an empty list: all of them), and writes have a leader.
 pub(crate) fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) -> bool {
-    let is_led = || match replica.hearing() {
-        Hearing::LeadsMajority => replica.is_leading(),
-        hearing => matches!(hearing, Hearing::Majority(_)),
-    };
     not_loaded(replica, tables).is_empty()
         && stopped_by(node, replica).is_none()
-        && is_led()
+        && why_unled(replica).is_none()
         && has_caught_up(replica)
 }
 
 /// Whether this node has applied all that was committed before it started: it leads, or has applied the entry that
 /// announces its incarnation.
-fn has_caught_up(replica: &Replica) -> bool {
+pub(crate) fn has_caught_up(replica: &Replica) -> bool {
     replica.is_leading() || replica.own_status().is_some()
 }
 
@@ -81,11 +77,14 @@ pub(crate) async fn reason(node: &NodeShared, replica: &Replica) -> Option<Strin
     }
     let is_behind =
         || (!has_caught_up(replica)).then(|| "this node has not caught up with the log yet".to_owned());
-    why_unled(replica).await.or_else(is_behind)
+    match why_unled(replica) {
+        Some(why) => Some(one_way_leader(replica).await.unwrap_or(why)),
+        None => is_behind(),
+    }
 }
 
 /// What keeps this node from participating in Raft.
-fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
+pub(crate) fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
     let identity = node.storage.identity();
     let is_outdated = identity.as_ref().is_some_and(|identity| identity.outdated.is_some());
     if let Some(removal) = identity.and_then(|identity| identity.removed) {
@@ -121,36 +120,36 @@ fn stopped_by(node: &NodeShared, replica: &Replica) -> Option<String> {
 }
 
 /// Why this node has had no contact with a leader that a majority answers within `election_ms`; `None` if it has.
-async fn why_unled(replica: &Replica) -> Option<String> {
-    let view = replica.store.view();
-    let name = |id: NodeId| {
-        view.system().members.get(&id).map_or_else(|| format!("node {id}"), |member| member.name.to_string())
-    };
+pub(crate) fn why_unled(replica: &Replica) -> Option<String> {
     match replica.hearing() {
         Hearing::LeadsMajority if replica.is_leading() => None,
         Hearing::Majority(_) => None,
         Hearing::LeadsMajority => Some("no leader yet: this node was just elected".to_owned()),
         Hearing::LeadsMinority => Some("no leader: no majority of the voters answers this node".to_owned()),
         Hearing::Minority(leader) => {
-            Some(format!("no leader: no majority of the voters answers {}", name(leader)))
+            Some(format!("no leader: no majority of the voters answers {}", name_of(replica, leader)))
         }
-        Hearing::Silence => {
-            let leader = replica.leadership.borrow().leader();
-            if let Some((id, address)) = leader
-                && let Some(presence) =
-                    replica.peers.presence_at(&address, replica.config.patience_ms(PROBE_MS)).await
-                && presence.node == id
-                && presence.leads
-            {
-                return Some(format!(
-                    "no heartbeat from the leader {}: this node reaches it at {address}, but it does not reach this node at {}",
-                    name(id),
-                    replica.advertise
-                ));
-            }
-            Some("no leader: a majority of the voters is needed".to_owned())
-        }
+        Hearing::Silence => Some("no leader: a majority of the voters is needed".to_owned()),
     }
+}
+
+/// Asks a silent leader whether it still leads.
+async fn one_way_leader(replica: &Replica) -> Option<String> {
+    let leader = replica.leadership.borrow().leader();
+    let (id, address) = leader.filter(|_| matches!(replica.hearing(), Hearing::Silence))?;
+    let presence = replica.peers.presence_at(&address, replica.config.patience_ms(PROBE_MS)).await?;
+    (presence.node == id && presence.leads).then(|| {
+        format!(
+            "no heartbeat from the leader {}: this node reaches it at {address}, but it does not reach this node at {}",
+            name_of(replica, id),
+            replica.advertise
+        )
+    })
+}
+
+fn name_of(replica: &Replica, id: NodeId) -> String {
+    let view = replica.store.view();
+    view.system().members.get(&id).map_or_else(|| format!("node {id}"), |member| member.name.to_string())
 }
 
 /// Checks which voters are reachable.

@@ -118,7 +118,7 @@ impl NodeShared {
             cluster_name: self.config.cluster_name.clone(),
             name: self.name.to_string(),
             address: self.advertise(),
-            key: crate::transport::derived_key(self.transport.secret.as_deref(), "discovery"),
+            key: self.transport.secret.derived_keys("discovery").first().copied().unwrap_or_default(),
         }
     }
 

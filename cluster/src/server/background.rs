@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
+use crate::admin::monitoring::observer::Observer;
 use crate::coordination::locks::expiry::{LockSweep, SessionExpiry};
 use crate::data::ddl::declare::Ranges;
 use crate::data::indexes::IndexCompletion;
@@ -43,7 +44,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 29] = [
+const TASKS: [(&str, When, Run); 30] = [
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
@@ -72,6 +73,7 @@ const TASKS: [(&str, When, Run); 29] = [
     ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
     ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
     ("ranges", When::Member, |node, replica| run(Ranges::new(node), replica)),
+    ("events", When::Member, |node, replica| run(Observer::new(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
     ("full volumes", When::Leading, |node, replica| run(FullVolumes(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_recovery::watch(node, replica).boxed()),

@@ -34,7 +34,7 @@ use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
 use crate::server::contained::Contained;
-use crate::transport::{Secret, TransportConfig};
+use crate::transport::{Secret, SharedSecret, TransportConfig};
 use tracing::Instrument;
 
 const WORKER_THREADS_MAX: usize = 256;
@@ -141,7 +141,7 @@ impl NodeBuilder {
 
     /// The cluster's secret. Without one a node listens on loopback only.
     pub fn secret(mut self, secret: Secret) -> Self {
-        self.transport.secret = Some(Arc::new(secret));
+        self.transport.secret = SharedSecret::new(Some(secret));
         self
     }
 

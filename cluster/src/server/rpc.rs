@@ -7,6 +7,7 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::admin::monitoring::reports;
 use crate::base::executor::Executor;
 use crate::engine::replica::Replica;
 use crate::engine::replica::description::describe;
@@ -56,10 +57,10 @@ impl Session for CallsSession {
                 }
             }
             Call::Admin(request) => {
-                let node = self.node.clone();
+                let (node, from) = (self.node.clone(), self.peer.remote);
                 self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
-                        reply.send_encoded(&Answer::Admin(crate::admin::serve(&node, &request).await));
+                        reply.send_encoded(&Answer::Admin(crate::admin::serve(&node, from, &request).await));
                     }
                 });
             }
@@ -124,6 +125,8 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Details => details::answer(node, Some(&replica)),
         Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &table),
+        Call::AuditEvents => reports::as_answer(&node.lifecycle.journal.audits()),
+        Call::Report => reports::as_answer(&reports::own(node)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::data::ddl::compare::own_digests(&replica, token, of).await,
         Call::PreferSource { table, from } => {

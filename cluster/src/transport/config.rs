@@ -9,9 +9,10 @@ use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 #[cfg(any(test, feature = "test-hooks"))]
 use super::Links;
-use super::Secret;
 use super::known_addresses::KnownAddresses;
 use super::network::Network;
+use super::secret::SharedSecret;
+use crate::base::counters::Counters;
 use crate::base::runtimes::Runtimes;
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
@@ -24,7 +25,7 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
 #[derive(Clone)]
 pub(crate) struct TransportConfig {
     /// The cluster's secret. Without one, only loopback addresses may be listened on or dialed. Default: none.
-    pub(crate) secret: Option<Arc<Secret>>,
+    pub(crate) secret: SharedSecret,
     /// The newest feature level that this side understands. Default: that of this build.
     pub(crate) feature_level: u8,
     /// The largest request or reply in bytes; both sides must agree on it. Default: [`MESSAGE_BYTES_MAX`].
@@ -71,6 +72,8 @@ pub(crate) struct TransportConfig {
     pub(crate) network: Option<Arc<dyn Network>>,
     /// The tasks of connections run on `own`. Default: the runtime of the caller.
     pub(crate) runtimes: Runtimes,
+    /// What the node counts for its metrics. Clones of this configuration share them.
+    pub(crate) counters: Arc<Counters>,
 }
 
 impl TransportConfig {
@@ -94,7 +97,7 @@ fn understood_level() -> u8 {
 impl Default for TransportConfig {
     fn default() -> Self {
         Self {
-            secret: None,
+            secret: SharedSecret::default(),
             feature_level: understood_level(),
             message_bytes_max: MESSAGE_BYTES_MAX,
             queue_bytes: 4 << 20,
@@ -116,6 +119,7 @@ impl Default for TransportConfig {
             links: None,
             network: None,
             runtimes: Runtimes::default(),
+            counters: Arc::default(),
         }
     }
 }

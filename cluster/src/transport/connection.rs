@@ -13,6 +13,7 @@ use bytes::Bytes;
 use tokio::sync::Mutex as FairMutex;
 use tracing::{Instrument, debug_span};
 
+use super::Refusal;
 use super::error::NotSentWhy;
 use super::handshake::{self, Halves};
 use super::hello::Accepted;
@@ -68,16 +69,25 @@ impl Connection {
         hello: Hello,
         config: &TransportConfig,
     ) -> Result<Self, ConnectError> {
+        let (targets, secret) = (resolve(addr, config).await?, config.secret.get());
+        let mut secrets = secret.iter().flat_map(|secret| secret.each()).collect::<Vec<_>>().into_iter();
         let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
-        let targets = resolve(addr, config).await?;
-        let stream = runtime::within(config.connect_timeout, connect(addr, &targets, &hello, config))
-            .await
-            .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
-        let (halves, accepted) =
-            runtime::within(config.handshake_timeout, handshake::dial(addr, stream, &hello, config))
+        loop {
+            let stream = runtime::within(config.connect_timeout, connect(addr, &targets, &hello, config))
                 .await
-                .ok_or_else(|| timed_out("handshake", config.handshake_timeout))??;
-        Ok(Self::start_tasks(addr, halves, &hello, accepted, config))
+                .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
+            let dialing = handshake::dial(addr, stream, &hello, secrets.next(), config);
+            match runtime::within(config.handshake_timeout, dialing).await {
+                Some(Ok((halves, accepted))) => {
+                    return Ok(Self::start_tasks(addr, halves, &hello, accepted, config));
+                }
+                // During a rotation the peer may have only the former secret.
+                Some(Err(ConnectError::Refused { refusal: Refusal::WrongSecret, .. }))
+                    if secrets.len() > 0 => {}
+                Some(Err(error)) => return Err(error),
+                None => return Err(timed_out("handshake", config.handshake_timeout)),
+            }
+        }
     }
 
     fn start_tasks(

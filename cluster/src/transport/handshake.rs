@@ -69,6 +69,8 @@ pub(crate) struct Arrival {
     pub(crate) halves: Halves,
     pub(crate) hello: Hello,
     pub(crate) accepted: Accepted,
+    /// The fingerprint of the secret that it has proven.
+    pub(crate) proven: Option<String>,
     /// Its permit among the connections of the listener; released when dropped.
     pub(crate) permit: OwnedSemaphorePermit,
 }
@@ -78,10 +80,11 @@ pub(crate) async fn dial(
     addr: &str,
     mut stream: Stream,
     hello: &Hello,
+    secret: Option<&Secret>,
     config: &TransportConfig,
 ) -> Result<(Halves, Accepted), ConnectError> {
     let at = Dialed(addr);
-    let protection = at.secure(&mut stream, config.secret.as_deref()).await?;
+    let protection = at.secure(&mut stream, secret).await?;
     let mut halves = Halves::new(stream, protection, config.stall_timeout);
     let hello = Frame::control(FrameKind::Hello, encode(hello));
     // If this fails, the listener has closed the socket, and the refusal that it sent before says more.
@@ -158,8 +161,8 @@ pub(crate) async fn accept(
     permits: &Arc<Semaphore>,
     slot: &Slot,
 ) -> Result<Arrival, HandshakeError> {
-    let protection = match secure(&mut stream, config, slot).await {
-        Ok(protection) => protection,
+    let (protection, proven) = match secure(&mut stream, config, slot).await {
+        Ok(secured) => secured,
         Err(HandshakeError::Refused(refusal)) => {
             let _ = stream.write_all(&step(STEP_REFUSAL, &encode(&refusal))).await;
             let _ = stream.shutdown().await;
@@ -174,7 +177,7 @@ pub(crate) async fn accept(
         Ok((hello, accepted, permit)) => {
             let answer = Frame::control(FrameKind::Accepted, encode(&accepted));
             halves.writer.send(&answer).await.map_err(broken)?;
-            Ok(Arrival { halves, hello, accepted, permit })
+            Ok(Arrival { halves, hello, accepted, proven, permit })
         }
         Err(refusal) => {
             let _ = halves.writer.send(&Frame::control(FrameKind::Refused, encode(&refusal))).await;
@@ -190,8 +193,8 @@ async fn secure(
     stream: &mut Stream,
     config: &TransportConfig,
     slot: &Slot,
-) -> Result<Protection, HandshakeError> {
-    let secret = config.secret.as_deref();
+) -> Result<(Protection, Option<String>), HandshakeError> {
+    let secret = config.secret.get();
     let after = config.proof_timeout;
     let ours = Preamble::ours(secret.is_some());
     let first = runtime::within(after, Preamble::read(stream)).await;
@@ -204,7 +207,7 @@ async fn secure(
     }
     slot.has_reached(Stage::Speaking);
     let Some(secret) = secret else {
-        return Ok(Protection::Checksum);
+        return Ok((Protection::Checksum, None));
     };
     let step_taken = runtime::within(after, read_step(stream)).await;
     let (tag, body) = step_taken.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
@@ -212,11 +215,13 @@ async fn secure(
         .ok()
         .filter(|_| tag == STEP_KEY)
         .ok_or(HandshakeError::Refused(Refusal::NotOurProtocol))?;
-    let (message, protection) = noise::answer(secret, &prologue(theirs, ours), &offer)
-        .map_err(|_| HandshakeError::Refused(Refusal::WrongSecret))?;
+    let answer =
+        |one: &Secret| Some((noise::answer(one, &prologue(theirs, ours), &offer).ok()?, one.fingerprint()));
+    let ((message, protection), proven) =
+        secret.each().find_map(answer).ok_or(HandshakeError::Refused(Refusal::WrongSecret))?;
     slot.has_reached(Stage::Proven);
     stream.write_all(&step(STEP_KEY, &message)).await.map_err(broken)?;
-    Ok(protection)
+    Ok((protection, Some(proven)))
 }
 
 /// Whether the dialer that sent `first` is admitted.

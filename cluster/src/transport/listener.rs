@@ -105,7 +105,7 @@ impl Listener {
         self.orders.send_modify(|orders| orders.generation += 1);
     }
 
-    /// Ends the connections of peers that [`Admission::admit`] no longer admits.
+    /// Ends the connections of peers that [`Admission::admit`] no longer admits, or whose secret was withdrawn.
     pub(crate) fn check_admissions(&self) {
         self.orders.send_modify(|_| {});
     }
@@ -180,14 +180,14 @@ async fn serve_socket(
     match arrival {
         Ok(arrival) => {
             shared.config.known_addresses.note(remote.ip());
-            let hello = arrival.hello.clone();
+            let (hello, proven) = (arrival.hello.clone(), arrival.proven.clone());
             // Both arms only wait, so that either may be dropped.
             let changed = orders.clone();
             let over = async {
                 tokio::select! {
                     biased;
                     () = ordered_to_end(&mut until, generation) => {}
-                    () = admitted_no_more(shared.admission.as_ref(), &hello, changed) => {}
+                    () = admitted_no_more(&shared, &hello, proven, changed) => {}
                 }
             };
             match hello.lane {
@@ -196,6 +196,9 @@ async fn serve_socket(
             }
         }
         Err(why) => {
+            if matches!(why, HandshakeError::Refused(_)) {
+                shared.config.counters.connections_refused.add(1);
+            }
             report(&shared.rejected, remote, &why);
             shared.admission.rejected(remote, &why);
         }
@@ -250,9 +253,15 @@ fn report(rejected: &FaultLog, remote: SocketAddr, why: &HandshakeError) {
 }
 
 /// Returns when the peer is no longer admitted. The peer receives the reason when it connects again.
-async fn admitted_no_more(admission: &dyn Admission, hello: &Hello, mut orders: watch::Receiver<Orders>) {
+async fn admitted_no_more(
+    shared: &Shared,
+    hello: &Hello,
+    proven: Option<String>,
+    mut orders: watch::Receiver<Orders>,
+) {
     while orders.changed().await.is_ok() {
-        if admission.admit(hello).is_err() {
+        let is_withdrawn = |proven| !shared.config.secret.fingerprints().contains(proven);
+        if proven.as_ref().is_some_and(is_withdrawn) || shared.admission.admit(hello).is_err() {
             return;
         }
     }

@@ -82,6 +82,6 @@ pub(crate) use pending::PendingCall;
 pub(crate) use pool::{Greeting, Observer, Pool};
 pub use refusal::Refusal;
 pub(crate) use reply::Reply;
-pub(crate) use secret::derived_key;
+pub(crate) use secret::SharedSecret;
 pub use secret::{Secret, SecretError};
 pub(crate) use session::{Session, SessionFactory};

@@ -4,7 +4,9 @@ use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use arc_swap::ArcSwapOption;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use rand::TryRng;
@@ -12,6 +14,8 @@ use rand::rngs::SysRng;
 use tabularaft_discovery::text_file;
 use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
+
+use crate::base::text::hex;
 
 /// The size of a secret in bytes.
 const SECRET_BYTES: usize = 32;
@@ -24,10 +28,46 @@ const FILE_BYTES_MAX: u64 = 1024;
 
 /// The secret of a cluster: a program that has it may read and write everything.
 ///
-/// The bytes are wiped from memory when the value is dropped, and never shown.
+/// During a rotation it also holds the former secret, on a second line of its file. Both are accepted then, and both are
+/// tried. The bytes are wiped from memory when the value is dropped, and never shown.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret {
     bytes: [u8; SECRET_BYTES],
+    former: Option<Box<Secret>>,
+}
+
+/// The secret that one side of connections has at present. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct SharedSecret(Arc<ArcSwapOption<Secret>>);
+
+impl SharedSecret {
+    pub(crate) fn new(secret: Option<Secret>) -> Self {
+        Self(Arc::new(ArcSwapOption::from_pointee(secret)))
+    }
+
+    pub(crate) fn get(&self) -> Option<Arc<Secret>> {
+        self.0.load_full()
+    }
+
+    pub(crate) fn is_none(&self) -> bool {
+        self.0.load().is_none()
+    }
+
+    pub(crate) fn set(&self, secret: Secret) {
+        self.0.store(Some(Arc::new(secret)));
+    }
+
+    /// See [`Secret::fingerprints`].
+    pub(crate) fn fingerprints(&self) -> Vec<String> {
+        self.get().map(|secret| secret.fingerprints()).unwrap_or_default()
+    }
+
+    /// A keyed hash of `purpose` for each secret, the oldest first: all nodes have that one until a rotation ends. Without a
+    /// secret the key is all zeros.
+    pub(crate) fn derived_keys(&self, purpose: &str) -> Vec<[u8; 32]> {
+        let Some(secret) = self.get() else { return vec![derived_key(&[0; SECRET_BYTES], purpose)] };
+        secret.each().rev().map(|one| derived_key(&one.bytes, purpose)).collect()
+    }
 }
 
 /// Why a secret could not be read or written.
@@ -89,7 +129,28 @@ impl Secret {
     pub fn generate() -> Result<Self, SecretError> {
         let mut bytes = [0; SECRET_BYTES];
         SysRng.try_fill_bytes(&mut bytes).map_err(|error| SecretError::Random(error.to_string()))?;
-        Ok(Self { bytes })
+        Ok(Self { bytes, former: None })
+    }
+
+    /// A new secret, with this one as its former secret. `None` if a rotation has begun already.
+    ///
+    /// # Errors
+    ///
+    /// As [`Secret::generate`].
+    pub fn begin_rotation(&self) -> Result<Option<Self>, SecretError> {
+        let mut next = Self::generate()?;
+        next.former = Some(Box::new(self.clone()));
+        Ok(self.former.is_none().then_some(next))
+    }
+
+    /// This secret without its former one. `None` if it has none.
+    pub fn end_rotation(&self) -> Option<Self> {
+        self.former.is_some().then(|| Self { bytes: self.bytes, former: None })
+    }
+
+    /// Twelve hexadecimal digits for this secret, and for its former one. They identify a secret, and reveal nothing of it.
+    pub fn fingerprints(&self) -> Vec<String> {
+        self.each().map(Self::fingerprint).collect()
     }
 
     /// Reads the secret from a file made by [`Self::save_new`].
@@ -120,9 +181,12 @@ impl Secret {
     /// The file exists already or cannot be written.
     pub fn save_new(&self, path: impl AsRef<Path>) -> Result<(), SecretError> {
         let path = path.as_ref();
-        let text = Zeroizing::new(format!("{PREFIX}{}\n", *Zeroizing::new(STANDARD.encode(self.bytes))));
         let written = private_file(path).and_then(|mut file| {
-            file.write_all(text.as_bytes())?;
+            for one in self.each() {
+                let line =
+                    Zeroizing::new(format!("{PREFIX}{}\n", *Zeroizing::new(STANDARD.encode(one.bytes))));
+                file.write_all(line.as_bytes())?;
+            }
             file.sync_all()
         });
         written.map_err(|error| match error.kind() {
@@ -132,14 +196,35 @@ impl Secret {
     }
 
     fn parse(text: &str) -> Result<Self, String> {
+        let mut lines = text.split_whitespace();
+        let mut secret = Self::parse_line(lines.next().unwrap_or_default())?;
+        let former = lines.next().map(Self::parse_line).transpose();
+        secret.former =
+            former.map_err(|what| format!("in the text after the first secret, {what}"))?.map(Box::new);
+        match lines.next() {
+            None => Ok(secret),
+            Some(_) => Err("it has text after a second secret".to_owned()),
+        }
+    }
+
+    fn parse_line(line: &str) -> Result<Self, String> {
         let encoded =
-            text.trim().strip_prefix(PREFIX).ok_or_else(|| format!("it does not start with `{PREFIX}`"))?;
+            line.strip_prefix(PREFIX).ok_or_else(|| format!("it does not start with `{PREFIX}`"))?;
         let decoded = Zeroizing::new(
             STANDARD.decode(encoded).map_err(|_| "what follows the prefix is not base64".to_owned())?,
         );
         let bytes = <[u8; SECRET_BYTES]>::try_from(decoded.as_slice())
             .map_err(|_| format!("it holds {} bytes, a secret has {SECRET_BYTES}", decoded.len()))?;
-        Ok(Self { bytes })
+        Ok(Self { bytes, former: None })
+    }
+
+    /// This secret, and then its former one.
+    pub(super) fn each(&self) -> impl DoubleEndedIterator<Item = &Self> {
+        std::iter::once(self).chain(self.former.as_deref())
+    }
+
+    pub(super) fn fingerprint(&self) -> String {
+        hex(&derived_key(&self.bytes, "fingerprint")[..6])
     }
 
     /// The bytes, for the handshake.
@@ -157,10 +242,9 @@ impl std::str::FromStr for Secret {
     }
 }
 
-/// A keyed hash of `purpose`, which reveals nothing of the secret. Without a secret the key is all zeros.
-pub(crate) fn derived_key(secret: Option<&Secret>, purpose: &str) -> [u8; 32] {
+/// A keyed hash of `purpose`, which reveals nothing of the key.
+fn derived_key(key: &[u8; SECRET_BYTES], purpose: &str) -> [u8; 32] {
     use blake2::digest::Mac;
-    let key = secret.map_or(&[0; SECRET_BYTES], Secret::bytes);
     blake2::Blake2sMac256::new(key.into()).chain_update(purpose).finalize().into_bytes().into()
 }
 

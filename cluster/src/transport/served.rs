@@ -24,7 +24,7 @@ pub(crate) async fn serve(
     config: &TransportConfig,
     ordered_to_end: impl Future<Output = ()>,
 ) {
-    let Arrival { halves: Halves { mut reader, writer }, hello, accepted, permit } = arrival;
+    let Arrival { halves: Halves { mut reader, writer }, hello, accepted, permit, .. } = arrival;
     let config = &if hello.lane == Lane::Services { config.for_services() } else { config.clone() };
     let gate = Gate::new(config, &hello.from, &accepted.identity, false);
     reader.open_up(gate);

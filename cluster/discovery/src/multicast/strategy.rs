@@ -27,6 +27,8 @@ pub(crate) struct Multicast {
 /// Answers until it is dropped.
 struct Responder {
     address: String,
+    /// It changes at the end of a rotation of the secret.
+    key: [u8; 32],
     task: JoinSet<io::Result<()>>,
 }
 
@@ -41,12 +43,14 @@ impl Discovery for Multicast {
         Box::pin(async {
             checked_port("the node's address", &node.address)?;
             let mut responder = self.responder();
-            responder.take_if(|old| old.address != node.address || old.task.try_join_next().is_some());
+            responder.take_if(|old| {
+                old.address != node.address || old.key != node.key || old.task.try_join_next().is_some()
+            });
             if responder.is_none() {
                 let socket = self.listen(node).map_err(|error| self.explain(&error))?;
                 let mut task = JoinSet::new();
                 task.spawn(answer(socket, node.clone()));
-                *responder = Some(Responder { address: node.address.clone(), task });
+                *responder = Some(Responder { address: node.address.clone(), key: node.key, task });
             }
             Ok(())
         })

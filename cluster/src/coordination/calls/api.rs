@@ -16,6 +16,7 @@ use crate::coordination::services::method::Method;
 use crate::data::member_view::snapshot::MemberInfo;
 use crate::engine::error::ReadError;
 use crate::node::handle::Node;
+use crate::transport::SharedSecret;
 use crate::transport::{Secret, TransportConfig};
 
 /// Calls services from outside a cluster, with its secret and an address book. Clones share both, and the connections.
@@ -35,7 +36,7 @@ pub struct Client(Origin);
 impl Client {
     /// A client with an empty book. Without a secret it reaches only loopback addresses.
     pub fn new(secret: Option<Secret>) -> Self {
-        let config = TransportConfig { secret: secret.map(Arc::new), ..TransportConfig::default() };
+        let config = TransportConfig { secret: SharedSecret::new(secret), ..TransportConfig::default() };
         Self(Origin { node: None, connections: Arc::new(ServiceConnections::new(None, config)) })
     }
 

@@ -168,6 +168,14 @@ impl NodeConfig {
         self.downing.validate()
     }
 
+    /// These settings, with the defaults that depend on other settings filled in.
+    #[must_use]
+    pub fn effective(&self) -> Self {
+        let membership =
+            MembershipConfig { down_after_ms: Some(self.down_after_ms()), ..self.membership.clone() };
+        Self { lock_lease_ms: Some(self.lease_ms()), membership, ..self.clone() }
+    }
+
     pub(crate) fn labels(&self) -> Labels {
         Labels { roles: self.roles.clone(), zone: self.zone.clone(), app_version: self.app_version.clone() }
     }

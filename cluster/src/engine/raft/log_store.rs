@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
@@ -11,6 +12,8 @@ use tokio::sync::oneshot;
 
 use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
 use super::{codec, wire};
+use crate::base::counters::Counters;
+use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 
 /// What one read for replication returns at most; a follower that is far behind needs several.
@@ -25,11 +28,12 @@ pub(crate) struct LogStore {
     log: RaftLog,
     /// Where the last read for replication has ended. Each follower has its own reader.
     read_until: u64,
+    counters: Arc<Counters>,
 }
 
 impl LogStore {
-    pub(crate) fn new(log: RaftLog) -> Self {
-        Self { log, read_until: 0 }
+    pub(crate) fn new(log: RaftLog, counters: Arc<Counters>) -> Self {
+        Self { log, read_until: 0, counters }
     }
 
     fn range(&self, range: impl RangeBounds<u64>) -> std::ops::Range<u64> {
@@ -158,9 +162,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         if simulation::has(Mutation::AcknowledgedBeforeSync) {
             entries.iter_mut().for_each(|(_, durability)| *durability = Durability::Written);
         }
-        self.log
-            .append(entries, Box::new(move |result| callback.io_completed(result.map_err(io::Error::other))))
-            .map_err(io::Error::other)
+        let is_synced = entries.iter().any(|(_, durability)| *durability == Durability::Synced);
+        let timed = is_synced.then(|| (Arc::clone(&self.counters), runtime::now()));
+        let done = move |result: Result<(), LogError>| {
+            if let Some((counters, began)) = timed {
+                counters.sync_times.note(runtime::now().saturating_duration_since(began));
+            }
+            callback.io_completed(result.map_err(io::Error::other));
+        };
+        self.log.append(entries, Box::new(done)).map_err(io::Error::other)
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
@@ -187,7 +197,7 @@ mod tests {
         let entries = (0..6).map(|index| codec::to_log(blank(index)).unwrap()).collect();
         written(|done| log.append(entries, done)).await.unwrap();
         written(|done| log.purge(Position::new(1, 2), done)).await.unwrap();
-        let mut store = LogStore::new(log);
+        let mut store = LogStore::new(log, Arc::default());
         assert_eq!(store.limited_get_log_entries(2, 6).await.unwrap().len(), 0);
         assert_eq!(store.limited_get_log_entries(3, 6).await.unwrap().len(), 3);
     }
@@ -198,6 +208,6 @@ mod tests {
     async fn committing_more_than_the_log_has_is_a_bug() {
         let log = RaftLog::in_memory(LogOptions::default());
         log.purge(Position::new(1, 4), Box::new(|_| {})).unwrap();
-        let _ = LogStore::new(log).save_committed(Some(log_id(Position::new(1, 5)))).await;
+        let _ = LogStore::new(log, Arc::default()).save_committed(Some(log_id(Position::new(1, 5)))).await;
     }
 }

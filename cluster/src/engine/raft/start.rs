@@ -54,8 +54,8 @@ pub(crate) async fn start(
         parts.node,
         Arc::new(config),
         Network { peers: Arc::clone(&parts.peers), offering: parts.offering, majority: majority.clone() },
-        LogStore::new(parts.log.clone()),
-        StateMachine::new(parts.store, parts.log, parts.applied),
+        LogStore::new(parts.log.clone(), Arc::clone(parts.peers.counters())),
+        StateMachine::new(parts.store, parts.log, parts.applied, Arc::clone(parts.peers.counters())),
     );
     let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
     let metrics = raft.metrics();

@@ -17,6 +17,8 @@ use tokio::sync::watch;
 
 use super::types::{Applied, Entry, LogId, StoredMembership, TypeConfig, log_id, position};
 use super::{codec, wire};
+use crate::base::counters::Counters;
+use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 
 /// How many entries are applied before the view is published and other tasks may run.
@@ -39,18 +41,24 @@ pub(crate) struct StateMachine {
     /// Invariant: `applied <= committed`, once the log has a committed position.
     log: RaftLog,
     applied: watch::Sender<u64>,
+    counters: Arc<Counters>,
 }
 
 impl StateMachine {
-    pub(crate) fn new(store: Arc<Store>, log: RaftLog, applied: watch::Sender<u64>) -> Self {
-        Self { store, log, applied }
+    pub(crate) fn new(
+        store: Arc<Store>,
+        log: RaftLog,
+        applied: watch::Sender<u64>,
+        counters: Arc<Counters>,
+    ) -> Self {
+        Self { store, log, applied, counters }
     }
 
     /// Waits while the checkpoint is too far behind: this is the backpressure of a slow disk on writers of disc
     /// tables.
     async fn wait_for_checkpoint(&self) {
         while self.store.overloaded() {
-            crate::base::runtime::sleep(crate::base::runtime::ms(2)).await;
+            runtime::sleep(runtime::ms(2)).await;
         }
     }
 
@@ -158,11 +166,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         let mut runs = entries.ready_chunks(RUN_ENTRIES_MAX);
         while let Some(run) = runs.next().await {
+            let began = runtime::now();
             self.wait_for_checkpoint().await;
             let run = run.into_iter().collect::<io::Result<Vec<_>>>()?;
             for (responder, applied) in self.apply_run(run)? {
                 responder.send(applied);
             }
+            self.counters.apply_times.note(runtime::now() - began);
         }
         Ok(())
     }
@@ -183,7 +193,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         simulation::mark!("snapshot taken on");
         let store = Arc::clone(&self.store);
-        crate::base::runtime::blocking(move || store.install(*staging))
+        runtime::blocking(move || store.install(*staging))
             .await
             .map_err(io::Error::other)?
             .map_err(io::Error::other)?;
@@ -230,6 +240,7 @@ mod tests {
         let log = RaftLog::in_memory(LogOptions::default());
         log.set_committed(Position::new(1, 4));
         let entry = Entry { log_id: log_id(Position::new(1, 5)), payload: EntryPayload::Blank };
-        let _ = StateMachine::new(store, log, watch::channel(0).0).apply_run(vec![(entry, None)]);
+        let _ =
+            StateMachine::new(store, log, watch::channel(0).0, Arc::default()).apply_run(vec![(entry, None)]);
     }
 }

@@ -28,7 +28,11 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnD
         let (log, _) = RaftLog::open(&dir.path().join("log"), options).unwrap();
         let store =
             Store::open(StoreOptions::new(NodeName::new("n@h").unwrap()).with_dir(dir.path())).unwrap();
-        Ok((dir, LogStore::new(log.clone()), StateMachine::new(store, log, watch::channel(0).0)))
+        Ok((
+            dir,
+            LogStore::new(log.clone(), Default::default()),
+            StateMachine::new(store, log, watch::channel(0).0, Default::default()),
+        ))
     }
 }
 

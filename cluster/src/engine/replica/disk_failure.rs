@@ -30,13 +30,18 @@ impl Replica {
         Some(DiskFailure { why: format!("the store failed: {failure}"), may_have_forgotten: false })
     }
 
-    /// For how long the log has waited for the disk, if that counts as hung.
-    pub(crate) fn disk_hung_for(&self) -> Option<Duration> {
+    /// For how long the log has waited for the disk, at least.
+    pub(crate) fn sync_pending_for(&self) -> Option<Duration> {
         let (now, mut pending) = (runtime::now(), self.pending_sync.lock());
         let since = |index| pending.filter(|(before, _)| *before == index).map_or(now, |(_, since)| since);
         *pending = self.log.first_pending().map(|index| (index, since(index)));
+        pending.map(|(_, since)| now - since)
+    }
+
+    /// The same, if that counts as hung.
+    pub(crate) fn disk_hung_for(&self) -> Option<Duration> {
         let limit = runtime::ms(self.config.election_ms.saturating_mul(2).max(HUNG_AFTER_MS_MIN));
-        pending.map(|(_, since)| now - since).filter(|waited| *waited >= limit)
+        self.sync_pending_for().filter(|waited| *waited >= limit)
     }
 
     pub(super) fn check_disk(&self) -> Result<(), WriteError> {

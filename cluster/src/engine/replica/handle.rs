@@ -1,5 +1,6 @@
 //! The replica: its parts, how they start and stop, and how a write enters them.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -97,6 +98,8 @@ pub(crate) struct Replica {
     pub(crate) crash_state: CrashState,
     /// The reports of the failure detectors.
     pub(crate) matrix: watch::Sender<Matrix>,
+    /// How long the last answered probe of each watched member took.
+    pub(crate) round_trips: Mutex<BTreeMap<NodeId, Duration>>,
     /// Why this node is no longer a member of its cluster, if so.
     removal: OnceLock<String>,
 }
@@ -164,6 +167,7 @@ impl Replica {
             membership: tokio::sync::Mutex::new(()),
             crash_state: CrashState::default(),
             matrix: watch::Sender::default(),
+            round_trips: Mutex::default(),
             removal: OnceLock::new(),
         })
     }

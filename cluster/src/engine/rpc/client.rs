@@ -9,6 +9,7 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::{Incarnation, Store, SystemState, View};
 use tokio::sync::watch;
 
+use crate::base::counters::Counters;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
@@ -95,6 +96,10 @@ impl Peers {
     pub(crate) fn anonymous(&self, cluster_id: Option<u128>) -> Self {
         let introduction = Introduction { cluster_id, ..self.introduction.anonymous() };
         Self::new(self.config.clone(), introduction, None)
+    }
+
+    pub(crate) fn counters(&self) -> &Arc<Counters> {
+        &self.config.counters
     }
 
     pub(crate) fn runtimes(&self) -> &Runtimes {

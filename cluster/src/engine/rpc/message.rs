@@ -86,6 +86,10 @@ pub(crate) enum Call {
     Details,
     /// The layouts of the record types with which this node uses a table. Release 0.1.0 answers [`Answer::Failed`].
     RecordTypes { table: TableName },
+    /// This node's audit events, as [`Answer::Json`]. Release 0.1.0 answers [`Answer::Failed`], also to the next one.
+    AuditEvents,
+    /// This node's metrics, health, settings and events, as [`Answer::Json`].
+    Report,
 }
 
 /// Version of the bytes of a call.
@@ -160,6 +164,8 @@ pub(crate) enum Answer {
         json: String,
     },
     RecordTypes(Vec<Arc<Layout>>),
+    /// A document to which fields can be added.
+    Json(String),
 }
 
 /// Requests of one incarnation, in order.

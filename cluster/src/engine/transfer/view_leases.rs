@@ -47,6 +47,10 @@ impl<T: Clone + Send + 'static> ViewLeases<T> {
         !self.held.lock().is_empty()
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.held.lock().len()
+    }
+
     pub(crate) fn get(&self, token: u64) -> Option<T> {
         let mut held = self.held.lock();
         let view = held.get_mut(&token)?;

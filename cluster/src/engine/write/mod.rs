@@ -45,7 +45,7 @@ pub(crate) use hot::row_lock_service::LockAnswer;
 pub(crate) use hot::row_lock_table::{LockId, RecordKey};
 pub(crate) use local::{is_local, write_local};
 pub(crate) use pending_effects::Rules;
-pub(crate) use proposer::{Proposer, ProposerParts, Submitted};
+pub(crate) use proposer::{Proposer, ProposerParts, Submitted, WAITING_BYTES_MAX};
 pub(crate) use rejection::not_applicable;
 pub use rejection::{DuplicateValue, Rejection, TableLimit};
 pub(crate) use request::{Committed, Op, Request, Rewritten, conditional_deletions};

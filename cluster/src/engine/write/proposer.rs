@@ -18,6 +18,7 @@ use super::rejection::Rejection;
 use super::request::{Committed, Op, Request};
 use super::sequencer::Work;
 use super::size::REQUEST_BYTES_MAX;
+use crate::base::counters::Counters;
 use crate::base::runtime;
 use crate::engine::error::WriteError;
 use crate::engine::raft::Leadership;
@@ -28,7 +29,7 @@ use crate::engine::rpc::message::{Answer, Call, GROUP, RequestOutcome, Sending, 
 /// Requests that may wait in the proposer, sent or not. The exactly-once window of an incarnation is larger.
 const WAITING_MAX: usize = 16_384;
 /// How many bytes they may have together.
-const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
+pub(crate) const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// What a small request counts for, so that neither of the limits is exceeded.
 const REQUEST_BYTES_MIN: usize = WAITING_BYTES_MAX / WAITING_MAX;
 /// Batches that may be in flight at once.
@@ -48,6 +49,7 @@ pub(crate) struct Proposer {
     submissions: mpsc::Sender<Submission>,
     /// One permit for each byte that may wait; callers beyond it wait in the order in which they came.
     room: Arc<Semaphore>,
+    counters: Arc<Counters>,
 }
 
 struct Submission {
@@ -110,6 +112,7 @@ impl Proposer {
     pub(crate) fn new(parts: ProposerParts) -> (Self, impl Future<Output = ()> + Send) {
         let (submissions, incoming) = mpsc::channel(WAITING_MAX);
         let room = Arc::new(Semaphore::new(WAITING_BYTES_MAX));
+        let counters = Arc::clone(parts.peers.counters());
         let task = Task {
             parts,
             incoming,
@@ -122,7 +125,12 @@ impl Proposer {
             active_at: runtime::now(),
             room: Arc::clone(&room),
         };
-        (Self { submissions, room }, task.run())
+        (Self { submissions, room, counters }, task.run())
+    }
+
+    /// How much of [`WAITING_BYTES_MAX`] is taken.
+    pub(crate) fn waiting_bytes(&self) -> usize {
+        WAITING_BYTES_MAX - self.room.available_permits()
     }
 
     /// Takes a place in the order of this node's requests: whatever is submitted later is decided later. The
@@ -134,10 +142,11 @@ impl Proposer {
         is_droppable: bool,
         deadline: Instant,
     ) -> Result<Submitted, WriteError> {
-        let overloaded = || WriteError::Overloaded { waiting: WAITING_MAX };
+        let (counters, began) = (Arc::clone(&self.counters), runtime::now());
+        let overloaded = || count(&self.counters, WriteError::Overloaded { waiting: WAITING_MAX });
         let (bytes, limit) = (request.bytes() as u64, REQUEST_BYTES_MAX as u64);
         if bytes > limit {
-            return Err(WriteError::Rejected(Rejection::RequestTooLarge { bytes, limit }));
+            return Err(count(&counters, Rejection::RequestTooLarge { bytes, limit }.into()));
         }
         let bytes = request.room_bytes().clamp(REQUEST_BYTES_MIN, WAITING_BYTES_MAX) as u32;
         let room = runtime::until(deadline, Arc::clone(&self.room).acquire_many_owned(bytes)).await;
@@ -146,7 +155,7 @@ impl Proposer {
         let state = Arc::new(SendState::default());
         let submission = Submission { request, reply, state: Arc::clone(&state), is_droppable, _room };
         match runtime::until(deadline, self.submissions.send(submission)).await {
-            Some(Ok(())) => Ok(Submitted { outcome, state, deadline }),
+            Some(Ok(())) => Ok(Submitted { outcome, state, deadline, began, counters }),
             Some(Err(_)) => Err(WriteError::Stopped),
             None => Err(overloaded()),
         }
@@ -158,6 +167,8 @@ pub(crate) struct Submitted {
     outcome: oneshot::Receiver<Result<Committed, WriteError>>,
     state: Arc<SendState>,
     deadline: Instant,
+    began: Instant,
+    counters: Arc<Counters>,
 }
 
 impl Submitted {
@@ -167,15 +178,32 @@ impl Submitted {
     ///
     /// A dropped future may or may not have written.
     pub(crate) async fn outcome(self) -> Result<Committed, WriteError> {
-        match runtime::until(self.deadline, self.outcome).await {
+        let outcome = match runtime::until(self.deadline, self.outcome).await {
             Some(Ok(outcome)) => outcome,
             // The replica stopped, or time ran out, with the request on its way.
             Some(Err(_)) if !self.state.give_up() => Err(unknown("this node stopped before the answer came")),
             None if !self.state.give_up() => Err(unknown("no answer came before the deadline")),
             Some(Err(_)) => Err(WriteError::Stopped),
             None => Err(WriteError::NoLeader),
-        }
+        };
+        let committed = outcome.map_err(|error| count(&self.counters, error))?;
+        self.counters.writes_committed.add(1);
+        self.counters.write_times.note(runtime::now() - self.began);
+        Ok(committed)
     }
+}
+
+/// Counts a write that has failed.
+fn count(counters: &Counters, error: WriteError) -> WriteError {
+    let outcome = match &error {
+        WriteError::Rejected(Rejection::Conflict { .. }) => &counters.writes_conflicted,
+        WriteError::Unknown { .. } => &counters.writes_unknown,
+        WriteError::Overloaded { .. } => &counters.writes_overloaded,
+        WriteError::NoLeader | WriteError::Stopped => &counters.writes_without_quorum,
+        _ => &counters.writes_rejected,
+    };
+    outcome.add(1);
+    error
 }
 
 struct Task {

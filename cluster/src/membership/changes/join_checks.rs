@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use tabularaft_store::feature_level;
 
+use crate::base::text::hex;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::Mismatch;
-use crate::transport::{TransportConfig, derived_key};
+use crate::transport::{SharedSecret, TransportConfig};
 
 const CHECKS_MAX: usize = 256;
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -34,7 +35,8 @@ type Checker = Arc<dyn Fn(Option<&str>) -> bool + Send + Sync>;
 pub struct JoinCheck {
     key: String,
     value: String,
-    is_sensitive: bool,
+    /// For a sensitive value: the secret with which it is hashed, which a rotation changes.
+    hashed_with: Option<SharedSecret>,
     /// `None`: the values must be equal.
     checker: Option<Checker>,
 }
@@ -42,12 +44,12 @@ pub struct JoinCheck {
 impl JoinCheck {
     /// The other node must have the same value.
     pub fn equal(key: impl Into<String>, value: impl ToString) -> Self {
-        Self { key: key.into(), value: value.to_string(), is_sensitive: false, checker: None }
+        Self { key: key.into(), value: value.to_string(), hashed_with: None, checker: None }
     }
 
     /// As [`JoinCheck::equal`], but only a hash is sent and shown. It is keyed with the cluster's secret.
     pub fn sensitive(key: impl Into<String>, value: impl ToString) -> Self {
-        Self { is_sensitive: true, ..Self::equal(key, value) }
+        Self { hashed_with: Some(SharedSecret::default()), ..Self::equal(key, value) }
     }
 
     /// `accepts` gets the other node's value, or `None` if that node lacks the key.
@@ -59,9 +61,23 @@ impl JoinCheck {
         Self { checker: Some(Arc::new(accepts)), ..Self::equal(key, value) }
     }
 
+    /// The forms in which another node may send this value.
+    fn forms(&self) -> Vec<String> {
+        let Some(secret) = &self.hashed_with else { return vec![self.value.clone()] };
+        let hashes = secret.derived_keys(&format!("join check {}={}", self.key, self.value));
+        hashes.iter().map(|hash| format!("hash {}", hex(&hash[..16]))).collect()
+    }
+
+    fn sent(&self) -> String {
+        self.forms().swap_remove(0)
+    }
+
     fn accepts(&self, theirs: &BTreeMap<String, String>) -> bool {
-        let value = theirs.get(&self.key).map(String::as_str);
-        self.checker.as_ref().map_or(value == Some(&self.value), |accepts| accepts(value))
+        let value = theirs.get(&self.key);
+        match &self.checker {
+            Some(accepts) => accepts(value.map(String::as_str)),
+            None => value.is_some_and(|value| self.forms().contains(value)),
+        }
     }
 }
 
@@ -82,17 +98,8 @@ impl JoinChecks {
             .map(|check| (check.key.clone(), check))
             .collect();
         for mut check in added.iter().cloned() {
-            if check.is_sensitive {
-                let hash = derived_key(
-                    transport.secret.as_deref(),
-                    &format!("join check {}={}", check.key, check.value),
-                );
-                check.value = format!(
-                    "hash {}",
-                    crate::base::text::joined(hash.iter().take(16).map(|byte| format!("{byte:02x}")), "")
-                );
-            }
-            if check.key.len().max(check.value.len()) > TEXT_BYTES_MAX {
+            check.hashed_with = check.hashed_with.map(|_| transport.secret.clone());
+            if check.key.len().max(check.sent().len()) > TEXT_BYTES_MAX {
                 return Err(format!(
                     "the key or the value of join check {:.64} has more than {TEXT_BYTES_MAX} bytes",
                     check.key
@@ -106,7 +113,7 @@ impl JoinChecks {
     }
 
     pub(crate) fn values(&self) -> BTreeMap<String, String> {
-        self.0.iter().map(|(key, check)| (key.clone(), check.value.clone())).collect()
+        self.0.iter().map(|(key, check)| (key.clone(), check.sent())).collect()
     }
 
     /// The keys for which this node does not accept the other node's value.
@@ -121,7 +128,7 @@ impl JoinChecks {
     }
 
     fn mismatch(&self, key: &str, theirs: &BTreeMap<String, String>) -> Mismatch {
-        let ours = self.0.get(key).map(|check| check.value.clone());
+        let ours = self.0.get(key).map(JoinCheck::sent);
         Mismatch { key: key.to_owned(), ours, theirs: theirs.get(key).cloned() }
     }
 
@@ -176,7 +183,10 @@ mod tests {
     fn checks(secret: Option<Arc<Secret>>, added: &[JoinCheck]) -> Result<JoinChecks, String> {
         JoinChecks::new(
             &NodeConfig::default(),
-            &TransportConfig { secret, ..TransportConfig::default() },
+            &TransportConfig {
+                secret: SharedSecret::new(secret.as_deref().cloned()),
+                ..TransportConfig::default()
+            },
             added,
         )
     }
@@ -207,6 +217,22 @@ mod tests {
         assert!(!sent(Some(Arc::clone(&secret)), "hunter").contains("hunter"));
         assert_ne!(sent(Some(Arc::clone(&secret)), "hunter"), sent(None, "hunter"));
         assert_ne!(sent(None, "hunter"), sent(None, "hunted"));
+    }
+
+    #[test]
+    fn a_sensitive_value_matches_during_and_after_a_rotation() {
+        let (old, sensitive) = (Secret::generate().unwrap(), [JoinCheck::sensitive("k", "hunter")]);
+        let both = old.begin_rotation().unwrap().unwrap();
+        let transport =
+            TransportConfig { secret: SharedSecret::new(Some(old.clone())), ..TransportConfig::default() };
+        let running = JoinChecks::new(&NodeConfig::default(), &transport, &sensitive).unwrap();
+        let joiner = |secret: &Secret| checks(Some(Arc::new(secret.clone())), &sensitive).unwrap();
+        let new = both.end_rotation().unwrap();
+        for (ours, theirs) in [(&old, &both), (&both, &old), (&both, &new), (&new, &new)] {
+            transport.secret.set(ours.clone());
+            assert_eq!(running.rejected(&joiner(theirs).values()), BTreeSet::new());
+        }
+        assert_eq!(running.rejected(&joiner(&old).values()).len(), 1);
     }
 
     #[test]

@@ -25,8 +25,8 @@ const NEWS_DELAY: Duration = Duration::from_millis(20);
 /// Probes that may wait for their answers, for each subject.
 const PROBES_PER_SUBJECT_MAX: usize = 16;
 
-/// What a probe returns: the subject, whether the probe was periodic, and the answer.
-type Probed = (NodeId, bool, Option<Matrix>);
+/// What a probe returns: the subject, whether the probe was periodic, and the answer with its round trip.
+type Probed = (NodeId, bool, Option<(Matrix, Duration)>);
 
 struct Prober {
     detector: Detector,
@@ -80,6 +80,7 @@ pub(crate) async fn run(node: Weak<NodeShared>, replica: Weak<Replica>) {
                     replica.node(),
                     &matrix.borrow(),
                     replica.store.view().system(),
+                    &node.lifecycle.journal,
                 );
                 node.membership.downing_wake.notify_one();
             }
@@ -113,9 +114,12 @@ impl Prober {
     fn note_answer(&mut self, replica: &Replica, (node, is_periodic, answer): Probed) {
         self.waiting.entry(node).and_modify(|waiting| *waiting -= 1);
         self.waiting.retain(|_, waiting| *waiting > 0);
-        if let Some(theirs) = answer {
+        if let Some((theirs, round_trip)) = answer {
+            replica.round_trips.lock().insert(node, round_trip);
             self.detector.answered(runtime::now(), node, is_periodic);
             merge(replica, theirs);
+        } else {
+            replica.round_trips.lock().remove(&node);
         }
     }
 
@@ -155,17 +159,19 @@ impl Prober {
         let subjects = matrix::subjects(replica.node(), started, |node| links.get(&node) == Some(&false));
         let zone = |node| system.members.get(&node).and_then(Member::zone);
         let distance = |node| replica.config.failure_detector.distance(zone(replica.node()), zone(node));
-        let subjects = subjects.into_iter().map(|node| (node, distance(node))).collect();
+        let subjects: BTreeMap<_, _> = subjects.into_iter().map(|node| (node, distance(node))).collect();
         self.detector.watch(runtime::now(), &subjects);
+        replica.round_trips.lock().retain(|node, _| subjects.contains_key(node));
         self.system = system;
         subjects
     }
 }
 
-async fn probe(peers: Arc<Peers>, node: NodeId, call: Bytes) -> Option<Matrix> {
+async fn probe(peers: Arc<Peers>, node: NodeId, call: Bytes) -> Option<(Matrix, Duration)> {
     let connection = peers.connect(&peers.address_of(node)?, Lane::Probes, Some(node)).await.ok()?;
+    let began = runtime::now();
     match decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?) {
-        Ok(Answer::Probe(matrix)) => Some(matrix),
+        Ok(Answer::Probe(matrix)) => Some((matrix, runtime::now() - began)),
         _ => None,
     }
 }

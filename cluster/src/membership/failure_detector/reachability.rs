@@ -9,6 +9,7 @@ use tabularaft_store::{Member, SystemState};
 use tokio::sync::broadcast;
 
 use crate::engine::rpc::matrix::Matrix;
+use crate::node::journal::{EventKind, Journal};
 
 const EVENTS_KEPT: usize = 1_024;
 
@@ -66,7 +67,7 @@ impl ReachabilityHub {
     }
 
     /// Derives the reachability from the matrix, and sends an event for each change.
-    pub(super) fn publish(&self, own: NodeId, matrix: &Matrix, system: &SystemState) {
+    pub(super) fn publish(&self, own: NodeId, matrix: &Matrix, system: &SystemState, journal: &Journal) {
         let is_witness = |node| system.members.get(&node).is_some_and(|member| member.status.is_active());
         let name = |node: &NodeId| Some(system.members.get(node)?.name.clone());
         let (state, ids) = &mut *self.state.lock();
@@ -84,6 +85,8 @@ impl ReachabilityHub {
             };
             if has_changed {
                 tracing::info!(member = %name, reachable, "the reachability of a member has changed");
+                let now = if reachable { "reachable again" } else { "unreachable" };
+                journal.note(EventKind::Member, format!("{name} is {now}"));
                 state.sequence += 1;
                 let _ = self.events.send(ReachabilityEvent {
                     sequence: state.sequence,

@@ -6,12 +6,14 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tabularaft_store::{Incarnation, feature_level};
 
+use crate::base::progress::Progress;
 use crate::engine::replica::Replica;
 use crate::engine::replica::log_purge::is_nearly_full;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::shared::NodeShared;
+use tabularaft_schema::TableName;
 
 /// The only release that does not understand [`Call::Details`].
 const FIRST_RELEASE: &str = "0.1.0";
@@ -59,6 +61,9 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         oldest_view: replica.and_then(|replica| replica.held_views.oldest(&replica.store)),
         fsync_pending_ms: replica.and_then(Replica::disk_hung_for).map(|waited| waited.as_millis() as u64),
         tasks: Some(node.runtimes().alive_tasks() as u64),
+        disk_free_bytes: replica.and_then(|replica| replica.store.free_bytes()),
+        secrets: Some(node.transport.secret.fingerprints()),
+        copying: copying(node, replica),
     };
     Reported {
         details,
@@ -69,6 +74,19 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         is_nearly_full: replica.is_some_and(is_nearly_full),
         unix_ms: Some(crate::base::runtime::unix_ms()),
     }
+}
+
+/// The tables that this node is copying, for a join or for a new copy.
+pub(crate) fn copying(node: &NodeShared, replica: Option<&Replica>) -> BTreeMap<TableName, Progress> {
+    let mut copying: BTreeMap<_, _> = node.lifecycle.copying.lock().iter().cloned().collect();
+    if let Some(replica) = replica {
+        let view = replica.store.view();
+        let loading = view.tables().filter(|copy| !copy.is_ready());
+        copying.extend(
+            loading.filter_map(|copy| Some((copy.def().name.clone(), replica.loading.progress(copy.id())?))),
+        );
+    }
+    copying
 }
 
 /// This node's position among those that drain: a log index at which its drain is applied. It stays the same until the
@@ -103,6 +121,14 @@ pub(crate) async fn of_other(replica: &Replica, member: KnownMember, within_ms: 
             of: Some(of),
             ..serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown))
         },
+        // A member that joins has no incarnation yet.
+        Ok(Answer::Details { of: None, json }) => {
+            let details = serde_json::from_str(&json).ok().filter(|it: &NodeDetails| it.name == unknown.name);
+            Reported::only(NodeDetails {
+                copying: details.map(|it| it.copying).unwrap_or_default(),
+                ..unknown
+            })
+        }
         Ok(Answer::Failed(_)) => {
             let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());
             Reported::only(NodeDetails { version: Some(version), feature_level_max: Some(level), ..unknown })

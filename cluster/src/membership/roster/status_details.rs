@@ -3,9 +3,12 @@
 //! Programs can write that struct out, so it cannot grow. These types can: they travel as JSON, a field that an older
 //! node lacks has its default, and `store-admin cluster status --json` merges them into the same document.
 
-use serde::{Deserialize, Serialize};
-use tabularaft_schema::NodeName;
+use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{NodeName, TableName};
+
+use crate::base::progress::Progress;
 use crate::engine::replica::held_views::HeldView;
 
 /// More about the cluster, as seen by the node that answered.
@@ -35,6 +38,13 @@ pub struct NodeDetails {
     pub fsync_pending_ms: Option<u64>,
     /// How many tasks are alive on its runtimes, those of the application included.
     pub tasks: Option<u64>,
+    /// How many more bytes the volume of its data directory takes.
+    pub disk_free_bytes: Option<u64>,
+    /// The [fingerprints](crate::Secret::fingerprints) of the secrets that it accepts.
+    pub secrets: Option<Vec<String>>,
+    /// The tables that it is copying from other nodes.
+    #[serde(default)]
+    pub copying: BTreeMap<TableName, Progress>,
 }
 
 impl StatusDetails {
@@ -53,6 +63,9 @@ impl NodeDetails {
             oldest_view: None,
             fsync_pending_ms: None,
             tasks: None,
+            disk_free_bytes: None,
+            secrets: None,
+            copying: BTreeMap::new(),
         }
     }
 }

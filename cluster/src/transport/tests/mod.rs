@@ -55,7 +55,10 @@ fn secret() -> Arc<Secret> {
 }
 
 fn with(secret: &Arc<Secret>) -> TransportConfig {
-    TransportConfig { secret: Some(Arc::clone(secret)), ..TransportConfig::default() }
+    TransportConfig {
+        secret: super::SharedSecret::new(Some(Secret::clone(secret))),
+        ..TransportConfig::default()
+    }
 }
 
 fn node(name: &str, node_id: u64) -> PeerIdentity {

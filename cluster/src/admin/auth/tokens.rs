@@ -1,0 +1,164 @@
+//! Tokens for HTTP. The cluster keeps their hashes in a system table.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use blake2::{Blake2s256, Digest as _};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{Record, TableName};
+use tabularaft_store::LogIndex;
+
+use super::caller::{Caller, TokenRole};
+use crate::admin::error::{AdminError, AdminErrorKind};
+use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TokenInfo, TokenRequest};
+use crate::admin::records;
+use crate::admin::response::replica;
+use crate::base::runtime;
+use crate::base::text::hex;
+use crate::coordination::registry::access::{create_system_table, store_view};
+use crate::engine::error::WriteError;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::system::op::SystemOp;
+use crate::engine::system::read;
+use crate::engine::write::{Guard, Op, Rejection, Request};
+use crate::node::shared::NodeShared;
+use crate::transport::Secret;
+
+/// A token is this, its name, a dot, and 32 random bytes. Persistent: never change.
+const PREFIX: &str = "trt1.";
+const TOKEN_NAME_BYTES_MAX: usize = 64;
+const TOKENS_MAX: usize = 1_000;
+/// How long a change waits until the other members have applied it.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Persistent: the order of the fields is the format.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "tabularaft_token", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+pub(super) struct TokenRecord {
+    #[key]
+    name: String,
+    role: String,
+    /// A token is too random to be guessed, so its hash needs neither salt nor cost.
+    hash: String,
+    created_unix_ms: u64,
+}
+
+impl TokenRecord {
+    /// `None`: its role is of a later release.
+    fn info(self) -> Option<TokenInfo> {
+        Some(TokenInfo {
+            name: self.name,
+            role: self.role.parse().ok()?,
+            created_unix_ms: self.created_unix_ms,
+        })
+    }
+}
+
+fn hash(token: &str) -> String {
+    hex(&Blake2s256::digest(token))
+}
+
+/// The token with this text, as far as this node has applied the log. A removed node accepts none.
+pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<TokenInfo>, AdminError> {
+    let Some((name, _)) = token.strip_prefix(PREFIX).and_then(|rest| rest.split_once('.')) else {
+        return Ok(None);
+    };
+    let record = read::get::<TokenRecord>(&*store_view(node)?, name)?;
+    Ok(record.filter(|record| record.hash == hash(token)).and_then(TokenRecord::info))
+}
+
+/// Checks the caller's role. For more than a read its token must be valid at the quorum too: a node that is cut off would hold the
+/// request of a revoked token until it is back, and then carry it out.
+pub(crate) async fn authorize(
+    node: &NodeShared,
+    caller: &Caller,
+    needed: TokenRole,
+) -> Result<(), AdminError> {
+    caller.require(needed)?;
+    let Some(token) = caller.token.as_deref().filter(|_| needed > TokenRole::Read) else { return Ok(()) };
+    records::wait(node, &*replica(node)?, ReadMode::Linearizable).await?;
+    find(node, token)?
+        .map(drop)
+        .ok_or_else(|| AdminError::new(AdminErrorKind::Forbidden, "the token has been revoked"))
+}
+
+pub(crate) async fn answer(node: &NodeShared, request: TokenRequest) -> AdminResult {
+    replica(node)?;
+    match request {
+        TokenRequest::Create { name, role } => create(node, name, role).await.map(AdminReply::Token),
+        TokenRequest::Revoke(name) => revoke(node, &name).await.map(|()| AdminReply::Done),
+        TokenRequest::List => list(node).map(AdminReply::Tokens),
+    }
+}
+
+fn list(node: &NodeShared) -> Result<Vec<TokenInfo>, AdminError> {
+    let rows = read::all::<TokenRecord>(&*store_view(node)?)?;
+    Ok(rows.into_iter().filter_map(|row| row.record.info()).collect())
+}
+
+fn check_name(name: &str) -> Result<(), AdminError> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    if (1..=TOKEN_NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
+        return Ok(());
+    }
+    Err(AdminError::invalid(format!(
+        "the name of a token has 1 to {TOKEN_NAME_BYTES_MAX} ASCII letters, digits, `-` and `_`"
+    )))
+}
+
+async fn create(node: &NodeShared, name: String, role: TokenRole) -> Result<String, AdminError> {
+    check_name(&name)?;
+    if list(node)?.len() >= TOKENS_MAX {
+        return Err(AdminError::refused(format!(
+            "a cluster has at most {TOKENS_MAX} tokens; revoke one first"
+        )));
+    }
+    let random = Secret::generate().map_err(AdminError::internal)?;
+    let token = format!("{PREFIX}{name}.{}", URL_SAFE_NO_PAD.encode(random.bytes()));
+    let record =
+        TokenRecord { name, role: role.to_string(), hash: hash(&token), created_unix_ms: runtime::unix_ms() };
+    create_system_table(node, TokenRecord::table_def()).await?;
+    let table =
+        replica(node)?.table_id(&TableName::new(TokenRecord::TABLE).map_err(AdminError::internal)?)?;
+    let is_new = Guard::Version { table, key: record.key().into_bytes().into(), version: 0 };
+    let request = Request::guarded(is_new, Op::System(SystemOp::put(&record)));
+    match node.write(request, runtime::after(node.config.write_timeout())).await {
+        Ok(committed) => spread(node, committed.index).await,
+        Err(WriteError::Rejected(Rejection::VersionDiffers { .. })) => {
+            let name = record.name;
+            return Err(AdminError::refused(format!(
+                "there is a token {name} already; revoke it, or choose another name"
+            )));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(token)
+}
+
+async fn revoke(node: &NodeShared, name: &str) -> Result<(), AdminError> {
+    check_name(name)?;
+    let committed = node.write_op(Op::System(SystemOp::delete::<TokenRecord>(name))).await?;
+    if !committed.had_effect() {
+        return Err(AdminError::not_found(format!(
+            "there is no token {name}; `store-admin token list` lists them"
+        )));
+    }
+    spread(node, committed.index).await;
+    Ok(())
+}
+
+/// Tokens are checked by local reads, so a change waits until each member that answers has applied it.
+async fn spread(node: &NodeShared, index: LogIndex) {
+    let Some(replica) = &node.replica() else { return };
+    let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
+    let applied = others.map(|member| async move {
+        while let Ok(Answer::Describe(it)) = replica.peers.call(&member.address, &Call::Describe).await
+            && it.applied < index
+        {
+            runtime::sleep(runtime::ms(10)).await;
+        }
+    });
+    runtime::within(node.config.patience(SPREAD_TIMEOUT), join_all(applied)).await;
+}
