@@ -1,0 +1,175 @@
+// The screens about the cluster. Each names the documents that it needs, and draws them with the overview.
+
+import { empty, facts, h, heading, matches, muted, progress, search, state, svg, table, tag } from "./dom.js";
+import { NONE, age, bytes, count, moment, plural, seconds, sentence } from "./format.js";
+import { plots } from "./plots.js";
+import { tableLink } from "./tables.js";
+
+const STATE_TONES = { running: "good", joining: "busy", leaving: "warn", stopped: "bad", unreachable: "bad" };
+const EVENT_TONES = { audit: "warn", leader: "busy" };
+const NOTES_MAX = 5;
+const LISTED_MAX = 200;
+
+const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);
+
+const best = (nodes, field, sign) =>
+  nodes.filter((node) => (node[field] ?? null) !== null).sort((a, b) => sign * (b[field] - a[field]))[0];
+
+function notes(status) {
+  const troubled = status.nodes.filter((node) => node.state !== "joining" && (node.state !== "running" || node.fsync_pending_ms));
+  const lines = [
+    ...status.warnings.map(sentence),
+    ...troubled.map((node) => `${node.name} is ${node.state}${node.note ? `: ${node.note}` : ""}.`),
+    ...status.nodes.filter((node) => node.oldest_view).map((node) => `${node.name} has held a view for ${seconds(node.oldest_view.held_ms / 1000)}.`),
+  ];
+  const more = lines.length > NOTES_MAX && h("li", {}, h("a", { href: "#/members" }, `${lines.length - NOTES_MAX} more`));
+  return h("ul", { class: "notes warn" }, lines.slice(0, NOTES_MAX).map((line) => h("li", {}, line)), more);
+}
+
+function copies(status) {
+  const rows = status.nodes.flatMap((node) => Object.entries(node.copying ?? {}).map(([name, done]) => ({ node, name, done })));
+  const columns = [["Table", (row) => tableLink(row.name)], ["To", (row) => row.node.name], ["Records", (row) => progress(row.done)]];
+  return h("section", {}, rows.length > 0 && [h("div"), heading("h2", "Copies in progress"), table("Copies in progress", columns, rows)]);
+}
+
+export const overview = {
+  needs: () => ({ history: "history.json" }),
+  draw({ level, sentence: verdict, status, tables }, { history }) {
+    const [slowest, fullest] = [best(status.nodes, "lag", 1), best(status.nodes, "disk_free_bytes", -1)];
+    const voters = status.nodes.filter((node) => node.role === "voter").length;
+    const detail = status.not_ready ? `This node is not ready: ${status.not_ready.why}.` : `Cluster ${status.cluster}, at log index ${count(status.committed)}`;
+    return [
+      h("div", { class: `verdict ${level}` }, h("div", {}, h("h1", { tabindex: -1 }, verdict), h("p", {}, detail))),
+      notes(status),
+      facts([
+        ["Leader", status.leader ?? "none", `term ${count(status.term)}`, "#/events"],
+        ["Members", count(status.nodes.length), plural(voters, "voter"), "#/members"],
+        ["Largest lag", count(slowest?.lag), slowest?.lag ? `entries, on ${slowest.name}` : "entries", "#/members"],
+        ["Tables", count(tables.length), `${plural(sum(tables, (it) => it.copies.records), "record")}, ${bytes(sum(tables, (it) => it.copies.bytes))}`, "#/tables"],
+        ["Least free disk", bytes(fullest?.disk_free_bytes), fullest ? `on ${fullest.name}` : "no data directories", "#/members"],
+      ]),
+      copies(status),
+      heading("h2", "The last ten minutes"),
+      history.problem ? empty(history.problem) : plots(history),
+    ];
+  },
+};
+
+/** A row for each observer, and a mark for each member that it probes. */
+function matrix(nodes, observers) {
+  const names = nodes.map((node) => node.name);
+  const isSmall = names.length <= 30;
+  const [size, gap] = isSmall ? [30, 3] : [9, 1];
+  const left = isSmall ? Math.min(36, Math.max(...names.map((name) => name.length))) * 7 + 40 : 36;
+  const place = new Map(names.map((name, at) => [name, at * size]));
+  const isLabelled = (at) => isSmall || at % 10 === 0;
+  const cell = (observer, subject, answers) => {
+    const [x, y] = [left + place.get(subject), 22 + place.get(observer)];
+    return svg("g", { class: answers ? "good" : "bad" },
+      svg("title", {}, `${observer} ${answers ? "reaches" : "does not reach"} ${subject}`),
+      svg("rect", { class: "cell", x, y, width: size - gap, height: size - gap, rx: size / (answers ? 6 : 2) }),
+      isSmall && svg("text", { class: "mark", x: x + 13.5, y: y + 18, "text-anchor": "middle" }, answers ? "✓" : "✕"));
+  };
+  const links = Object.entries(observers).flatMap(([observer, subjects]) => Object.entries(subjects).map((link) => [observer, ...link]));
+  const shown = links.filter(([observer, subject]) => place.has(observer) && place.has(subject));
+  const label = `${plural(shown.filter(([, , answers]) => !answers).length, "probe")} without an answer`;
+  const side = names.length * size;
+  return h("div", { class: "card scroll matrix", role: "region", "aria-label": label, tabindex: 0 },
+    svg("svg", { width: left + side + 20, height: 22 + side },
+      svg("rect", { class: "ground", x: left, y: 22, width: side - gap, height: side - gap, rx: 5 }),
+      names.map((name, at) => isLabelled(at) && [
+        svg("text", { x: left + at * size + (size - gap) / 2, y: 13, "text-anchor": "middle" }, at + 1),
+        svg("text", { x: left - 10, y: 26 + at * size + (size - gap) / 2, "text-anchor": "end" }, `${isSmall ? `${name.slice(0, 36)}\u2003` : ""}${at + 1}`),
+      ]),
+      shown.map((link) => cell(...link))));
+}
+
+export const members = {
+  needs: () => ({}),
+  draw({ status, members: infos, reachability }, _, view) {
+    const known = new Map(infos.map((info) => [info.name, info]));
+    const rows = status.nodes.map((node, at) => ({ ...known.get(node.name), ...node, number: at + 1 }));
+    const marks = (row) => [
+      row.name === status.leader ? tag("busy", "leader") : tag("plain", row.role),
+      row.draining && tag("warn", "drained"),
+      row.status && row.status !== "up" && tag("warn", row.status),
+    ];
+    const columns = [
+      ["#", (row) => muted(row.number), "right"],
+      ["Member", (row) => [h("strong", {}, row.name), h("small", {}, row.address, row.name === status.node && " · this node")]],
+      ["State", (row) => state(STATE_TONES[row.state] ?? "plain", row.state)],
+      ["Role", marks],
+      ["Zone", (row) => row.zone ?? muted(NONE)],
+      ["Version", (row) => row.version ?? muted(NONE)],
+      ["Applied", (row) => count(row.applied), "right"],
+      ["Lag", (row) => count(row.lag), "right"],
+      ["Free disk", (row) => bytes(row.disk_free_bytes), "right"],
+      ["Note", (row) => muted(row.note), "wrap"],
+    ];
+    return [
+      heading("h1", "Members", "Lag is the number of committed log entries that a member has not applied.", search("filter", "Filter by name", view)),
+      table("Members", columns, rows.filter((row) => matches(row.name, view.filter)), "No members."),
+      heading("h2", "Who reaches whom", "Each row probes up to nine of the columns. An empty row has not reported to this node."),
+      rows.length > 1 ? matrix(status.nodes, reachability.observers) : empty("There is no other member."),
+    ];
+  },
+};
+
+function listing(title, page, columns, none) {
+  const detail = page.more_after && `The first ${count(page.items.length)}; a prefix narrows the list.`;
+  return [heading("h2", title, detail), page.problem ? empty(page.problem) : table(title, columns, page.items, none)];
+}
+
+export const coordination = {
+  needs(view) {
+    const query = new URLSearchParams({ prefix: view.prefix ?? "", limit: LISTED_MAX });
+    return Object.fromEntries(["services", "locks", "singletons"].map((name) => [name, `../api/v1/${name}?${query}`]));
+  },
+  draw(_, { services, locks, singletons }, view) {
+    const name = (title) => [title, (row) => h("strong", {}, row.name), "wrap"];
+    const some = (names) => (names.length > 3 ? `${names.slice(0, 3).join(", ")} and ${names.length - 3} more` : names.join(", ") || muted(NONE));
+    return [
+      heading("h1", "Coordination", "As far as this node has applied the log.", search("prefix", "Names that begin with", view)),
+      listing("Services", services, [
+        name("Service"),
+        ["Node", (row) => row.node],
+        ["State", (row) => state(row.state === "available" ? "good" : "warn", row.state)],
+        ["Kind", (row) => [tag("plain", row.unique ? "unique" : "group"), !row.callable && tag("plain", "offer")]],
+        ["Registered for", (row) => age(row.since_unix_ms), "right"],
+      ], "No services."),
+      listing("Locks", locks, [
+        name("Lock"),
+        ["Holder", (row) => row.holder],
+        ["Lease", (row) => state(row.lease === "active" ? "good" : "warn", row.lease)],
+        ["Waiters", (row) => some(row.waiters), "wrap"],
+        ["Fencing token", (row) => h("code", {}, JSON.stringify(row.token)), "right"],
+        ["Held for", (row) => age(row.since_unix_ms), "right"],
+      ], "No locks are held."),
+      listing("Singletons", singletons, [
+        name("Singleton"),
+        ["Runs on", (row) => (row.running ? state("good", row.running.holder) : state("bad", "no node"))],
+        ["Eligible", (row) => some(row.eligible), "wrap"],
+        ["Placement", (row) => (row.pinned ? `pinned to ${row.pinned}` : muted(row.on_leader ? "on the leader" : "any eligible node"))],
+        ["Running for", (row) => (row.running ? age(row.running.since_unix_ms) : NONE), "right"],
+      ], "No singletons."),
+    ];
+  },
+};
+
+export const events = {
+  needs: () => ({ all: "../api/v1/events" }),
+  draw({ status }, { all }, view) {
+    const columns = [
+      ["Time", (row) => muted(moment(row.unix_ms))],
+      ["Kind", (row) => tag(EVENT_TONES[row.kind] ?? "plain", row.kind)],
+      ["Event", (row) => [row.who ? h("code", {}, row.what) : row.what, row.error && h("small", { class: "toned bad" }, `Failed: ${row.error}`)], "wrap"],
+      ["By", (row) => row.who && [row.who, h("small", {}, `from ${row.from}`)]],
+      ["Node", (row) => muted(row.node ?? status.node)],
+    ];
+    const isWanted = (row) => matches([row.kind, row.what, row.who, row.from].join(" "), view.filter);
+    return [
+      heading("h1", "Events", "What this node has seen since its start, and the administrative changes on each member that answers.", search("filter", "Filter", view)),
+      all.problem ? empty(all.problem) : table("Events", columns, all.filter(isWanted).reverse(), "No events."),
+    ];
+  },
+};

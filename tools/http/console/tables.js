@@ -1,0 +1,93 @@
+// The list of the tables, and one table with its copies and records.
+
+import { empty, facts, h, heading, matches, muted, progress, search, state, table, tag } from "./dom.js";
+import { NONE, bytes, count, plural } from "./format.js";
+
+const PAGE_RECORDS = 25;
+const CELL_CHARS_MAX = 300;
+const COPY_TONES = { ready: "good", loading: "busy", waiting: "warn", unknown: "bad" };
+
+export const tableLink = (name) => h("a", { href: `#/tables/${encodeURIComponent(name)}` }, h("strong", {}, name));
+
+export const tables = {
+  needs: () => ({}),
+  draw({ status, tables: all }, _, view) {
+    const readiness = ({ name, wanted, copies }) => {
+      const done = status.nodes.map((node) => node.copying?.[name]).find(Boolean);
+      if (done) return progress(done);
+      const ready = Object.values(copies.ready).reduce((a, b) => a + b, 0);
+      return state(ready >= wanted ? "good" : "warn", `${ready} of ${wanted} ready`);
+    };
+    const columns = [
+      ["Table", (row) => tableLink(row.name)],
+      ["Kind", (row) => muted(row.kind)],
+      ["Modes", (row) => Object.entries(row.copies.ready).map(([mode, number]) => tag("plain", `${number} × ${mode}`))],
+      ["Copies", readiness],
+      ["Records", (row) => count(row.copies.records), "right"],
+      ["Size", (row) => bytes(row.copies.bytes), "right"],
+    ];
+    return [
+      heading("h1", "Tables", `${plural(all.length, "table")}. The size is that of the keys and records of one copy.`, search("filter", "Filter by name", view)),
+      table("Tables", columns, all.filter((row) => matches(row.name, view.filter)), "No tables."),
+    ];
+  },
+};
+
+function shown(value) {
+  if (value === null) return muted("null");
+  const text = typeof value === "string" ? value : JSON.stringify(value);
+  return h("code", {}, text.slice(0, CELL_CHARS_MAX), text.length > CELL_CHARS_MAX && muted(`… ${count(text.length)} characters`));
+}
+
+function browser(page, view) {
+  const cursors = view.cursors ?? [];
+  const button = (id, text, isEnabled, cursor) => h("button", { id, "aria-disabled": !isEnabled, "data-cursor": cursor }, text);
+  const controls = h("div", { class: "controls" },
+    search("from", "From key", view),
+    button("previous", "Previous", cursors.length > 0),
+    button("next", "Next", Boolean(page.next), page.next ?? undefined));
+  const fields = Object.keys(page.records?.[0]?.record ?? {});
+  const columns = [
+    ...fields.map((field) => [field, (row) => shown(row.record[field]), "wrap"]),
+    ["Version", (row) => h("code", { class: "muted" }, row.version), "right"],
+  ];
+  return [
+    heading("h2", "Records", `This node's copy in the order of its keys, page ${cursors.length + 1}.`, controls),
+    page.problem ? empty(page.problem) : table("Records", columns, page.records, "No records."),
+  ];
+}
+
+export const oneTable = {
+  needs(view) {
+    const path = `../api/v1/tables/${encodeURIComponent(view.name)}`;
+    const given = Object.entries({ limit: PAGE_RECORDS, from: view.from, cursor: view.cursors?.at(-1) }).filter(([, value]) => value);
+    return { info: path, page: `${path}/records?${new URLSearchParams(given)}` };
+  },
+  draw({ status }, { info, page }, view) {
+    if (info.problem) return [heading("h1", view.name), empty(info.problem)];
+    const { def, copies } = info;
+    const most = (field) => Math.max(0, ...copies.map((copy) => copy[field] ?? 0));
+    const limit = (value, format) => (value ? `of at most ${format(value)}` : "no limit");
+    const copying = (copy) => status.nodes.find((node) => node.name === copy.node)?.copying?.[view.name];
+    const columns = [
+      ["Node", (row) => h("strong", {}, row.node)],
+      ["Mode", (row) => tag("plain", row.mode)],
+      ["State", (row) => (copying(row) ? progress(copying(row)) : state(COPY_TONES[row.state] ?? "plain", row.state))],
+      ["Records", (row) => count(row.records), "right"],
+      ["Size", (row) => bytes(row.bytes), "right"],
+    ];
+    return [
+      heading("h1", view.name),
+      facts([
+        ["Kind", def.kind, `by default ${def.copy}`],
+        ["Key", def.key.join(", "), `of ${plural(def.shape.fields.length, "field")}`],
+        ["Records", count(most("records")), limit(def.options?.records_max, count)],
+        ["Size", bytes(most("bytes")), limit(def.options?.bytes_max, bytes)],
+        ["Indexes", count(def.indexes?.length ?? 0), def.indexes?.map((index) => index.name).join(", ") || NONE],
+      ]),
+      heading("h2", "Copies"),
+      table("Copies", columns, copies, "No member holds this table."),
+      browser(page, view),
+    ];
+  },
+};

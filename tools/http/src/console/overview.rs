@@ -1,0 +1,117 @@
+//! The state of the whole cluster in one document, whose size does not grow with members times tables.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use serde::Serialize;
+use serde_json::{Value, json};
+use tabularaft::TableName;
+use tabularaft::admin::gateway::{Session, status_json};
+use tabularaft::admin::{ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, StatusDetails};
+use tokio::sync::Mutex;
+
+use crate::problem::Answer;
+
+/// The status asks every member, so all viewers share it for this long.
+const FRESH_FOR: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Default)]
+pub(super) struct Latest(Arc<Mutex<Option<(Instant, Value)>>>);
+
+/// The copies of one table on the members that answer.
+#[derive(Default, Serialize)]
+struct Copies {
+    ready: BTreeMap<String, u64>,
+    pending: u64,
+    records: u64,
+    bytes: u64,
+}
+
+impl Latest {
+    pub(super) async fn get(&self, caller: &Session) -> Answer {
+        let mut latest = self.0.lock().await;
+        if let Some((_, document)) = latest.as_ref().filter(|(at, _)| at.elapsed() < FRESH_FOR) {
+            return Ok(Json(document.clone()));
+        }
+        let client = caller.client();
+        let (mut status, details) = client.detailed_status().await?;
+        let (level, sentence) = summary(&status, &details);
+        let mut copies = BTreeMap::<TableName, Copies>::new();
+        for copy in status.nodes.iter_mut().flat_map(|node| std::mem::take(&mut node.tables)) {
+            copies.entry(copy.table.clone()).or_default().add(&copy);
+        }
+        // A node in no cluster has neither tables nor members.
+        let tables = client.tables().await.unwrap_or_default().into_iter().map(|table| {
+            json!({ "name": table.name, "kind": table.kind, "wanted": table.nodes.len(), "copies": copies.remove(&table.name).unwrap_or_default() })
+        });
+        let document = json!({
+            "level": level,
+            "sentence": sentence,
+            "status": status_json(&status, &details),
+            "tables": tables.collect::<Value>(),
+            "members": client.membership().await.map(|it| it.members).unwrap_or_default(),
+            "reachability": client.reachability().await.unwrap_or_default(),
+        });
+        Ok(Json(latest.insert((Instant::now(), document)).1.clone()))
+    }
+}
+
+impl Copies {
+    fn add(&mut self, copy: &CopyStatus) {
+        match copy.state {
+            CopyState::Ready => *self.ready.entry(copy.mode.to_string()).or_default() += 1,
+            _ => self.pending += 1,
+        }
+        self.records = self.records.max(copy.records.unwrap_or(0));
+        self.bytes = self.bytes.max(copy.bytes.unwrap_or(0));
+    }
+}
+
+/// `good`, `busy`, `warn` or `bad`, and how the cluster is.
+fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, String) {
+    let (Some(may_fail), Some(_)) = (status.may_fail, &status.leader) else {
+        return ("bad", without_leader(status));
+    };
+    let is_copying = |node: &NodeStatus| {
+        node.tables.iter().any(|copy| copy.state != CopyState::Ready)
+            || details.node(&node.name).is_some_and(|node| !node.copying.is_empty())
+    };
+    let (all, running) =
+        (status.nodes.len(), status.nodes.iter().filter(|node| node.state == NodeState::Running).count());
+    let serve = match (running, all) {
+        (1, 1) => "The only member serves".to_owned(),
+        _ if running == all => format!("All {all} members serve"),
+        (1, _) => format!("1 of {all} members serves"),
+        _ => format!("{running} of {all} members serve"),
+    };
+    let copying: Vec<_> = status.nodes.iter().filter(|node| is_copying(node)).collect();
+    let copies = match copying.as_slice() {
+        [] => String::new(),
+        [node] => format!(", {} is copying tables", node.name),
+        many => format!(", {} are copying tables", many.len()),
+    };
+    let margin = match may_fail {
+        0 => "the loss of a voter would stop writes".to_owned(),
+        1 => "one voter may fail".to_owned(),
+        more => format!("{more} voters may fail"),
+    };
+    let is_absent = |node: &NodeStatus| !matches!(node.state, NodeState::Running | NodeState::Joining);
+    let level = match status.nodes.iter().any(is_absent) || !status.warnings.is_empty() {
+        true => "warn",
+        false if copying.is_empty() => "good",
+        false => "busy",
+    };
+    (level, format!("{serve}{copies}, and {margin}."))
+}
+
+fn without_leader(status: &ClusterStatus) -> String {
+    match &status.not_ready {
+        _ if status.nodes.is_empty() => "This node is in no cluster yet.".to_owned(),
+        Some(it) if it.have < it.need => {
+            format!("No quorum: writes need {} voters, and this node reaches {}.", it.need, it.have)
+        }
+        _ => "This node has no leader with a quorum, so its writes wait.".to_owned(),
+    }
+}
