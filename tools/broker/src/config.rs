@@ -33,6 +33,8 @@ pub(crate) struct Config {
     pub(crate) acl: Acl,
     #[serde(default)]
     pub(crate) metrics: MetricsSettings,
+    /// The console, the API, the metrics and the health checks of the store.
+    pub(crate) http: Option<tabularaft_http::Settings>,
 }
 
 #[derive(Debug, Deserialize)]

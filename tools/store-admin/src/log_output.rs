@@ -25,19 +25,40 @@ static STDERR: OnceLock<Arc<LossyLines>> = OnceLock::new();
 /// # Panics
 /// If the process has a subscriber of `tracing` already.
 pub fn log_to_stderr() {
+    log_as(LogFormat::Text);
+}
+
+/// How the lines of the log are written.
+#[derive(Clone, Copy, Debug, Default, clap::ValueEnum)]
+pub enum LogFormat {
+    /// For people
+    #[default]
+    Text,
+    /// One JSON object for each line, with `timestamp`, `level`, `target`, `message` and the fields
+    Json,
+}
+
+/// As [`log_to_stderr`], in this format.
+pub fn log_as(format: LogFormat) {
     let stderr = STDERR.get_or_init(|| LossyLines::start(io::stderr()));
     let (targets, complaint) = chosen(&std::env::var("RUST_LOG").unwrap_or_default());
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(Arc::clone(stderr))
-        .with_ansi(io::stderr().is_terminal())
-        .fmt_fields(debug_fn(write_field).delimited(" "));
+    let lines = tracing_subscriber::fmt::layer().with_writer(Arc::clone(stderr));
+    let lines = match format {
+        LogFormat::Text => lines
+            .with_ansi(io::stderr().is_terminal())
+            .fmt_fields(debug_fn(write_field).delimited(" "))
+            .boxed(),
+        LogFormat::Json => lines.json().flatten_event(true).with_span_list(false).boxed(),
+    };
     tracing_subscriber::registry().with(lines).with(targets).init();
     // The filter might drop it.
     if let Some(complaint) = complaint {
-        stderr.send(
-            format!("warning: {}; write it like info,tabularaft::engine::raft=debug\n", escaped(&complaint))
-                .as_bytes(),
-        );
+        let message = format!("{}; write it like info,tabularaft::engine::raft=debug", escaped(&complaint));
+        let line = match format {
+            LogFormat::Text => format!("warning: {message}\n"),
+            LogFormat::Json => format!("{}\n", serde_json::json!({ "level": "WARN", "message": message })),
+        };
+        stderr.send(line.as_bytes());
     }
 }
 

@@ -9,19 +9,50 @@ use tabularaft::Secret;
 use tabularaft::admin::protocol::TableRef;
 use tabularaft::admin::{AdminClient, TableInfo};
 use tabularaft::schema::{Layout, TableName};
+use tabularaft_http::toolkit::client;
 
 use crate::args::GlobalArgs;
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::text_file;
 
 const SECRET_VARIABLE: &str = "STORE_SECRET";
+const TOKEN_VARIABLE: &str = "STORE_TOKEN";
 
 /// Connects to the node at `--node`.
 ///
 /// # Cancel safety
 /// Safe: it changes nothing.
 pub async fn connect(global: &GlobalArgs) -> Outcome<AdminClient> {
+    if is_url(&global.node) {
+        return Ok(client(&global.node, read_token(global)?.as_deref(), global.timeout)?);
+    }
     let secret = read_secret(global)?;
+    if secret.is_none() && read_token(global)?.is_some() {
+        return Err(Failure::usage(format_args!(
+            "a token is for a node's HTTP port, and {} is no URL; give --node as http://HOST:PORT or https://HOST:PORT",
+            global.node
+        )));
+    }
     Ok(AdminClient::connect(&global.node, secret, global.timeout).await?)
+}
+
+pub(crate) fn is_url(node: &str) -> bool {
+    node.contains("://")
+}
+
+/// The token of `--token-file`, or else of the environment.
+fn read_token(global: &GlobalArgs) -> Outcome<Option<String>> {
+    let text = global.token_file.as_deref().map(text_file::read).transpose()?;
+    let text = text.or_else(|| std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.is_empty()));
+    let token = text.map(|text| text.trim().to_owned());
+    // Another file, such as the secret, must not be sent by mistake.
+    match token.as_ref().is_none_or(|token| token.starts_with("trt") && !token.contains(char::is_whitespace))
+    {
+        true => Ok(token),
+        false => Err(Failure::new(
+            "what --token-file or STORE_TOKEN holds is not a token; `store-admin token create` prints one",
+        )),
+    }
 }
 
 /// The secret of `--secret-file`, or else of the environment.

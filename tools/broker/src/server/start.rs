@@ -5,7 +5,7 @@ use std::error::Error;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use store_admin::toolkit::{say, secret_in};
+use store_admin::toolkit::{LogFormat, attend, log_as, say, secret_in};
 use tabularaft::services::{Offer, Service};
 use tabularaft::{Node, StopCause};
 use tokio::net::TcpSocket;
@@ -22,6 +22,7 @@ use crate::publish::hand_over;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
 use crate::store::tables::User;
+use tabularaft_http::Server;
 
 /// How often a broker that cannot serve yet says what it waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -30,8 +31,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const BACKLOG: u32 = 8_192;
 
 /// Runs a broker until SIGTERM or SIGINT.
-pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
-    store_admin::log_to_stderr();
+pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box<dyn Error>> {
+    log_as(log_format);
     let hangups = signal(SignalKind::hangup())?;
     for (rule, why) in config.acl.idle_rules() {
         tracing::warn!(rule, %why, "an acl.rule can never match");
@@ -45,7 +46,17 @@ pub(crate) async fn run(config: Config) -> Result<(), Box<dyn Error>> {
         urls.push(format!("http://{}", socket.local_addr()?));
         tasks.spawn(http::run(socket, Arc::clone(&running)));
     }
+    let store_http = match config.http.clone() {
+        Some(settings) => Some(Server::bind(settings).await.map_err(|error| format!("[http]: {error}"))?),
+        None => None,
+    };
+    urls.extend(store_http.as_ref().map(|server| format!("console={}/console/", server.url())));
+    let store_hangups = signal(SignalKind::hangup())?;
     let node = hooks::attach(node_builder(&config)?, &status, &running).start().await?;
+    let (store, secret_file) = (node.clone(), config.node.secret_file.clone());
+    tasks.spawn(async move {
+        match attend(&store, store_http.as_ref(), secret_file.as_deref(), store_hangups).await {}
+    });
     let serve = async {
         wait_for_tables(&node).await?;
         let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);

@@ -4,7 +4,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
-use super::values::address;
+use super::values::{address, seconds};
 
 /// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]
@@ -25,6 +25,12 @@ pub enum ClusterCommand {
     Demote(MemberArgs),
     /// Prints the members with their status, zone, roles and version
     Members {
+        /// Print one JSON document
+        #[arg(long)]
+        json: bool,
+    },
+    /// Prints the last events of the node, and the administrative changes on all members
+    Events {
         /// Print one JSON document
         #[arg(long)]
         json: bool,
@@ -66,6 +72,10 @@ pub struct StatusArgs {
     /// counts as success
     #[arg(long)]
     pub(crate) require_ready: bool,
+    /// Repeat until interrupted, by default every 2 seconds; with --json, one line each time
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2", value_parser = seconds)]
+    #[arg(conflicts_with = "require_ready")]
+    pub(crate) watch: Option<std::time::Duration>,
 }
 
 #[derive(Debug, Args)]

@@ -2,9 +2,11 @@
 
 mod backup;
 mod cluster;
+mod config;
 mod copies;
 mod demo;
 mod discovery;
+mod examples;
 mod index;
 mod listing;
 mod locks;
@@ -15,7 +17,9 @@ mod recover;
 mod secret;
 mod services;
 mod singletons;
+mod support;
 mod table;
+mod token;
 mod values;
 mod watch;
 
@@ -27,6 +31,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 pub(crate) use backup::{BackupArgs, BackupInfoArgs, ImportArgs, RestoreArgs};
 pub use cluster::{ClusterCommand, RemoveArgs};
 pub(crate) use cluster::{JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
+pub(crate) use config::{ConfigCommand, SettingsArgs};
 pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
 pub use discovery::DiscoveryCommand;
@@ -34,22 +39,29 @@ pub(crate) use index::{AddIndexArgs, IndexCommand, over_path};
 pub(crate) use listing::ListingArgs;
 pub(crate) use locks::{BreakArgs, LocksCommand};
 pub(crate) use migrate::MigrateArgs;
-pub(crate) use node::{NodeCommand, RunArgs};
+pub(crate) use node::{HttpArgs, NodeCommand, RunArgs};
 pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, KeyRange, LoadArgs, PutArgs, ScanArgs, WhereArg};
 pub(crate) use recover::RecoverArgs;
 pub(crate) use secret::SecretCommand;
 pub(crate) use services::{CallArgs, ServicesCommand};
 pub(crate) use singletons::SingletonsCommand;
+pub(crate) use support::SupportCommand;
 pub(crate) use table::{
     CreateArgs, Definition, DestroyArgs, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs,
 };
+pub(crate) use token::TokenCommand;
 pub(crate) use watch::WatchArgs;
+
+/// The release, and the commit from which this program was built.
+pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BUILT_FROM"), ")");
+
+const GLOBAL: &str = "Global options";
 
 /// The operator's command of the Tabularaft table store.
 ///
 /// Exit codes: 0 done; 1 refused or failed, with one `error:` line on stderr; 2 wrong usage.
 #[derive(Debug, Parser)]
-#[command(name = "store-admin", version, propagate_version = true)]
+#[command(name = "store-admin", version = VERSION, propagate_version = true)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: GlobalArgs,
@@ -60,26 +72,30 @@ pub(crate) struct Cli {
 /// Flags that every command takes, before or after its name.
 #[derive(Clone, Debug, Args)]
 pub struct GlobalArgs {
-    /// The node to talk to
+    /// The node to talk to: its own port, or the URL of its HTTP port
     #[arg(
         long,
         value_name = "HOST:PORT",
         env = "STORE_NODE",
         default_value = "127.0.0.1:7100",
-        value_parser = values::address,
-        global = true
+        value_parser = values::address_or_url,
+        global = true,
+        help_heading = GLOBAL
     )]
     pub node: String,
     /// The cluster's secret; not needed on loopback, or if STORE_SECRET holds it
-    #[arg(long, value_name = "FILE", env = "STORE_SECRET_FILE", global = true)]
+    #[arg(long, value_name = "FILE", env = "STORE_SECRET_FILE", global = true, help_heading = GLOBAL)]
     pub secret_file: Option<PathBuf>,
+    /// The token for a URL in --node; not needed if STORE_TOKEN holds it
+    #[arg(long, value_name = "FILE", env = "STORE_TOKEN_FILE", global = true, help_heading = GLOBAL)]
+    pub token_file: Option<PathBuf>,
     /// How long to wait for an answer; a long operation may take longer as long as its node answers
     // More than the 10 s after which a node abandons a write, so that the node's error arrives.
     #[arg(long, value_name = "SECONDS", env = "STORE_TIMEOUT", default_value = "15", value_parser = values::seconds)]
-    #[arg(global = true)]
+    #[arg(global = true, help_heading = GLOBAL)]
     pub timeout: Duration,
     /// Show progress on stderr even if it is not a terminal
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = GLOBAL)]
     pub progress: bool,
 }
 
@@ -92,9 +108,15 @@ pub(crate) enum Command {
     /// Runs a node, labels it, and prepares its stop
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Makes cluster secrets
+    /// Checks and shows the settings of a node; needs no node
+    #[command(subcommand)]
+    Config(ConfigCommand),
+    /// Makes and rotates cluster secrets
     #[command(subcommand)]
     Secret(SecretCommand),
+    /// Makes, lists and revokes tokens for HTTP
+    #[command(subcommand)]
+    Token(TokenCommand),
     /// Shows and changes who belongs to the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -157,6 +179,14 @@ pub(crate) enum Command {
     Recover(RecoverArgs),
     /// Converts data directories or a backup of a build before release 0.1.0; the originals stay as they are
     Migrate(MigrateArgs),
+    /// Gathers what a report of a problem needs
+    #[command(subcommand)]
+    Support(SupportCommand),
+    /// Prints a script with which a shell completes commands and flags
+    Completion {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
 }
 
 /// The flag of commands that print a document.
@@ -170,7 +200,7 @@ pub(crate) struct JsonFlag {
 impl Cli {
     /// Reads the command line, or ends the process with what is wrong with it and exit code 2.
     pub(crate) fn read(arguments: Vec<std::ffi::OsString>) -> Self {
-        let matches = negatives_are_values(Self::command()).get_matches_from(arguments);
+        let matches = examples::added_to(negatives_are_values(Self::command())).get_matches_from(arguments);
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 }

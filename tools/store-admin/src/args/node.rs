@@ -1,17 +1,19 @@
 //! `node …`
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use tabularaft::schema::NodeName;
 
-use super::LocalDataChoice;
-use super::values::{address, listen_address};
+use super::values::{address, http_address, listen_address};
+use super::{LocalDataChoice, SettingsArgs};
+use crate::log_output::LogFormat;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeCommand {
     /// Runs a node until SIGTERM or SIGINT; prints one line `ready name=… listen=… incarnation=…` when it
-    /// serves
+    /// serves. SIGHUP reads the secret file again
     Run(Box<RunArgs>),
     /// Sets the application's roles of the node at --node; for its vote see `cluster promote` and `demote`
     #[command(group(clap::ArgGroup::new("new").required(true).args(["roles", "none", "reset"])))]
@@ -71,20 +73,40 @@ pub(crate) struct RunArgs {
     #[arg(long)]
     pub(crate) diskless: bool,
     /// Join the cluster of this member, and wait for it; a node that is a member already looks for the others there
-    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = address, conflicts_with = "form")]
     pub(crate) join: Option<String>,
-    /// How to find the others: `static:HOST:PORT,…`, `dns:NAME[:PORT]`, `dns-srv:NAME`, `etcd:URL,…`,
-    /// `kubernetes:[NAMESPACE/]SERVICE`, `multicast[:GROUP:PORT]`, `file:PATH`, `command:LINE`, `singleton`, `manual`
-    #[arg(long, value_name = "KIND[:ARG]")]
-    pub(crate) discovery: Option<String>,
-    /// When a new node forms a cluster: `alone` (the default without a discovery), `never` (the default with one),
-    /// `first-seed`, `ordinal`, `expect(N)`
-    #[arg(long, value_name = "RULE", conflicts_with = "join")]
-    pub(crate) form: Option<tabularaft::discovery::Form>,
+    #[command(flatten)]
+    pub(crate) settings: SettingsArgs,
     /// What happens to the node's own records when it joins
     #[arg(long, value_enum, default_value_t = LocalDataChoice::Refuse)]
     pub(crate) on_local_data: LocalDataChoice,
     /// More settings
     #[arg(long, value_name = "FILE.toml")]
     pub(crate) config: Option<PathBuf>,
+    /// The format of the log on stderr
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) log_format: LogFormat,
+    #[command(flatten)]
+    pub(crate) http: HttpArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "HTTP")]
+pub(crate) struct HttpArgs {
+    /// Serve the console, the API, metrics and health checks; by default on 127.0.0.1:7180. Beyond loopback it needs tokens,
+    /// and --http-certificate or --http-behind-proxy
+    #[arg(long, value_name = "[IP:]PORT", num_args = 0..=1, default_missing_value = "7180", value_parser = http_address)]
+    pub(crate) http: Option<SocketAddr>,
+    /// The certificate chain for TLS, as PEM; SIGHUP reads it again
+    #[arg(long, value_name = "FILE", requires_all = ["http", "http_key"])]
+    pub(crate) http_certificate: Option<PathBuf>,
+    /// Its private key, as PEM
+    #[arg(long, value_name = "FILE", requires = "http_certificate")]
+    pub(crate) http_key: Option<PathBuf>,
+    /// A proxy provides TLS; reads need a token then
+    #[arg(long, requires = "http")]
+    pub(crate) http_behind_proxy: bool,
+    /// Reads need a token also on loopback
+    #[arg(long, requires = "http")]
+    pub(crate) http_require_token: bool,
 }

@@ -12,4 +12,14 @@ pub(crate) enum SecretCommand {
         /// The file to make
         file: PathBuf,
     },
+    /// Adds a new secret to the file, before the present one; give the file to each node, and send it SIGHUP
+    BeginRotation {
+        /// The secret file
+        file: PathBuf,
+    },
+    /// Removes the former secret from the file, once all nodes have both; give the file to each node, and send it SIGHUP
+    EndRotation {
+        /// The secret file
+        file: PathBuf,
+    },
 }

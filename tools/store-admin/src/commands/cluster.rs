@@ -1,6 +1,7 @@
 //! `cluster …`
 
 use tabularaft::RemoveOptions;
+use tabularaft::admin::gateway::status_json;
 
 use crate::args::{ClusterCommand, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
 use crate::failure::{Failure, Outcome};
@@ -9,7 +10,7 @@ use crate::session::connect;
 use tabularaft::admin::protocol::ControlRequest;
 
 use super::node::control;
-use super::with_bar;
+use super::{status_watch, with_bar};
 
 /// Runs a `cluster` command.
 ///
@@ -26,6 +27,9 @@ pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
         ClusterCommand::Members { json } => {
             let members = connect(global).await?.membership().await?;
             if json { output::print_json(&members) } else { output::print(&output::members_text(&members)) }
+        }
+        ClusterCommand::Events { json } => {
+            output::show(json, connect(global).await?.events().await?.as_slice(), output::events_text)
         }
         ClusterCommand::Reachability { json } => {
             let matrix = connect(global).await?.reachability().await?;
@@ -54,10 +58,13 @@ pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
 }
 
 async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
+    if let Some(interval) = args.watch {
+        return status_watch::run(global, interval, args.json).await;
+    }
     let client = connect(global).await?;
     let (status, details) = client.detailed_status().await?;
     match args.json {
-        true => output::print_json(&output::status_json(&status, &details)?)?,
+        true => output::print_json(&status_json(&status, &details))?,
         false => output::print(&output::status_text(&status, &details))?,
     }
     match output::reason_not_ready(&status) {

@@ -1,7 +1,9 @@
 //! The commands.
 
+pub(crate) mod attend;
 mod backup;
 pub(crate) mod cluster;
+mod config;
 mod copy_table;
 pub(crate) mod demo;
 mod dump;
@@ -20,15 +22,19 @@ mod scan;
 mod secret;
 mod services;
 mod singletons;
+mod status_watch;
+mod support;
 mod table;
+mod token;
 mod verify;
 mod watch;
 
+use clap::CommandFactory as _;
 use tabularaft::admin::protocol::OperationStatus;
 
-use crate::args::{Cli, Command, GlobalArgs, SecretCommand};
+use crate::args::{Cli, Command, GlobalArgs, SupportCommand};
 use crate::failure::{Failure, Outcome};
-use crate::output::Bar;
+use crate::output::{self, Bar};
 
 /// Runs the command that the command line names.
 pub(crate) async fn run(cli: Cli) -> Outcome {
@@ -37,7 +43,18 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::Demo(args) => demo::run(&args).await,
         Command::Node(command) => node::run(&global, command).await,
         Command::Discovery(command) => node::discovery(&global, command).await,
-        Command::Secret(SecretCommand::New { file }) => secret::new(&file),
+        Command::Config(command) => config::run(&command),
+        Command::Secret(command) => secret::run(&command),
+        Command::Token(command) => token::run(&global, command).await,
+        Command::Support(SupportCommand::Gather { file, overwrite }) => {
+            unless_interrupted(support::gather(&global, &file, overwrite)).await
+        }
+        Command::Completion { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "store-admin", &mut script);
+            // For bash, clap_complete 4.6 spells a hyphen in the program's name in two ways, and so completes no subcommand.
+            output::print(&String::from_utf8_lossy(&script).replace("store__subcmd__admin", "store__admin"))
+        }
         Command::Cluster(command) => cluster::run(&global, command).await,
         Command::Services(command) => services::run(&global, command).await,
         Command::Needs(args) => services::needs(&global, &args).await,

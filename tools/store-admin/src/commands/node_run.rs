@@ -3,13 +3,16 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use tabularaft::{Backoff, Node, NodeBuilder, NodeConfig, NotReady, StartError};
+use sd_notify::NotifyState;
+use tabularaft::{Backoff, Node, NodeBuilder, NotReady, StartError};
+use tabularaft_http::{Server, Settings};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::args::{GlobalArgs, RunArgs};
+use super::attend::attend;
+use super::config;
+use crate::args::{GlobalArgs, HttpArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::node_file;
-use crate::log_output::{ignore_hangup, log_to_stderr, say};
+use crate::log_output::{log_as, say};
 use crate::session::read_secret;
 
 /// How often a node that is not ready checks what it waits for.
@@ -22,23 +25,62 @@ const SAY_EVERY: Duration = Duration::from_secs(10);
 
 /// Runs a node until SIGTERM or SIGINT. A second signal ends the process without waiting for a clean stop.
 pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
-    log_to_stderr();
+    log_as(args.log_format);
     if args.join.as_ref().is_some_and(|peer| *peer == args.listen || Some(peer) == args.advertise.as_ref()) {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
-    ignore_hangup().context("cannot listen for signals")?;
-    let mut signals = Signals::new()?;
+    let hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
+    let (mut signals, http) = (Signals::new()?, bind_http(&args.http).await?);
     let node = tokio::select! {
         started = start(global, &args) => started?,
         // Dropping an unfinished start has the effect of a crash at this moment, which a node survives.
         signal = signals.next() => return Err(Failure::new(format_args!("{signal} before the node served"))),
+        never = extend_start_timeout() => match never {},
     };
+    // systemd does not wait for a quorum: the other machines may boot later.
+    tell_systemd(NotifyState::Ready);
+    // Both arms may be dropped at any point. Probes are answered until the node has stopped.
+    tokio::select! {
+        stopped = run_until_signal(&node, http.as_ref().map(Server::url), signals) => stopped,
+        never = attend(&node, http.as_ref(), global.secret_file.as_deref(), hangups) => match never {},
+    }
+}
+
+async fn bind_http(args: &HttpArgs) -> Outcome<Option<Server>> {
+    let Some(listen) = args.http else { return Ok(None) };
+    let mut settings = Settings::default();
+    (settings.certificate_file, settings.key_file) = (args.http_certificate.clone(), args.http_key.clone());
+    (settings.listen, settings.behind_proxy, settings.require_token) =
+        (listen, args.http_behind_proxy, args.http_require_token);
+    let unbound = |error| {
+        Failure::new(format_args!("{error}; see the flags under HTTP in `store-admin node run --help`"))
+    };
+    Server::bind(settings).await.map(Some).map_err(unbound)
+}
+
+/// It does nothing without systemd.
+fn tell_systemd(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::warn!(%error, "systemd cannot be notified");
+    }
+}
+
+/// Loading large tables, and waiting for the peer of `--join`, may take any time.
+async fn extend_start_timeout() -> Infallible {
+    loop {
+        tell_systemd(NotifyState::ExtendTimeoutUsec(3 * SAY_EVERY.as_micros() as u32));
+        tokio::time::sleep(SAY_EVERY).await;
+    }
+}
+
+async fn run_until_signal(node: &Node, url: Option<String>, mut signals: Signals) -> Outcome {
     let signal = tokio::select! {
         // All arms may be dropped at any point: they only wait, or report the node's state.
         signal = signals.next() => signal,
         cause = node.when_stopped() => return Err(Failure::new(cause)),
-        never = tell_readiness(&node) => match never {},
+        never = tell_readiness(node, url) => match never {},
     };
+    tell_systemd(NotifyState::Stopping);
     tracing::info!(signal, "stopping");
     tokio::select! {
         () = node.shutdown() => Ok(()),
@@ -80,7 +122,7 @@ async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
 fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
-        .config(config(args)?)
+        .config(config::of(args.config.as_deref(), &args.settings)?)
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
@@ -98,25 +140,20 @@ fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
     Ok(builder)
 }
 
-fn config(args: &RunArgs) -> Outcome<NodeConfig> {
-    let mut config = args.config.as_deref().map_or_else(|| Ok(NodeConfig::default()), node_file::read)?;
-    if let Some(flag) = &args.discovery {
-        config.discovery.set_strategy(flag).map_err(Failure::usage)?;
-    }
-    config.discovery.form = args.form.or(config.discovery.form);
-    Ok(config)
-}
-
 /// Prints once that the node is ready; until then, prints what it waits for whenever that changes. The node serves
 /// local reads meanwhile.
-async fn tell_readiness(node: &Node) -> Infallible {
-    let mut logged = String::new();
+async fn tell_readiness(node: &Node, url: Option<String>) -> Infallible {
+    let (mut logged, http) = (String::new(), url.map(|url| format!(" http={url}")).unwrap_or_default());
+    let report = |line: &str| {
+        say(&format!("{line}{http}"));
+        tell_systemd(NotifyState::Status(line));
+    };
     loop {
         let readiness = node.wait_for_tables(&[], LOOK_AGAIN).await;
         let who = format!("name={} listen={}", node.name(), node.listen_address());
         let line = match (readiness, node.incarnation()) {
             (Ok(()), Some(incarnation)) => {
-                say(&format!("ready {who} incarnation={incarnation}"));
+                report(&format!("ready {who} incarnation={incarnation}"));
                 return std::future::pending().await;
             }
             (Ok(()), None) => continue,
@@ -126,7 +163,7 @@ async fn tell_readiness(node: &Node) -> Infallible {
             (Err(not_ready), None) => format!("waiting for a cluster: {} {who}", not_ready.why),
         };
         if line != logged {
-            say(&line);
+            report(&line);
             logged = line;
         }
     }

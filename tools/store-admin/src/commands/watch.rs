@@ -2,17 +2,18 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::{Map, Value, json};
+use serde_json::Value;
+use tabularaft::admin::gateway::change_json;
 use tabularaft::admin::protocol::{
-    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
+    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope,
 };
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 
 use super::node_run::Signals;
 use crate::args::{GlobalArgs, WatchArgs};
-use crate::failure::{Context, Failure, Outcome};
+use crate::failure::{Failure, Outcome};
 use crate::output;
-use crate::session::{OpenTable, connect};
+use crate::session::{OpenTable, connect, is_url};
 
 /// How long to wait for one node before trying another one.
 const NODE_PATIENCE: Duration = Duration::from_secs(3);
@@ -105,6 +106,10 @@ impl Watch<'_> {
 
     /// Asks for the members of the cluster. If the node does not answer, the known addresses stay.
     async fn learn_addresses(&mut self) {
+        // The status does not name the HTTP ports.
+        if is_url(&self.global.node) {
+            return;
+        }
         let Ok(status) = self.client.status().await else { return };
         for node in status.nodes {
             if !self.addresses.contains(&node.address) && node.name != status.node {
@@ -131,41 +136,8 @@ fn is_away(error: &AdminError) -> bool {
 fn lines(page: &WatchPage) -> Outcome<String> {
     let mut text = String::new();
     for change in &page.changes {
-        text.push_str(&Value::Object(line(change)?).to_string());
+        text.push_str(&Value::Object(change_json(change)?).to_string());
         text.push('\n');
     }
     Ok(text)
-}
-
-fn line(change: &WatchedChange) -> Outcome<Map<String, Value>> {
-    let mut line = Map::new();
-    let mut put = |name: &str, value: Value| drop(line.insert(name.to_owned(), value));
-    put("position", change.position.to_string().into());
-    put("index", change.index.into());
-    put("more", change.more.into());
-    put("change", json!(change.kind));
-    if change.key.is_some() {
-        put("key", record(change.key.as_deref())?);
-        put("old", record(change.old.as_deref())?);
-        put("new", record(change.new.as_deref())?);
-        put("version", change.version.into());
-    }
-    if let Some(tabularaft::admin::protocol::WatchedMember { member, removal }) = &change.member {
-        put("name", member.name.to_string().into());
-        put("node", member.id.into());
-        put("incarnation", json!(member.incarnation));
-        put("address", json!(member.address));
-        put("status", json!(member.status));
-        put("draining", json!(member.draining));
-        put("roles", json!(member.roles));
-        put("zone", json!(member.zone));
-        put("app_version", json!(member.app_version));
-        put("reason", json!(removal));
-    }
-    Ok(line)
-}
-
-fn record(text: Option<&str>) -> Outcome<Value> {
-    let Some(text) = text else { return Ok(Value::Null) };
-    serde_json::from_str(text).context("a change that the node sent")
 }

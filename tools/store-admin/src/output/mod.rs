@@ -1,5 +1,6 @@
 //! The output of commands: aligned columns for people, one JSON document for programs, and progress on stderr.
 
+mod access;
 mod backup;
 mod columns;
 mod coordination;
@@ -19,6 +20,7 @@ use serde::Serialize;
 
 use crate::failure::{Failure, Outcome};
 
+pub(crate) use access::{events_text, tokens_text};
 pub(crate) use backup::{backup_text, restore_text};
 pub use columns::Columns;
 pub(crate) use coordination::{
@@ -31,8 +33,8 @@ pub(crate) use progress::Bar;
 pub(crate) use question::{confirm, warn};
 pub use size::duration;
 pub(crate) use size::{bytes, count, records, tables};
+pub(crate) use status::status_text;
 pub use status::{reason_not_ready, word};
-pub(crate) use status::{status_json, status_text};
 pub(crate) use tables::{TableDocument, VersionsInUse, index_text, info_text, list_text};
 pub(crate) use verdict::verdict_text;
 

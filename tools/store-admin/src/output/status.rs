@@ -4,29 +4,9 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use serde::Serialize;
-use serde_json::Value;
 use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus, StatusDetails};
 
 use super::{Columns, bytes, count, duration, escaped};
-use crate::failure::{Failure, Outcome};
-
-/// One document: the fields of the details follow those of the status, and so do those of each member.
-pub(crate) fn status_json(status: &ClusterStatus, details: &StatusDetails) -> Outcome<Value> {
-    let mut document = merged(status, details)?;
-    let nodes = status.nodes.iter().map(|node| merged(node, &details.node(&node.name)));
-    document.insert("nodes".to_owned(), nodes.map(|node| node.map(Value::Object)).collect::<Outcome<_>>()?);
-    Ok(Value::Object(document))
-}
-
-fn merged(first: &impl Serialize, second: &impl Serialize) -> Outcome<serde_json::Map<String, Value>> {
-    let mut fields = serde_json::Map::new();
-    for part in [serde_json::to_value(first), serde_json::to_value(second)] {
-        if let Value::Object(more) = part.map_err(Failure::new)? {
-            fields.extend(more);
-        }
-    }
-    Ok(fields)
-}
 
 /// The status as lines and aligned columns.
 pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> String {
@@ -45,6 +25,13 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
             text.push_str(&format!(
                 "note: {name}: its oldest view, of log index {at}, has been held for {age}\n"
             ));
+        }
+    }
+    if details.nodes.iter().flat_map(|node| &node.secrets).any(|secrets| secrets.len() > 1) {
+        for node in &details.nodes {
+            let secrets =
+                node.secrets.as_ref().map_or_else(|| "unknown".to_owned(), |secrets| secrets.join(" and "));
+            text.push_str(&format!("note: {}: the secret is being rotated; it has {secrets}\n", node.name));
         }
     }
     let copies = copies(status);

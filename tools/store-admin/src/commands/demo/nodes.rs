@@ -28,6 +28,8 @@ struct DemoNode {
     log: PathBuf,
     /// Port 0 until the node has a port, and then that one, so that it restarts at the same address.
     listen: String,
+    /// The URL of its HTTP port, while it runs.
+    http: Option<String>,
     process: Option<NodeProcess>,
 }
 
@@ -81,6 +83,7 @@ impl Nodes {
         };
         let (process, ready) = NodeProcess::start(&start).await?;
         node.listen = ready.listen.clone();
+        node.http = ready.http;
         node.process = Some(process);
         Ok(format!("{} serves on {}, incarnation {}", node.name, ready.listen, ready.incarnation))
     }
@@ -142,9 +145,10 @@ impl Nodes {
     fn commands_to_try(&self, pids: &[String]) -> Outcome<String> {
         let (first, last) = (self.address(0)?, self.address(self.count() - 1)?);
         let dir = self.dir();
-        let pids = pids.join(" ");
+        let (pids, http) = (pids.join(" "), self.node(0)?.http.as_deref().unwrap_or_default());
         Ok(format!(
-            "\nall copies are equal; the nodes are left running, their data and logs are in {dir}\n\n\
+            "\nall copies are equal; the nodes are left running, their data and logs are in {dir}\n\
+             the console is at {http}/console/\n\n\
              export STORE_NODE={first}\n\
              store-admin cluster status\n\
              store-admin table list\n\
@@ -184,6 +188,7 @@ impl DemoNode {
             data_dir: dir.path().join(format!("n{number}")),
             log: dir.path().join(format!("n{number}.log")),
             listen: "127.0.0.1:0".into(),
+            http: None,
             process: None,
         })
     }

@@ -30,6 +30,7 @@ pub struct NodeProcess {
 pub(super) struct Ready {
     pub(super) listen: String,
     pub(super) incarnation: String,
+    pub(super) http: Option<String>,
 }
 
 /// How a node of the demo is started.
@@ -44,7 +45,8 @@ pub(super) struct Start<'a> {
 impl NodeProcess {
     /// Starts `node run` and waits until it serves.
     pub(super) async fn start(start: &Start<'_>) -> Outcome<(Self, Ready)> {
-        let words = ["node", "run", "--name", start.name, "--listen", start.listen, "--data-dir"];
+        let words =
+            ["node", "run", "--name", start.name, "--listen", start.listen, "--http", "0", "--data-dir"];
         let mut arguments = Vec::from(words.map(OsStr::new));
         arguments.push(start.data_dir.as_os_str());
         arguments.extend(start.join.into_iter().flat_map(|peer| ["--join", peer]).map(OsStr::new));
@@ -130,7 +132,7 @@ fn parse_ready(line: &str) -> Option<Ready> {
     let words: Vec<&str> = line.split_whitespace().filter(|_| serves).collect();
     let value =
         |key: &str| words.iter().find_map(|word| word.strip_prefix(key)?.strip_prefix('=')).map(String::from);
-    Some(Ready { listen: value("listen")?, incarnation: value("incarnation")? })
+    Some(Ready { listen: value("listen")?, incarnation: value("incarnation")?, http: value("http") })
 }
 
 /// The last lines of a node's log.

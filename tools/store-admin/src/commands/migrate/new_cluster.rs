@@ -114,7 +114,13 @@ impl NewCluster {
     }
 
     fn flags(&self, node: String) -> GlobalArgs {
-        GlobalArgs { node, secret_file: Some(self.secret_file.clone()), timeout: TIMEOUT, progress: false }
+        GlobalArgs {
+            node,
+            secret_file: Some(self.secret_file.clone()),
+            token_file: None,
+            timeout: TIMEOUT,
+            progress: false,
+        }
     }
 }
 

@@ -1,0 +1,43 @@
+//! What a program does beside its running node: HTTP, and SIGHUP.
+
+use std::convert::Infallible;
+use std::path::Path;
+
+use tabularaft::{Node, Secret};
+use tabularaft_http::Server;
+use tokio::signal::unix::Signal;
+
+/// Serves HTTP, and reads the secret and the certificate again at each SIGHUP.
+///
+/// # Cancel safety
+/// Dropping the future closes the HTTP connections.
+pub async fn attend(
+    node: &Node,
+    http: Option<&Server>,
+    secret_file: Option<&Path>,
+    mut hangups: Signal,
+) -> Infallible {
+    let reloading = async {
+        while hangups.recv().await.is_some() {
+            if let Some(Err(error)) = http.map(Server::reload) {
+                tracing::error!(%error, "the certificate is not reloaded; correct it and send SIGHUP again");
+            }
+            if let Some(file) = secret_file
+                && let Err(error) = reload_secret(node, file).await
+            {
+                tracing::error!(%error, "the secret is not reloaded; correct it and send SIGHUP again");
+            }
+        }
+        std::future::pending().await
+    };
+    let Some(server) = http else { return reloading.await };
+    // Neither arm ends.
+    tokio::select! {
+        never = server.serve(node) => never,
+        never = reloading => never,
+    }
+}
+
+async fn reload_secret(node: &Node, file: &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    Ok(node.set_secret(Secret::load(file)?).await?)
+}
