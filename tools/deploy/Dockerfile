@@ -1,0 +1,25 @@
+# From the root of the repository:
+#   docker build -f tools/deploy/Dockerfile --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t tabularaft .
+
+FROM rust:1.90-bookworm AS build
+ARG COMMIT=""
+WORKDIR /source
+COPY . .
+RUN TABULARAFT_COMMIT="$COMMIT" cargo build --release --locked --package store-admin
+
+FROM debian:bookworm-slim
+ARG COMMIT=""
+LABEL org.opencontainers.image.title="Tabularaft" \
+      org.opencontainers.image.source="https://github.com/tabularaft/tabularaft" \
+      org.opencontainers.image.licenses="MIT OR Apache-2.0" \
+      org.opencontainers.image.revision="$COMMIT"
+COPY --from=build /source/target/release/store-admin /usr/local/bin/store-admin
+RUN install --directory --owner 10001 --group 10001 --mode 0700 /data
+USER 10001:10001
+VOLUME /data
+EXPOSE 7100 7180
+STOPSIGNAL SIGTERM
+# Without --require-ready, so that a lost quorum restarts nothing. It takes the secret from STORE_SECRET_FILE, as the node does.
+HEALTHCHECK --start-period=5m CMD ["store-admin", "cluster", "status"]
+ENTRYPOINT ["store-admin"]
+CMD ["--help"]

@@ -1,0 +1,175 @@
+# One scenario in which each alert fires. A healthy cluster is tested with real scrapes, in tests/tests/commands/http/.
+rule_files: [alerts.yaml]
+evaluation_interval: 10s
+tests:
+  - interval: 10s
+    input_series:
+      - {series: 'up{job="tabularaft",instance="n1"}', values: 1x5 0x60}
+    alert_rule_test:
+      - alertname: TabularaftNodeDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "n1 does not answer its scrapes."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftnodedown
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_quorum_reachable{job="tabularaft",instance="n1"}', values: 1x5 0x60}
+    alert_rule_test:
+      - alertname: TabularaftNoQuorum
+        eval_time: 90s
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "n1 has no leader with a quorum."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftnoquorum
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_failures_tolerated{job="tabularaft",instance="n1"}', values: 1x5 0x60}
+      - {series: 'tabularaft_members{job="tabularaft",instance="n1"}', values: 3x65}
+    alert_rule_test:
+      - alertname: TabularaftNoFailureTolerated
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "By the view of n1, the loss of one more voter stops writes."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftnofailuretolerated
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_members{job="tabularaft",instance="n1"}', values: 3x60}
+      - {series: 'tabularaft_members{job="tabularaft",instance="n2"}', values: 1x60}
+    alert_rule_test:
+      - alertname: TabularaftMembersDisagree
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft}
+            exp_annotations:
+              summary: "The nodes count different numbers of members."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftmembersdisagree
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_raft_leader_changes_total{job="tabularaft",instance="n1"}', values: 0+1x60}
+    alert_rule_test:
+      - alertname: TabularaftLeaderChangesOften
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "n1 has seen more than three changes of the leader in 15 minutes."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftleaderchangesoften
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_replication_lag_entries{job="tabularaft",instance="n1",peer="n2@b"}', values: 0+500x60}
+    alert_rule_test:
+      - alertname: TabularaftLagGrows
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1, peer: n2@b}
+            exp_annotations:
+              summary: "n2@b falls further behind its leader."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftlaggrows
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_log_sync_duration_seconds_bucket{job="tabularaft",instance="n1",le="0.0512"}', values: 0+50x60}
+      - {series: 'tabularaft_log_sync_duration_seconds_bucket{job="tabularaft",instance="n1",le="0.1024"}', values: 0+100x60}
+      - {series: 'tabularaft_log_sync_duration_seconds_bucket{job="tabularaft",instance="n1",le="+Inf"}', values: 0+100x60}
+    alert_rule_test:
+      - alertname: TabularaftSlowFsync
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "The p99 of the log's fsync on n1 is above 50 ms."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftslowfsync
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_disk_failed{job="tabularaft",instance="n1"}', values: 0x60}
+      - {series: 'tabularaft_fsync_pending_seconds{job="tabularaft",instance="n1"}', values: 0x5 10+10x10}
+    alert_rule_test:
+      - alertname: TabularaftDiskFailed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "The disk of n1 has failed or hangs."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdiskfailed
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_disk_free_bytes{job="tabularaft",instance="n1"}', values: 1000000000-1000000x120}
+    alert_rule_test:
+      - alertname: TabularaftDiskFillsUp
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "At the present rate the volume of n1 is full within four hours."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdiskfillsup
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_write_queue_bytes{job="tabularaft",instance="n1"}', values: 90x60}
+      - {series: 'tabularaft_write_queue_limit_bytes{job="tabularaft",instance="n1"}', values: 100x60}
+    alert_rule_test:
+      - alertname: TabularaftWriteQueueFull
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "The write queue of n1 is more than 80 % full."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftwritequeuefull
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_table_limit_ratio{job="tabularaft",instance="n1",table="user"}', values: 0.95x60}
+    alert_rule_test:
+      - alertname: TabularaftTableNearLimit
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1, table: user}
+            exp_annotations:
+              summary: "Table user has reached 90 % of its limit."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularafttablenearlimit
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_oldest_view_seconds{job="tabularaft",instance="n1"}', values: 1700+10x60}
+    alert_rule_test:
+      - alertname: TabularaftViewHeld
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "n1 has held a view for more than half an hour."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftviewheld
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_verify_mismatches_total{job="tabularaft",instance="n1"}', values: 0x5 1x60}
+    alert_rule_test:
+      - alertname: TabularaftCopiesDiffer
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "A verify on n1 has found copies that differ."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftcopiesdiffer
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_last_backup_timestamp_seconds{job="tabularaft",instance="n1"}', values: -93590x60}
+    alert_rule_test:
+      - alertname: TabularaftBackupOld
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft}
+            exp_annotations:
+              summary: "The last backup is more than 26 hours old."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftbackupold
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_draining{job="tabularaft",instance="n1"}', values: 1x400}
+    alert_rule_test:
+      - alertname: TabularaftDrainedForLong
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "n1 has been drained for an hour."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdrainedforlong
