@@ -5,6 +5,8 @@ mod backup_commands;
 mod bad_input;
 mod binary;
 mod command_messages;
+mod conveniences;
+mod http;
 mod loading;
 mod processes;
 mod service_commands;

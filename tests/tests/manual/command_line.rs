@@ -29,6 +29,7 @@ struct Help {
     usage: String,
     commands: Vec<Entry>,
     arguments: Vec<Entry>,
+    examples: String,
 }
 
 impl Help {
@@ -42,9 +43,11 @@ impl Help {
 
     fn parse(text: &str) -> Self {
         let (about, rest) = text.split_once("Usage: ").unwrap();
+        let (rest, examples) = rest.split_once("Examples:\n").unwrap_or((rest, ""));
+        let examples = examples.lines().map(|line| format!("{}\n", line.trim())).collect();
         let (usage, lists) = rest.split_once("\n\n").unwrap();
         let usage = usage.lines().map(str::trim).collect::<Vec<_>>().join("\n");
-        let mut help = Self { about: about.trim().to_owned(), usage, ..Self::default() };
+        let mut help = Self { about: about.trim().to_owned(), usage, examples, ..Self::default() };
         let mut heading = "";
         for line in lists.lines().filter(|line| !line.trim().is_empty()) {
             let entries = if heading == "Commands:" { &mut help.commands } else { &mut help.arguments };
@@ -95,6 +98,9 @@ fn render(command: &[&str], global: &[Entry], page: &mut String) {
     }
     for entry in own {
         writeln!(page, "| `{}` | {} |", entry.name.replace('|', "\\|"), cell(&entry.description)).unwrap();
+    }
+    if help.commands.is_empty() && !help.examples.is_empty() {
+        writeln!(page, "\n```text\n{}```", help.examples).unwrap();
     }
     let global = if command.is_empty() { help.arguments.as_slice() } else { global };
     for subcommand in &help.commands {

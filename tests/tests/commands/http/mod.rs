@@ -1,0 +1,12 @@
+//! Metrics, health, the HTTP API, the console, tokens, and the files for deployment.
+
+mod access;
+mod api;
+mod chromium;
+mod console;
+mod deployment;
+mod fleet;
+mod limits;
+mod monitoring;
+mod openapi;
+mod support;
