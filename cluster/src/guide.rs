@@ -21,6 +21,11 @@
 //! [broker.md]: crate::guide::broker
 //! [security.md]: crate::guide::security
 //! [operations.md]: crate::guide::operations
+//! [monitoring.md]: crate::guide::monitoring
+//! [alerts.md]: crate::guide::alerts
+//! [http-api.md]: crate::guide::http_api
+//! [deployment.md]: crate::guide::deployment
+//! [metrics.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/metrics.md
 //! [failures.md]: crate::guide::failures
 //! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
 //! [comparison.md]: crate::guide::comparison
@@ -109,11 +114,40 @@ pub mod singletons {}
 #[doc = include_str!("../guide/broker.md")]
 pub mod broker {}
 
-/// [drain.md]: crate::guide::drain
+/// [monitoring.md]: crate::guide::monitoring
 ///
 #[doc = include_str!("../guide/security.md")]
 pub mod security {}
 
+/// [http-api.md]: crate::guide::http_api
+/// [security.md]: crate::guide::security
+/// [alerts.md]: crate::guide::alerts
+/// [metrics.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/metrics.md
+///
+#[doc = include_str!("../guide/monitoring.md")]
+pub mod monitoring {}
+
+/// [failures.md]: crate::guide::failures
+/// [operations.md]: crate::guide::operations
+/// [backup.md]: crate::guide::backup
+///
+#[doc = include_str!("../guide/alerts.md")]
+pub mod alerts {}
+
+/// [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
+/// [client.py]: https://github.com/tabularaft/tabularaft/blob/main/tools/http/examples/client.py
+///
+#[doc = include_str!("../guide/http-api.md")]
+pub mod http_api {}
+
+/// [deploy]: https://github.com/tabularaft/tabularaft/tree/main/tools/deploy
+/// [alerts.md]: crate::guide::alerts
+/// [security.md]: crate::guide::security
+///
+#[doc = include_str!("../guide/deployment.md")]
+pub mod deployment {}
+
+/// [monitoring.md]: crate::guide::monitoring
 /// [security.md]: crate::guide::security
 /// [command-line.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/command-line.md
 /// [records.md#files]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md#files
