@@ -22,7 +22,7 @@ usage: cargo xtask COMMAND
   tidy    the house rules alone: fast enough for an editor's save hook. --folders: prints which
           folder of the libraries imports from which
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
-  compat  [fixtures|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
+  compat  [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported

@@ -127,7 +127,9 @@ impl Build {
         command.arg(file).args(["--edition", text(package, "/edition"), "--cap-lints", "allow"]);
         command
             .env("CARGO_PKG_NAME", text(package, "/name"))
-            .env("CARGO_PKG_VERSION", text(package, "/version"));
+            .env("CARGO_PKG_VERSION", text(package, "/version"))
+            // The build script of store-admin sets it.
+            .env("BUILT_FROM", "");
         let folders: BTreeSet<&Path> =
             self.libraries.iter().filter_map(|library| library.file.parent()).collect();
         command.args(folders.iter().map(|folder| format!("-Ldependency={}", folder.display())));

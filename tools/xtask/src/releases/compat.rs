@@ -8,7 +8,7 @@ use super::list::{self, Release};
 use super::{api, programs, trials};
 use crate::{step, tidy};
 
-const PARTS: [&str; 5] = ["fixtures", "api", "programs", "commands", "stored"];
+const PARTS: [&str; 6] = ["fixtures", "builds", "api", "programs", "commands", "stored"];
 
 /// Runs the named parts, or all. A part that fails does not stop the others.
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
@@ -21,6 +21,9 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         let started = Instant::now();
         let outcome = match part {
             "fixtures" => tidy::check_fixtures(),
+            "builds" => {
+                releases.iter().try_for_each(|release| history::build(release, Profile::Quick).map(drop))
+            }
             _ => releases.iter().try_for_each(|release| check(part, release)),
         };
         if !step::report(part, started, outcome) {

@@ -13,7 +13,7 @@ const MUST_NOT_DEPEND: &[(&str, &[&str])] = &[
     ("schema", &["tokio", "redb", "openraft", "clap", "anyhow", "rustix", "tabularaft-store", "tabularaft"]),
     ("schema/derive", &["tabularaft-schema", "tabularaft-store", "tabularaft", "anyhow"]),
     ("store", &["tokio", "openraft", "futures", "clap", "anyhow", "tabularaft"]),
-    ("cluster", &["clap", "anyhow", "redb"]),
+    ("cluster", &["clap", "anyhow", "redb", "axum", "tabularaft-http"]),
     ("cluster/discovery", &["tabularaft-schema", "tabularaft-store", "tabularaft", "clap", "anyhow"]),
 ];
 
