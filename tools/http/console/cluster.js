@@ -1,6 +1,6 @@
 // The screens about the cluster. Each names the documents that it needs, and draws them with the overview.
 
-import { empty, facts, h, heading, matches, muted, progress, search, state, svg, table, tag } from "./dom.js";
+import { empty, facts, h, heading, matches, muted, progress, prose, search, state, svg, table, tag } from "./dom.js";
 import { NONE, age, bytes, count, moment, plural, seconds, sentence } from "./format.js";
 import { plots } from "./plots.js";
 import { tableLink } from "./tables.js";
@@ -23,7 +23,7 @@ function notes(status) {
     ...status.nodes.filter((node) => node.oldest_view).map((node) => `${node.name} has held a view for ${seconds(node.oldest_view.held_ms / 1000)}.`),
   ];
   const more = lines.length > NOTES_MAX && h("li", {}, h("a", { href: "#/members" }, `${lines.length - NOTES_MAX} more`));
-  return h("ul", { class: "notes warn" }, lines.slice(0, NOTES_MAX).map((line) => h("li", {}, line)), more);
+  return h("ul", { class: "notes warn" }, lines.slice(0, NOTES_MAX).map((line) => h("li", {}, prose(line))), more);
 }
 
 function copies(status) {
@@ -39,7 +39,7 @@ export const overview = {
     const voters = status.nodes.filter((node) => node.role === "voter").length;
     const detail = status.not_ready ? `This node is not ready: ${status.not_ready.why}.` : `Cluster ${status.cluster}, at log index ${count(status.committed)}`;
     return [
-      h("div", { class: `verdict ${level}` }, h("div", {}, h("h1", { tabindex: -1 }, verdict), h("p", {}, detail))),
+      h("div", { class: `verdict ${level}` }, h("div", {}, h("h1", { tabindex: -1 }, verdict), h("p", {}, prose(detail)))),
       notes(status),
       facts([
         ["Leader", status.leader ?? "none", `term ${count(status.term)}`, "#/events"],
@@ -104,7 +104,7 @@ export const members = {
       ["Applied", (row) => count(row.applied), "right"],
       ["Lag", (row) => count(row.lag), "right"],
       ["Free disk", (row) => bytes(row.disk_free_bytes), "right"],
-      ["Note", (row) => muted(row.note), "wrap"],
+      ["Note", (row) => muted(prose(row.note)), "wrap"],
     ];
     return [
       heading("h1", "Members", "Lag is the number of committed log entries that a member has not applied.", search("filter", "Filter by name", view)),

@@ -39,7 +39,10 @@ export const tag = (tone, text) => h("span", { class: `tag ${tone}` }, text);
 
 export const muted = (text) => h("span", { class: "muted" }, text);
 
-export const empty = (text) => h("p", { class: "card empty" }, text);
+/** A message of a node, which has commands between backticks. */
+export const prose = (text) => (text ?? "").split("`").map((part, at) => (at % 2 ? h("code", {}, part) : part));
+
+export const empty = (text) => h("p", { class: "card empty" }, prose(text));
 
 /** What is typed here is `view[name]`. */
 export const search = (name, label, view) =>

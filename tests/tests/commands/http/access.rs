@@ -167,7 +167,9 @@ async fn a_write_that_waits_at_a_cut_off_node_does_not_outlast_its_token() {
 #[tokio::test(flavor = "multi_thread")]
 async fn abandoned_scans_of_readers_leave_room_for_the_administrator() {
     let (node, http) = one_node().await;
-    ["a", "b"].map(|key| put_word(&http, key, "w").ok());
+    for key in ["a", "b"] {
+        put_word(&http, key, "w").ok();
+    }
     let (reader, root) =
         (tabularaft_http::toolkit::client(&http.url(), None, PATIENCE).unwrap(), admin(&node).await);
     let name = "disc_word".parse().unwrap();

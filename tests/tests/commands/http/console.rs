@@ -88,11 +88,15 @@ async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_e
         tokio::spawn(
             async move { copier.copy_table(&LargeWord::table_def().name, &to, CopyMode::Ram).await },
         );
+    browser.open(&http.url());
+    browser.shows(" of 200");
     visit_all(&mut browser, &http, "copying", "n4@localhost is copying tables");
     cluster.heal();
     copying.await.unwrap().unwrap();
 
     cluster.kill(1).await;
+    browser.open(&format!("{}/console/#/members", http.url()));
+    browser.shows("✕");
     visit_all(
         &mut browser,
         &http,

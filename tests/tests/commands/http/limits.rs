@@ -36,8 +36,9 @@ async fn another_site_a_proxy_and_wrong_tokens_get_only_the_health_checks() {
     let closed: [fn(&mut Settings); 2] = [|it| it.behind_proxy = true, |it| it.require_token = true];
     for change in closed {
         let http = Http::serving(&node, change).await.with("host", "store.example");
-        ["/metrics", WORDS, "/console/overview.json", "/console/history.json"]
-            .map(|path| http.get(path).refused(401));
+        for path in ["/metrics", WORDS, "/console/overview.json", "/console/history.json"] {
+            http.get(path).refused(401);
+        }
         assert_eq!(["/livez", "/readyz", "/console/"].map(|path| http.get(path).status), [200; 3]);
     }
 }

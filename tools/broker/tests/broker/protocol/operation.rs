@@ -86,3 +86,16 @@ async fn the_metrics_count_what_has_happened() {
     }
     assert_eq!(broker.try_get("/").await.unwrap().0, 404);
 }
+
+#[tokio::test]
+async fn the_section_http_serves_the_store_and_leaves_the_port_of_the_metrics_as_it_is() {
+    assert_refused("http.listen = '0.0.0.0:0'", "unencrypted").await;
+    let mut broker = Broker::start("http = { listen = '127.0.0.1:0', require_token = true }").await;
+    assert!(broker.try_get("/metrics").await.unwrap().1.contains("broker_connections"));
+    assert_eq!(broker.try_get("/console/").await.unwrap().0, 404);
+    let url = broker.urls().pop().unwrap();
+    broker.http = url.strip_prefix("console=http://").unwrap().trim_end_matches("/console/").parse().unwrap();
+    for (path, status) in [("/console/", 200), ("/livez", 200), ("/api/v1/tables", 401)] {
+        assert_eq!(broker.try_get(path).await.unwrap().0, status, "{path}");
+    }
+}
