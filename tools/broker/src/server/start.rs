@@ -97,6 +97,8 @@ fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Erro
     let NodeSettings { name, data_dir, listen, advertise, secret_file, .. } = &config.node;
     let mut builder =
         Node::builder(name.as_str()).data_dir(data_dir).listen(listen).config(config.store.clone());
+    // No task of the broker blocks, so the node can share its runtime. That spares each write two changes of threads.
+    builder = builder.worker_threads(0);
     if let Some(address) = advertise {
         builder = builder.advertise(address);
     }
