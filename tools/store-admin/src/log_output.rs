@@ -5,7 +5,6 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
-use tokio::signal::unix::{SignalKind, signal};
 use tracing::Level;
 use tracing::field::Field;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -139,15 +138,6 @@ pub fn end_log(text: &str) {
         // stderr may be closed; the exit code reports a failure too.
         None => drop(io::stderr().write_all(text.as_bytes())),
     }
-}
-
-/// Keeps the process running when its terminal closes, or a log rotation sends SIGHUP.
-///
-/// # Errors
-/// If the signal handler cannot be installed.
-pub fn ignore_hangup() -> io::Result<()> {
-    // The handler stays when its stream is dropped.
-    signal(SignalKind::hangup()).map(drop)
 }
 
 #[cfg(test)]

@@ -39,5 +39,9 @@ pub async fn attend(
 }
 
 async fn reload_secret(node: &Node, file: &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    // The file may be a pipe, which has no writer this time.
+    if !std::fs::metadata(file)?.is_file() {
+        return Err(format!("{} is no regular file", file.display()).into());
+    }
     Ok(node.set_secret(Secret::load(file)?).await?)
 }

@@ -21,7 +21,11 @@ struct Setting {
 
 /// A flag overrides the file, and the file the default.
 pub(super) fn of(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<NodeConfig> {
-    with_flags(file.map_or_else(|| Ok(NodeConfig::default()), node_file::read)?, flags)
+    with_flags(read(file)?, flags)
+}
+
+fn read(file: Option<&Path>) -> Outcome<NodeConfig> {
+    file.map_or_else(|| Ok(NodeConfig::default()), node_file::read)
 }
 
 fn with_flags(mut config: NodeConfig, flags: &SettingsArgs) -> Outcome<NodeConfig> {
@@ -47,26 +51,23 @@ pub(super) fn run(command: &ConfigCommand) -> Outcome {
 fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
     let config = of(file, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
-    let written = file
-        .map(|file| toml::from_str::<Value>(&text_file::read(file)?).map_err(Failure::new))
-        .transpose()?;
-    let (written, defaults) =
-        (flattened(written.unwrap_or_default()), flattened(json!(NodeConfig::default())));
-    let flagged = flattened(json!(with_flags(NodeConfig::default(), flags)?));
-    let (unflagged, given) = (
-        flattened(json!(of(file, &SettingsArgs { discovery: None, form: None })?)),
-        flattened(json!(config)),
-    );
-    let source = |key: &str| match () {
-        () if flagged.get(key) != defaults.get(key) || given.get(key) != unflagged.get(key) => "flag",
-        () if written.contains_key(key) => "file",
-        () => "default",
+    let text = file.map(text_file::read).transpose()?.unwrap_or_default();
+    let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
+    // A flag may repeat the default, or the value of the file.
+    let mut flagged = BTreeMap::new();
+    for base in [NodeConfig::default(), read(file)?] {
+        let (before, after) = (flattened(json!(base)), flattened(json!(with_flags(base, flags)?)));
+        flagged.extend(after.into_iter().filter(|(key, value)| before.get(key) != Some(value)));
+    }
+    let setting = |(key, value): (String, Value)| {
+        let source = match (flagged.contains_key(&key), written.contains_key(&key)) {
+            (true, _) => "flag",
+            (false, true) => "file",
+            (false, false) => "default",
+        };
+        (key, Setting { value, source })
     };
-    let effective = flattened(json!(config.effective())).into_iter();
-    Ok(effective
-        .map(|(key, value)| (source(&key), key, value))
-        .map(|(source, key, value)| (key, Setting { value, source }))
-        .collect())
+    Ok(flattened(json!(config.effective())).into_iter().map(setting).collect())
 }
 
 /// The values by their dotted keys.

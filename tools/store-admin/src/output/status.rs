@@ -293,7 +293,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
 
     #[test]
     fn the_json_document_has_stable_field_names() {
-        let json = status_json(&status(), &details()).unwrap();
+        let json = tabularaft::admin::gateway::status_json(&status(), &details());
         let names: Vec<&String> = json.as_object().unwrap().keys().collect();
         let wanted = [
             "cluster",

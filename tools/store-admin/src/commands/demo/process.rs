@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn the_ready_line_tells_address_and_incarnation() {
         let ready = parse_ready("ready name=n1@h listen=127.0.0.1:7100 incarnation=1.4\n").unwrap();
-        assert_eq!(ready, Ready { listen: "127.0.0.1:7100".into(), incarnation: "1.4".into() });
+        assert_eq!(ready, Ready { listen: "127.0.0.1:7100".into(), incarnation: "1.4".into(), http: None });
         assert_eq!(parse_ready("error: no\n"), None);
         assert_eq!(parse_ready("ready name=n1@h\n"), None);
         let waiting = parse_ready(
