@@ -69,9 +69,13 @@ impl Tree {
     }
 }
 
-/// `None` for a file that is not text, and for one that is deleted but still in git's index.
+/// `None` for a file that is not text, and for one that is deleted but still in git's index. A picture is a file without
+/// text, so that a page can link to it.
 fn read(root: &Path, name: &str) -> Option<SourceFile> {
-    let bytes = fs::read(root.join(name)).ok()?;
+    let mut bytes = fs::read(root.join(name)).ok()?;
+    if name.ends_with(".png") {
+        bytes.clear();
+    }
     if bytes.contains(&0) {
         return None;
     }
@@ -89,6 +93,8 @@ mod tests {
         fs::write(root.path().join("nul"), b"a\0b").unwrap();
         fs::write(root.path().join("latin"), [0xE9, 0x0A]).unwrap();
         assert_eq!(read(root.path(), "text.md").unwrap().text, "words\n");
+        fs::write(root.path().join("picture.png"), b"a\0b").unwrap();
+        assert_eq!(read(root.path(), "picture.png").unwrap().text, "");
         for name in ["nul", "latin", "absent"] {
             assert!(read(root.path(), name).is_none(), "{name}");
         }
