@@ -173,12 +173,16 @@ fn run(page: &str, script: &str) {
 
 /// Port 7100 is the first of them.
 fn with_free_ports(script: &str) -> (String, Vec<ReservedPort>) {
-    let ports: Vec<ReservedPort> = (0..10).map(|_| ReservedPort::take().unwrap()).collect();
+    let numbers = (7100..7110).chain([7180]);
+    let ports: Vec<ReservedPort> = numbers.clone().map(|_| ReservedPort::take().unwrap()).collect();
     let mut script = script.to_owned();
-    for (number, port) in (7100..).zip(&ports) {
+    for (number, port) in numbers.zip(&ports) {
         script = script.replace(&format!("127.0.0.1:{number}"), &port.address().to_string());
     }
-    assert!(!script.contains(":71"), "ports are written 127.0.0.1:7100 to 127.0.0.1:7109:\n{script}");
+    assert!(
+        !script.contains(":71"),
+        "ports are written 127.0.0.1:7100 to 127.0.0.1:7109, or 127.0.0.1:7180 for HTTP:\n{script}"
+    );
     (script, ports)
 }
 

@@ -24,7 +24,7 @@ const TOKEN_VARIABLE: &str = "STORE_TOKEN";
 /// Safe: it changes nothing.
 pub async fn connect(global: &GlobalArgs) -> Outcome<AdminClient> {
     if is_url(&global.node) {
-        return Ok(client(&global.node, read_token(global)?.as_deref(), global.timeout)?);
+        return client(&global.node, read_token(global)?.as_deref(), global.timeout).map_err(Failure::usage);
     }
     let secret = read_secret(global)?;
     if secret.is_none() && read_token(global)?.is_some() {

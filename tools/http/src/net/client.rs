@@ -61,6 +61,12 @@ pub fn client(url: &str, token: Option<&str>, timeout: Duration) -> Result<Admin
     };
     let is_loopback =
         link.host() == "localhost" || link.host().parse().is_ok_and(|host: IpAddr| host.is_loopback());
+    if token.is_none() && !is_loopback {
+        let own = format!("{}:7100", link.url.host().unwrap_or_default());
+        return Err(AdminError::invalid(format!(
+            "{url} is a URL, which needs a token in --token-file or STORE_TOKEN; for the node's own port write HOST:PORT, such as {own}"
+        )));
+    }
     if link.url.scheme_str() == Some("https") {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -68,7 +74,7 @@ pub fn client(url: &str, token: Option<&str>, timeout: Duration) -> Result<Admin
         let config =
             config.expect("ring has both versions").with_root_certificates(roots).with_no_client_auth();
         link.tls = Some(Arc::new(config).into());
-    } else if token.is_some() && !is_loopback {
+    } else if !is_loopback {
         return Err(AdminError::invalid(format!("the token would travel unencrypted to {url}; use https")));
     }
     Ok(AdminClient::over(link, url, timeout))
