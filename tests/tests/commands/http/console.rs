@@ -6,7 +6,7 @@ use serde_json::json;
 use tabularaft::admin::TokenRole;
 use tabularaft::services::Service;
 use tabularaft::{CopyMode, Record as _};
-use tabularaft_tests::tables::{DiscWord, LargeWord};
+use tabularaft_tests::tables::{DiscOnlyWord, DiscWord};
 use tabularaft_tests::{PATIENCE, TestCluster};
 
 use super::chromium::Chromium;
@@ -62,12 +62,12 @@ async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_e
     let (http, mut browser) = (Http::serving(&node, |_| {}).await, Chromium::start());
     visit_all(&mut browser, &http, "well", "All 3 members serve, and one voter may fail.");
 
-    // A delay on each of its chunks keeps a fourth node copying.
-    node.create_table::<LargeWord>().await.unwrap();
+    // Each record is a chunk of its own, and a delay on each chunk keeps a fourth node copying for 80 s.
+    node.create_table::<DiscOnlyWord>().await.unwrap();
     for key in 0..200 {
-        node.table::<LargeWord>()
+        node.table::<DiscOnlyWord>()
             .unwrap()
-            .insert(&LargeWord { key: key.to_string(), word: "x".repeat(250_000) })
+            .insert(&DiscOnlyWord { key: key.to_string(), word: "x".repeat(270_000) })
             .await
             .unwrap();
     }
@@ -78,7 +78,7 @@ async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_e
         .start_with(fourth, |builder| builder.config(learner).join(node.listen_address().to_string()))
         .await
         .unwrap();
-    admin(&node).await.delete_copy(&LargeWord::table_def().name, &name, |_| {}).await.unwrap();
+    admin(&node).await.delete_copy(&DiscOnlyWord::table_def().name, &name, |_| {}).await.unwrap();
     cluster
         .handles()
         .iter()
@@ -86,7 +86,7 @@ async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_e
     let (copier, to) = (node.clone(), name.clone());
     let copying =
         tokio::spawn(
-            async move { copier.copy_table(&LargeWord::table_def().name, &to, CopyMode::Ram).await },
+            async move { copier.copy_table(&DiscOnlyWord::table_def().name, &to, CopyMode::Ram).await },
         );
     browser.open(&http.url());
     browser.shows(" of 200");
