@@ -21,6 +21,7 @@ pub struct View {
     pub(crate) tables: TableViews,
     /// Shared by all views of one [`ViewPeriod`].
     pub(crate) period: Arc<()>,
+    pub(crate) system_changes: u64,
 }
 
 /// The views that were made between two calls of [`Store::end_view_period`](crate::store::Store::end_view_period).
@@ -58,6 +59,13 @@ impl View {
     /// The cluster and its members.
     pub fn system(&self) -> &Arc<SystemState> {
         &self.cluster.system
+    }
+
+    /// A number that differs between two views of this store if an entry between them has changed the members, or a table with a
+    /// reserved name.
+    #[doc(hidden)]
+    pub fn system_changes(&self) -> u64 {
+        self.system_changes
     }
 
     /// The last Raft membership, as it was given to [`Applier::apply_membership`](crate::apply::applier::Applier::apply_membership).

@@ -14,11 +14,13 @@ use crate::entry::position::{LogIndex, Position};
 use crate::entry::request::Decided;
 use crate::error::StoreError;
 use crate::indexes;
+use crate::maps::STAGED_KEYS;
 use crate::replicated::member_change::MemberChange;
 use crate::store_shared::Shared;
 use crate::table::key_deletion::on_records;
 use crate::table::migrated_record::in_present_form;
 use crate::table::record_change::RecordChange;
+use crate::table::state::Body;
 
 /// The exclusive handle on the state. Its changes are staged: readers do not see them until
 /// [`publish`](Self::publish), which may be called on this handle or a later one.
@@ -215,7 +217,12 @@ impl<'a> Applier<'a> {
 
     fn apply_effects(&mut self, position: Position, effects: Vec<Effect>) -> Result<(), StoreError> {
         let mut barrier = None;
-        for effect in effects {
+        let mut effects = effects.into_iter();
+        for number in 0.. {
+            if number % STAGED_KEYS == 0 {
+                self.state.prefetch(effects.as_slice());
+            }
+            let Some(effect) = effects.next() else { break };
             let last_version = self.state.cluster.last_version;
             let version = effect.version().unwrap_or(last_version);
             // Only the rewrite of a record in the present shape reuses a version.
@@ -250,6 +257,21 @@ impl<'a> Applier<'a> {
 }
 
 impl State {
+    /// Loads what the first effects write to, if several are about the same table.
+    fn prefetch(&self, effects: &[Effect]) {
+        let [first, second, ..] = effects else { return };
+        let id = first.table().filter(|id| second.table() == Some(*id));
+        if let Some(Body::Memory { records, .. }) = id.and_then(|id| Some(&self.tables.get(&id)?.body)) {
+            let keys = effects.iter().take(STAGED_KEYS).filter_map(|effect| match effect {
+                Effect::Put { table, key, .. } | Effect::Delete { table, key, .. } if Some(*table) == id => {
+                    Some(&**key)
+                }
+                _ => None,
+            });
+            records.prefetch(keys, true);
+        }
+    }
+
     /// Ignores effects on tables that this node does not hold or whose content is local. `rewrites`: the effect
     /// only rewrites a record in the present shape, which is not reported as a change to subscribers.
     fn apply_record(
@@ -310,6 +332,7 @@ impl State {
                 self.cluster.last_version = self.cluster.last_version.max(next.versions_begin());
                 self.recorder.member(change, &self.cluster.system, &next);
                 self.cluster.system = Arc::new(next);
+                self.system_changes += 1;
             }
             Err(error) => {
                 tracing::warn!(%error, index = at.0, "a change of members in the log does not apply");

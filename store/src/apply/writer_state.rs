@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use tabularaft_schema::{NodeName, TableId};
+use tabularaft_schema::{NodeName, TableId, TableName};
 
 use crate::checkpoint::{CheckpointJob, Checkpointed, TablesFile};
 use crate::entry::position::{LogIndex, Position};
@@ -46,6 +46,8 @@ pub(crate) struct State {
     pub(crate) indexing: bool,
     /// What the next view gets as its period. The store replaces it without the lock.
     pub(crate) period: Arc<ArcSwap<()>>,
+    /// See [`View::system_changes`].
+    pub(super) system_changes: u64,
     next_ticket: u64,
     /// Whether anything has changed that readers do not see yet.
     pub(super) staged: bool,
@@ -94,6 +96,7 @@ impl State {
             drop_view: false,
             indexing: false,
             period: Arc::default(),
+            system_changes: 0,
             next_ticket: 0,
             staged: true,
             views: TableViews::default(),
@@ -178,7 +181,11 @@ impl State {
             }
         }
         for id in std::mem::take(&mut self.changed) {
-            match self.tables.get_mut(&id) {
+            let table = self.tables.get_mut(&id);
+            self.system_changes += u64::from(
+                table.as_ref().is_none_or(|table| table.def.name.starts_with(TableName::RESERVED_PREFIX)),
+            );
+            match table {
                 Some(table) => self.views.insert(table.view(applied)),
                 None => self.views.remove(id),
             }
@@ -187,6 +194,7 @@ impl State {
             cluster: self.cluster.clone(),
             tables: self.views.clone(),
             period: self.period.load_full(),
+            system_changes: self.system_changes,
         })
     }
 

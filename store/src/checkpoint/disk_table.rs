@@ -1,6 +1,6 @@
 //! A table's records on disk as of one commit.
 
-use std::ops::RangeInclusive;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use redb::{Range, ReadOnlyTable, ReadTransaction, ReadableTableMetadata};
@@ -9,7 +9,7 @@ use super::database::TablesFile;
 use super::integrity;
 use super::layout::{self, Bytes};
 use crate::error::StoreError;
-use crate::table::bounds::{ALL_KEYS, KeyBounds};
+use crate::table::bounds::KeyBounds;
 use crate::table::row::{Row, RowRef};
 use crate::table::stored_record::StoredRecord;
 
@@ -49,30 +49,22 @@ impl DiskTable {
         self.table.len().map_err(|error| self.file.failed("reading", error))
     }
 
-    /// Calls `each` with every record between two bounds in key order, copying none.
-    pub(crate) fn for_each(
+    /// Calls `each` with the records from a bound on in key order, copying none. Returns the key for which it has returned false.
+    pub(crate) fn read_while(
         &self,
-        bounds: KeyBounds<'_>,
-        mut each: impl FnMut(&[u8], RowRef<'_>),
-    ) -> Result<(), StoreError> {
+        from: Bound<&[u8]>,
+        mut each: impl FnMut(&[u8], RowRef<'_>) -> bool,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
         integrity::guard(self.file.path(), "reading", || {
-            let range =
-                self.table.range::<&[u8]>(bounds).map_err(|error| self.file.failed("reading", error))?;
-            for stored in range {
+            let range = self.table.range::<&[u8]>((from, Bound::Unbounded));
+            for stored in range.map_err(|error| self.file.failed("reading", error))? {
                 let (key, value) = stored.map_err(|error| self.file.failed("reading", error))?;
-                each(key.value(), layout::row(&self.file, &self.name, key.value(), value.value())?);
+                if !each(key.value(), layout::row(&self.file, &self.name, key.value(), value.value())?) {
+                    return Ok(Some(key.value().to_vec()));
+                }
             }
-            Ok(())
+            Ok(None)
         })
-    }
-
-    /// The first and the last key; `None` if there is no record.
-    pub(crate) fn outermost_keys(&self) -> Result<Option<RangeInclusive<Vec<u8>>>, StoreError> {
-        let mut range = self.range(ALL_KEYS)?;
-        let Some(first) = range.next().transpose()? else { return Ok(None) };
-        let last = range.next_back().transpose()?;
-        let last = last.as_ref().unwrap_or(&first);
-        Ok(Some(first.key().to_vec()..=last.key().to_vec()))
     }
 
     /// The records between two bounds, from both ends. Bounds that exclude each other give nothing.

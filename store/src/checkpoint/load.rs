@@ -1,6 +1,7 @@
 //! Reading the checkpoint at start.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use tabularaft_schema::{TableDef, TableId, TableKind};
@@ -8,12 +9,10 @@ use tabularaft_schema::{TableDef, TableId, TableKind};
 use super::database::TablesFile;
 use super::disk_table::DiskTable;
 use super::layout::{self, SavedTable};
-use super::parallel_load;
 use crate::error::StoreError;
-use crate::maps::{MemoryTable, OrderedBuilder};
-use crate::os::threads::Threads;
+use crate::maps::{HashedMap, MemoryTable, OrderedBuilder, RecordBatch};
+use crate::os::threads::{self, Threads};
 use crate::replicated::cluster_state::ClusterState;
-use crate::table::bounds::ALL_KEYS;
 
 /// The last checkpoint, with the tables as they are on disk.
 pub(crate) struct LoadedCheckpoint {
@@ -45,11 +44,37 @@ pub(crate) fn load_memory(
     threads: &dyn Threads,
 ) -> Result<MemoryTable, StoreError> {
     if def.kind == TableKind::Set {
-        return Ok(MemoryTable::Hashed(parallel_load::load(disk, threads)?));
+        return Ok(MemoryTable::Hashed(load_set(disk, threads)?));
     }
     let mut builder = OrderedBuilder::new();
-    disk.for_each(ALL_KEYS, |key, row| {
+    disk.read_while(Bound::Unbounded, |key, row| {
         builder.push(key, row).expect("the database gives its records in key order");
+        true
     })?;
     Ok(MemoryTable::Ordered(builder.finish()))
+}
+
+/// A second thread puts one batch into the map while this one reads the next: both take about equally long.
+fn load_set(disk: &DiskTable, threads: &dyn Threads) -> Result<HashedMap, StoreError> {
+    let read = |from: Bound<&[u8]>, mut batch: RecordBatch| {
+        let last = disk.read_while(from, |key, row| {
+            batch.push(key, row);
+            !batch.is_full()
+        });
+        last.map(|last| (batch, last))
+    };
+    let mut map = HashedMap::new();
+    let (mut batch, mut last) = read(Bound::Unbounded, RecordBatch::for_map(&map))?;
+    while let Some(key) = last {
+        let next = RecordBatch::for_map(&map);
+        let build = move || {
+            batch.empty_into(&mut map);
+            map
+        };
+        let (next, built) =
+            threads::both(threads, "tabularaft-load", || read(Bound::Excluded(&key), next), build)?;
+        (map, (batch, last)) = (built, next?);
+    }
+    batch.empty_into(&mut map);
+    Ok(map)
 }

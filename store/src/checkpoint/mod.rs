@@ -12,7 +12,6 @@ mod failure;
 mod integrity;
 pub(crate) mod layout;
 mod load;
-mod parallel_load;
 mod schedule;
 mod thread;
 mod trial;

@@ -14,7 +14,6 @@ use crate::maps::MemoryTable;
 use crate::replicated::cluster_state::ClusterState;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::Overlay;
-use crate::table::row::RowRef;
 
 /// Everything that one checkpoint writes. It shares its records with the tables and takes none of their locks.
 pub(crate) struct CheckpointJob {
@@ -55,7 +54,7 @@ impl CheckpointJob {
     /// whole since the job was frozen; that is checked while the transaction is open, so that no other one can
     /// intervene.
     pub(crate) fn write(
-        self,
+        mut self,
         file: &Arc<TablesFile>,
         is_current: impl FnOnce() -> bool,
     ) -> Result<Option<Checkpointed>, StoreError> {
@@ -65,8 +64,8 @@ impl CheckpointJob {
             return Ok(None);
         }
         let before = layout::referred_generations(file, &transaction)?;
-        for table in &self.tables {
-            write_table(file, &transaction, table).map_err(|error| file.failed("writing", error))?;
+        for table in &mut self.tables {
+            write_table(&transaction, table).map_err(|error| file.failed("writing", error))?;
         }
         let saved = self.saved_tables();
         layout::write_meta(file, &transaction, &self.cluster, &saved)?;
@@ -102,53 +101,23 @@ impl CheckpointJob {
     }
 }
 
-fn write_table(file: &TablesFile, transaction: &WriteTransaction, job: &TableJob) -> Result<(), redb::Error> {
+fn write_table(transaction: &WriteTransaction, job: &mut TableJob) -> Result<(), redb::Error> {
     if job.unreferred.is_none() && matches!(job.work, TableWork::Nothing) {
         return Ok(());
     }
     let name = layout::table_name(job.id, job.generation);
-    let mut writer =
-        TableWriter { bytes: 0, buffer: Vec::new(), table: transaction.open_table(layout::records(&name))? };
-    match &job.work {
-        TableWork::Nothing => {}
+    let mut table = transaction.open_table(layout::records(&name))?;
+    let changes = match std::mem::replace(&mut job.work, TableWork::Nothing) {
+        TableWork::Nothing => return Ok(()),
         TableWork::Whole(records) => {
-            for (key, row) in records.sorted() {
-                writer.put(key, Some(row))?;
-            }
+            return records.sorted(|sorted| layout::insert_sorted(&mut table, sorted));
         }
-        TableWork::Keys { changed, records } => {
-            let mut sorted: Vec<&[u8]> = changed.iter().collect();
-            sorted.sort_unstable();
-            for key in sorted {
-                writer.put(key, records.get(key))?;
-            }
-        }
-        TableWork::Overlay(changes) => {
-            // Two runs in key order cost no more than one: pages that both touch are still in the cache.
-            for key in changes.deleted_keys() {
-                writer.put(key, None)?;
-            }
-            for (key, row) in changes.puts().iter() {
-                writer.put(key, Some(row))?;
-            }
-        }
+        // Holding the table while the file is written would keep each page that is replaced meanwhile.
+        TableWork::Keys { changed, records } => changed.changes_in(&records),
+        TableWork::Overlay(changes) => changes,
+    };
+    for key in changes.deleted_keys() {
+        table.remove(key)?;
     }
-    tracing::trace!(table = %name, bytes = writer.bytes, file = %file.path().display(), "table checkpointed");
-    Ok(())
-}
-
-struct TableWriter<'t> {
-    table: redb::Table<'t, layout::Bytes, layout::Bytes>,
-    buffer: Vec<u8>,
-    bytes: usize,
-}
-
-impl TableWriter<'_> {
-    fn put(&mut self, key: &[u8], row: Option<RowRef<'_>>) -> Result<(), redb::StorageError> {
-        self.bytes += key.len() + row.map_or(0, |row| row.encoded_bytes());
-        match row {
-            Some(row) => layout::insert_record(&mut self.table, key, row, &mut self.buffer),
-            None => self.table.remove(key).map(drop),
-        }
-    }
+    layout::insert_sorted(&mut table, changes.puts().iter())
 }

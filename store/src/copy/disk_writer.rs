@@ -43,14 +43,18 @@ impl DiskWriter {
 
     /// Takes all records of a table in memory; in key order, which costs a tenth of any other.
     pub(super) fn push_all(&mut self, records: &MemoryTable) -> Result<(), StoreError> {
-        let sorted = records.sorted();
-        let mut rest = sorted.as_slice();
-        while !rest.is_empty() {
-            let (bulk, after) = rest.split_at(bulk_len(rest));
-            self.write(bulk.iter().copied())?;
-            rest = after;
-        }
-        Ok(())
+        records.sorted(|sorted| {
+            let mut sorted = sorted.peekable();
+            while sorted.peek().is_some() {
+                let mut bytes = 0;
+                self.write(std::iter::from_fn(|| {
+                    let (key, row) = sorted.next_if(|_| bytes < TRANSACTION_BYTES)?;
+                    bytes += key.len() + row.encoded_bytes();
+                    Some((key, row))
+                }))?;
+            }
+            Ok(())
+        })
     }
 
     /// Writes what is left, and returns the records as they are on disk.
@@ -68,26 +72,10 @@ impl DiskWriter {
     }
 
     fn write<'r>(&self, records: impl Iterator<Item = (&'r [u8], RowRef<'r>)>) -> Result<(), StoreError> {
-        let failed = |error| self.file.failed("writing", error);
         let transaction = self.file.write()?;
-        {
-            let mut table = transaction
-                .open_table(layout::records(&self.name))
-                .map_err(|error| self.file.failed("writing", error))?;
-            let mut buffer = Vec::new();
-            for (key, row) in records {
-                layout::insert_record(&mut table, key, row, &mut buffer).map_err(failed)?;
-            }
-        }
+        let table = transaction.open_table(layout::records(&self.name)).map_err(redb::Error::from);
+        let written = table.and_then(|mut table| layout::insert_sorted(&mut table, records));
+        written.map_err(|error| self.file.failed("writing", error))?;
         self.file.commit(transaction)
     }
-}
-
-fn bulk_len(records: &[(&[u8], RowRef<'_>)]) -> usize {
-    let mut bytes = 0;
-    let fits = records.iter().take_while(|(key, row)| {
-        bytes += key.len() + row.encoded_bytes();
-        bytes <= TRANSACTION_BYTES
-    });
-    fits.count().max(1)
 }

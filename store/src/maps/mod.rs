@@ -1,26 +1,34 @@
 //! Tables in memory: copy-on-write structures with one writer and any number of readers.
 //!
 //! The writer owns an [`OrderedMap`] or [`HashedMap`] and changes it in place. A clone takes nanoseconds, shares everything
-//! with the original and never changes again: clones are what views hold. After a clone the writer copies only the pages
-//! and nodes it changes, once each until the next clone.
+//! with the original and never changes again: clones are what views hold. After a clone, the writer of an ordered map copies
+//! the pages and nodes that it changes. The writer of a hashed map adds a cell that older clones ignore, and copies a page only
+//! when its cells are full.
 //!
-//! Both keep their records packed in pages of a few kilobytes, whose layout `page.rs` describes;
-//! `docs/decisions/0003-memory-tables.md` has the measurements behind it.
+//! Both keep their records packed in pages, whose layout `page.rs` describes; `docs/decisions/0003-memory-tables.md` has the
+//! measurements behind it.
 //!
-//! Dropping the last clone of a version frees what no other version shares, on the thread that drops it: some 15 ms per
-//! million records for a whole table, some 150 ns for each record overwritten since for an old version. Send roots that
-//! may be the last ones to a thread where that does not matter.
+//! Dropping the last clone of a version frees what no other version shares, on the thread that drops it: up to 15 ms per
+//! million records. Send roots that may be the last ones to a thread where that does not matter.
 
 mod hashed;
 mod heap;
 mod ordered;
 mod page;
+mod page_builder;
+mod record;
+mod sorted;
 mod table;
 #[cfg(test)]
 mod tests;
 
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub use hashed::RECLAIMS_EARLY;
 pub use hashed::{HashedBuilder, HashedIter, HashedMap};
+pub(crate) use hashed::{RecordBatch, STAGED_KEYS};
 pub(crate) use heap::allocation_bytes;
 pub(crate) use ordered::leading_number;
 pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange, excludes_all};
+pub(crate) use sorted::{in_key_order, sort_keys};
 pub use table::{MemoryTable, TableIter};

@@ -12,7 +12,6 @@
 //! Packing beats one allocation per record in three ways: it takes less memory, scans run through memory in order, and a
 //! copy of a page is one `memcpy` instead of an atomic increment on a cold cache line for each of its records.
 
-use std::cell::RefCell;
 use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,16 +19,17 @@ use std::sync::Arc;
 use crate::table::row::{Row, RowRef};
 
 use super::heap;
+use super::record::{fill_record, read_record, record_bytes, small, split_key, take, touch, touch_front};
 
 const FRONT_BYTES: usize = 8;
 const ENTRY_BYTES: usize = 8;
 
-/// A key this long or longer has this as its first byte and its length in the next four bytes.
-const LONG_KEY: u8 = u8::MAX;
-
 /// A page splits when it is larger than this and holds more than one record. A record larger than this has a page of
 /// its own, so that writes beside it need not copy it.
 pub(super) const PAGE_BYTES: usize = 4096 - 32;
+
+/// How many entries around its expected place are searched for a hash at once.
+const NEAR_ENTRIES: usize = 24;
 
 /// Sorted records in one shared allocation; cloning shares it.
 #[derive(Clone)]
@@ -38,9 +38,8 @@ pub(super) struct Page {
 }
 
 /// The sections of a page.
-#[derive(Clone, Copy)]
-struct Parts<'a> {
-    prefix_len: u32,
+#[derive(Clone, Copy, Default)]
+pub(super) struct Parts<'a> {
     entries: &'a [Entry],
     records: &'a [u8],
 }
@@ -51,8 +50,21 @@ struct Parts<'a> {
 type Entry = [u8; ENTRY_BYTES];
 
 impl Page {
+    /// A page of records that have these heads, and end at these offsets.
+    pub(super) fn of(
+        heads: impl Iterator<Item = u32>,
+        ends: &[usize],
+        records: &[u8],
+        prefix_len: u32,
+    ) -> Self {
+        Self::build(ends.len(), records.len(), prefix_len, |entries, room| {
+            entries.iter_mut().zip(heads.zip(ends)).for_each(|(room, (head, end))| *room = entry(head, *end));
+            room.copy_from_slice(records);
+        })
+    }
+
     pub(super) fn len(&self) -> usize {
-        self.parts().entries.len()
+        self.front().0
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -60,7 +72,7 @@ impl Page {
     }
 
     pub(super) fn prefix_len(&self) -> u32 {
-        self.parts().prefix_len
+        self.front().1
     }
 
     /// Length of the page itself, without what the allocator adds.
@@ -82,31 +94,36 @@ impl Page {
         Arc::strong_count(&self.bytes)
     }
 
+    /// Loads the records at these positions, as far as there are any.
+    #[inline]
+    pub(super) fn touch_records(&self, positions: Range<usize>) -> usize {
+        let (parts, end) = (self.parts(), positions.end.min(self.len()));
+        touch(
+            parts
+                .records
+                .get(parts.record_start(positions.start)..parts.record_start(end))
+                .unwrap_or_default(),
+        )
+    }
+
     /// The position of the record with this head and key, or where it would have to be inserted.
     #[inline]
     pub(super) fn find(&self, head: u32, key: &[u8]) -> Result<usize, usize> {
         let parts = self.parts();
-        let mut low = parts.heads_below(head);
-        let mut high = low;
-        while parts.entries.get(high).is_some_and(|entry| entry_head(entry) == head) {
-            high += 1;
-        }
-        while low < high {
-            let middle = low.midpoint(high);
-            match parts.record(middle).0.cmp(key) {
-                Ordering::Less => low = middle + 1,
-                Ordering::Equal => return Ok(middle),
-                Ordering::Greater => high = middle,
-            }
-        }
-        Err(low)
+        parts.find_from(heads_below(parts.entries, head), head, key)
+    }
+
+    /// The sections of a page that has `count` records, without a wait for its first cache line.
+    #[inline]
+    pub(super) fn parts_of(&self, count: usize) -> Parts<'_> {
+        let (entries, records) = after(&self.bytes, FRONT_BYTES).split_at(count * ENTRY_BYTES);
+        Parts { entries: entries.as_chunks().0, records }
     }
 
     /// The key and the row at a position below `len`.
     #[inline]
     pub(super) fn record(&self, position: usize) -> (&[u8], RowRef<'_>) {
-        let (key, row) = self.parts().record(position);
-        (key, RowRef::from_bytes(row).expect("pages hold only encoded rows"))
+        read_record(self.parts().record(position))
     }
 
     #[inline]
@@ -116,12 +133,12 @@ impl Page {
 
     #[inline]
     pub(super) fn key(&self, position: usize) -> &[u8] {
-        self.parts().record(position).0
+        split_key(self.parts().record(position)).0
     }
 
     /// A copy of the row that outlives the page.
     pub(super) fn to_row(&self, position: usize) -> Row {
-        Row::from_encoded(self.parts().record(position).1)
+        Row::from_encoded(split_key(self.parts().record(position)).1)
     }
 
     pub(super) fn first_head(&self) -> Option<u32> {
@@ -134,7 +151,7 @@ impl Page {
 
     /// How many records have a head below this one.
     pub(super) fn heads_below(&self, head: u32) -> usize {
-        self.parts().heads_below(head)
+        heads_below(self.parts().entries, head)
     }
 
     /// The position that cuts the page into two of about the same size, neither of them empty.
@@ -161,7 +178,7 @@ impl Page {
         if old.len() == added.record_bytes() {
             let record =
                 Arc::make_mut(&mut self.bytes).get_mut(front_bytes + old.start..front_bytes + old.end);
-            added.write(record.expect("a record lies within its page"));
+            fill_record(record.expect("a record lies within its page"), key, row);
         } else {
             self.splice(position..position + 1, Some(added));
         }
@@ -172,36 +189,69 @@ impl Page {
         self.splice(position..position + 1, None);
     }
 
-    /// Rebuilds the page with the record, if any, in place of those in the range.
     fn splice(&mut self, removed: Range<usize>, added: Option<Added<'_>>) {
+        *self = self.edited(&[Edit { removed, added }], self.prefix_len());
+    }
+
+    /// Another page with these edits, which are in the order of their positions.
+    pub(super) fn edited(&self, edits: &[Edit<'_>], prefix_len: u32) -> Self {
         let old = self.parts();
-        let gap = old.record_start(removed.start)..old.record_start(removed.end);
-        let added_bytes = added.map_or(0, |added| added.record_bytes());
-        let count = old.entries.len() - removed.len() + usize::from(added.is_some());
-        let records_bytes = old.records.len() - gap.len() + added_bytes;
-        let page = build(FRONT_BYTES + count * ENTRY_BYTES + records_bytes, |page| {
-            page.extend_from_slice(&front(count, old.prefix_len));
-            page.extend_from_slice(before(old.entries, removed.start).as_flattened());
-            if let Some(added) = added {
-                page.extend_from_slice(&entry(added.head, gap.start + added_bytes));
+        let added = edits.iter().filter(|edit| edit.added.is_some()).count();
+        let count = old.entries.len() + added - edits.iter().map(|edit| edit.removed.len()).sum::<usize>();
+        let last = Edit { removed: old.entries.len()..old.entries.len(), added: None };
+        let removed_bytes =
+            |edit: &Edit<'_>| old.record_start(edit.removed.end) - old.record_start(edit.removed.start);
+        let added_bytes: usize =
+            edits.iter().filter_map(|edit| edit.added).map(|added| added.record_bytes()).sum();
+        let records_bytes = old.records.len() + added_bytes - edits.iter().map(removed_bytes).sum::<usize>();
+        Self::build(count, records_bytes, prefix_len, |mut entries, mut records| {
+            let (mut from, mut end) = (0, 0);
+            for edit in edits.iter().chain([&last]) {
+                let kept = old.record_start(from)..old.record_start(edit.removed.start);
+                let shift = (end as u64).wrapping_sub(kept.start as u64);
+                let moved = after(before(old.entries, edit.removed.start), from);
+                for (entry, moved) in take(&mut entries, moved.len()).iter_mut().zip(moved) {
+                    *entry = u64::from_le_bytes(*moved).wrapping_add(shift).to_le_bytes();
+                }
+                take(&mut records, kept.len())
+                    .copy_from_slice(after(before(old.records, kept.end), kept.start));
+                end += kept.len();
+                if let Some(added) = edit.added {
+                    let bytes = added.record_bytes();
+                    end += bytes;
+                    fill_record(take(&mut records, bytes), added.key, added.row);
+                    take(&mut entries, 1).fill(entry(added.head, end));
+                }
+                from = edit.removed.end;
             }
-            for moved in after(old.entries, removed.end) {
-                let end = entry_end(moved) - gap.len() + added_bytes;
-                page.extend_from_slice(&entry(entry_head(moved), end));
-            }
-            page.extend_from_slice(before(old.records, gap.start));
-            if let Some(added) = added {
-                write_key(page, added.key);
-                added.row.write_to(page);
-            }
-            page.extend_from_slice(after(old.records, gap.end));
-        });
-        self.bytes = page;
+        })
+    }
+
+    /// A page whose entries and records `fill` writes.
+    fn build(
+        count: usize,
+        records_bytes: usize,
+        prefix_len: u32,
+        fill: impl FnOnce(&mut [Entry], &mut [u8]),
+    ) -> Self {
+        let mut bytes: Arc<[u8]> =
+            std::iter::repeat_n(0, small(page_bytes(count, records_bytes)) as usize).collect();
+        let mut rest = Arc::get_mut(&mut bytes).expect("it is not shared yet");
+        take(&mut rest, FRONT_BYTES).copy_from_slice(&front(count, prefix_len));
+        fill(take(&mut rest, count * ENTRY_BYTES).as_chunks_mut().0, rest);
+        Self { bytes }
+    }
+
+    /// The number of records, and the prefix length.
+    #[inline]
+    fn front(&self) -> (usize, u32) {
+        let front = u64::from_le_bytes(*self.bytes.first_chunk().expect("a page is only built whole"));
+        (front as u32 as usize, (front >> 32) as u32)
     }
 
     #[inline]
     fn parts(&self) -> Parts<'_> {
-        Parts::of(&self.bytes).expect("a page is only built whole")
+        self.parts_of(self.len())
     }
 }
 
@@ -213,21 +263,53 @@ impl Default for Page {
 }
 
 impl<'a> Parts<'a> {
+    /// How many records have a head below this one, which is probably close to `expected`.
     #[inline]
-    fn of(bytes: &'a [u8]) -> Option<Self> {
-        let (count, rest) = bytes.split_first_chunk::<4>()?;
-        let (prefix_len, rest) = rest.split_first_chunk::<4>()?;
-        let count = u32::from_le_bytes(*count) as usize;
-        let (entries, records) = rest.split_at_checked(count * ENTRY_BYTES)?;
-        Some(Self { prefix_len: u32::from_le_bytes(*prefix_len), entries: entries.as_chunks().0, records })
+    pub(super) fn heads_below_near(&self, head: u32, expected: usize) -> usize {
+        let start = expected.saturating_sub(NEAR_ENTRIES / 2).min(self.entries.len());
+        let near = after(self.entries, start).first_chunk::<NEAR_ENTRIES>();
+        self.heads_below_from(head, near.map_or(start, |near| start + heads_below(near, head)))
     }
 
+    /// The same by a walk from this position.
     #[inline]
-    fn heads_below(&self, head: u32) -> usize {
-        // A binary search in such a short run would wait for one cache line after the other; counting loads them
-        // all at once.
-        let limit = u64::from(head) << 32;
-        self.entries.iter().filter(|entry| u64::from_le_bytes(**entry) < limit).count()
+    pub(super) fn heads_below_from(&self, head: u32, mut position: usize) -> usize {
+        let is_below = |position| self.entries.get(position).is_some_and(|entry| entry_head(entry) < head);
+        while is_below(position) {
+            position += 1;
+        }
+        while position > 0 && !is_below(position - 1) {
+            position -= 1;
+        }
+        position
+    }
+
+    /// Loads the entries that [`heads_below_near`](Self::heads_below_near) reads first.
+    #[inline]
+    pub(super) fn touch_entries(&self, expected: usize) -> usize {
+        let near = self.entries.get(expected.saturating_sub(NEAR_ENTRIES / 2)..).unwrap_or_default();
+        touch_front(near.get(..NEAR_ENTRIES).unwrap_or(near).as_flattened())
+    }
+
+    /// As [`Page::find`]. `low` records have a head below this one.
+    #[inline]
+    pub(super) fn find_from(&self, mut low: usize, head: u32, key: &[u8]) -> Result<usize, usize> {
+        let mut high = low;
+        while self.entries.get(high).is_some_and(|entry| entry_head(entry) == head) {
+            high += 1;
+        }
+        while low < high {
+            let middle = low.midpoint(high);
+            let record = self.record(middle);
+            // Most callers read the row next.
+            std::hint::black_box(touch_front(record));
+            match split_key(record).0.cmp(key) {
+                Ordering::Less => low = middle + 1,
+                Ordering::Equal => return Ok(middle),
+                Ordering::Greater => high = middle,
+            }
+        }
+        Err(low)
     }
 
     /// Where the record's bytes begin; the end of all records for `position == count`.
@@ -237,120 +319,51 @@ impl<'a> Parts<'a> {
         previous.map_or(0, entry_end)
     }
 
+    #[inline]
     fn record_range(&self, position: usize) -> Range<usize> {
         self.record_start(position)..self.record_start(position + 1)
     }
 
-    /// The key and the encoded row.
+    /// The bytes of the record at a position below the count.
     #[inline]
-    fn record(&self, position: usize) -> (&'a [u8], &'a [u8]) {
-        let start = self.record_start(position);
-        let entry = self.entries.get(position).expect("positions lie within the page");
-        let record = self.records.get(start..entry_end(entry)).expect("records lie within the page");
-        split_key(record).expect("records begin with their keys")
+    pub(super) fn record(&self, position: usize) -> &'a [u8] {
+        self.records.get(self.record_range(position)).expect("records lie within the page")
     }
+}
+
+/// A binary search in such a short run would wait for one cache line after the other; counting loads them all at once.
+#[inline]
+fn heads_below(entries: &[Entry], head: u32) -> usize {
+    let limit = u64::from(head) << 32;
+    entries.iter().filter(|entry| u64::from_le_bytes(**entry) < limit).count()
+}
+
+/// Takes the records at some positions out, and puts one in their place.
+#[derive(Clone)]
+pub(super) struct Edit<'a> {
+    pub(super) removed: Range<usize>,
+    pub(super) added: Option<Added<'a>>,
 }
 
 /// A record to be written into a page.
 #[derive(Clone, Copy)]
-struct Added<'a> {
-    head: u32,
-    key: &'a [u8],
-    row: RowRef<'a>,
+pub(super) struct Added<'a> {
+    pub(super) head: u32,
+    pub(super) key: &'a [u8],
+    pub(super) row: RowRef<'a>,
+}
+
+impl<'a> Edit<'a> {
+    /// The edit at a place that [`Page::find`] has returned.
+    pub(super) fn of(place: Result<usize, usize>, added: Option<Added<'a>>) -> Self {
+        Self { removed: place.map_or_else(|place| place..place, |found| found..found + 1), added }
+    }
 }
 
 impl Added<'_> {
     fn record_bytes(&self) -> usize {
         record_bytes(self.key, self.row)
     }
-
-    /// Writes the row over one of the same length, under the same key.
-    fn write(&self, record: &mut [u8]) {
-        let (header, header_bytes) = self.row.header();
-        let header = before(&header, header_bytes);
-        let (_, row) = record.split_at_mut(record.len() - self.row.encoded_bytes());
-        let (old_header, old_value) = row.split_at_mut(header_bytes);
-        old_header.copy_from_slice(header);
-        old_value.copy_from_slice(self.row.value());
-    }
-}
-
-/// Gathers records in order for a page that is built as a whole.
-#[derive(Default)]
-pub(super) struct PageBuilder {
-    ends: Vec<usize>,
-    records: Vec<u8>,
-}
-
-impl PageBuilder {
-    pub(super) fn len(&self) -> usize {
-        self.ends.len()
-    }
-
-    /// Length of the page if it were built now.
-    pub(super) fn bytes(&self) -> usize {
-        page_bytes(self.len(), self.records.len())
-    }
-
-    /// Length of the page if it were built with one more record.
-    pub(super) fn bytes_with(&self, key: &[u8], row: RowRef<'_>) -> usize {
-        self.bytes() + ENTRY_BYTES + record_bytes(key, row)
-    }
-
-    pub(super) fn push(&mut self, key: &[u8], row: RowRef<'_>) {
-        write_record(&mut self.records, key, row);
-        self.ends.push(self.records.len());
-    }
-
-    /// Adds a record that [`write_record`] has written.
-    pub(super) fn push_record(&mut self, record: &[u8]) {
-        self.records.extend_from_slice(record);
-        self.ends.push(self.records.len());
-    }
-
-    /// Takes over some records of another page.
-    pub(super) fn extend(&mut self, page: &Page, range: Range<usize>) {
-        let parts = page.parts();
-        for position in range {
-            let record = parts.records.get(parts.record_range(position));
-            self.records.extend_from_slice(record.expect("records lie within the page"));
-            self.ends.push(self.records.len());
-        }
-    }
-
-    /// Builds the page and leaves the builder empty.
-    pub(super) fn finish(&mut self, prefix_len: u32, head_of: impl Fn(&[u8]) -> u32) -> Page {
-        let bytes = build(self.bytes(), |page| {
-            page.extend_from_slice(&front(self.len(), prefix_len));
-            let mut start = 0;
-            for &end in &self.ends {
-                let record = self.records.get(start..end).and_then(split_key);
-                let (key, _) = record.expect("records begin with their keys");
-                page.extend_from_slice(&entry(head_of(key), end));
-                start = end;
-            }
-            page.extend_from_slice(&self.records);
-        });
-        self.ends.clear();
-        self.records.clear();
-        Page { bytes }
-    }
-}
-
-/// Writes a page into a reused buffer, then copies it into an allocation of exactly its size.
-fn build(page_bytes: usize, write: impl FnOnce(&mut Vec<u8>)) -> Arc<[u8]> {
-    thread_local! {
-        static DRAFT: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-    }
-    DRAFT.with_borrow_mut(|draft| {
-        draft.clear();
-        draft.reserve(page_bytes);
-        write(draft);
-        let page = Arc::from(draft.as_slice());
-        // The memory for a page with one large record is freed at once.
-        draft.shrink_to(4 * PAGE_BYTES);
-        page
-    })
 }
 
 fn front(count: usize, prefix_len: u32) -> [u8; FRONT_BYTES] {
@@ -371,57 +384,9 @@ fn entry_end(entry: &Entry) -> usize {
     (u64::from_le_bytes(*entry) & u64::from(u32::MAX)) as usize
 }
 
-fn record_bytes(key: &[u8], row: RowRef<'_>) -> usize {
-    let length_bytes = if key.len() < LONG_KEY.into() { 1 } else { 5 };
-    length_bytes + key.len() + row.encoded_bytes()
-}
-
 /// Length of a page with this many records of this total size.
 pub(super) fn page_bytes(count: usize, records_bytes: usize) -> usize {
     FRONT_BYTES + count * ENTRY_BYTES + records_bytes
-}
-
-/// Writes a record as it is stored in a page.
-pub(super) fn write_record(page: &mut Vec<u8>, key: &[u8], row: RowRef<'_>) {
-    write_key(page, key);
-    row.write_to(page);
-}
-
-/// The key of a record that [`write_record`] has written.
-pub(super) fn key_of_record(record: &[u8]) -> &[u8] {
-    split_key(record).expect("records begin with their keys").0
-}
-
-/// The row of a record that [`write_record`] has written.
-pub(super) fn row_of_record(record: &[u8]) -> RowRef<'_> {
-    let (_, row) = split_key(record).expect("records begin with their keys");
-    RowRef::from_bytes(row).expect("records end with encoded rows")
-}
-
-fn write_key(page: &mut Vec<u8>, key: &[u8]) {
-    match u8::try_from(key.len()) {
-        Ok(length) if length < LONG_KEY => page.push(length),
-        _ => {
-            page.push(LONG_KEY);
-            page.extend_from_slice(&small(key.len()).to_le_bytes());
-        }
-    }
-    page.extend_from_slice(key);
-}
-
-/// The key and the encoded row of a record.
-#[inline]
-fn split_key(record: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (&length, rest) = record.split_first()?;
-    if length < LONG_KEY {
-        return rest.split_at_checked(length.into());
-    }
-    let (length, rest) = rest.split_first_chunk::<4>()?;
-    rest.split_at_checked(u32::from_le_bytes(*length) as usize)
-}
-
-fn small(number: usize) -> u32 {
-    u32::try_from(number).expect("records are limited to far less than 4 GiB")
 }
 
 fn before<T>(slice: &[T], end: usize) -> &[T] {

@@ -2,6 +2,7 @@ use std::ops::Bound;
 
 use crate::table::row::{Row, RowRef};
 
+use super::sorted::{in_key_order, sort_keys};
 use super::{HashedIter, HashedMap, OrderedMap, OrderedRange};
 
 /// The records of one table in memory, in the structure its kind asks for. A clone takes nanoseconds.
@@ -94,13 +95,23 @@ impl MemoryTable {
         }
     }
 
-    /// All records in key order.
-    pub(crate) fn sorted(&self) -> Vec<(&[u8], RowRef<'_>)> {
-        let mut records: Vec<_> = self.iter().collect();
-        if let Self::Hashed(_) = self {
-            records.sort_unstable_by_key(|(key, _)| *key);
+    /// Prepares lookups or writes of the first [`STAGED_KEYS`](super::STAGED_KEYS) keys, where the structure gains from that.
+    pub(crate) fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>, writes: bool) {
+        if let Self::Hashed(map) = self {
+            map.prefetch(keys, writes);
         }
-        records
+    }
+
+    /// Calls `read` with all records in key order.
+    pub(crate) fn sorted<'a, T>(
+        &'a self,
+        read: impl FnOnce(&mut dyn Iterator<Item = (&'a [u8], RowRef<'a>)>) -> T,
+    ) -> T {
+        if let Self::Ordered(map) = self {
+            return read(&mut map.iter());
+        }
+        let keys = sort_keys(self.iter().map(|(key, _)| key), self.len());
+        read(&mut in_key_order(&keys, self).filter_map(|(key, row)| Some((key, row?))))
     }
 
     /// The records that follow `key` in the table's own order, or all of them.

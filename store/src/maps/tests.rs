@@ -8,7 +8,6 @@ use proptest::prelude::*;
 
 use crate::data_dir::incarnation::Incarnation;
 use crate::maps::{HashedBuilder, HashedMap, MemoryTable, OrderedBuilder, OrderedMap};
-use crate::os::threads::OsThreads;
 use crate::table::row::{Row, RowRef};
 
 type Model = BTreeMap<Vec<u8>, Row>;
@@ -20,6 +19,8 @@ enum Step {
     /// Remove the n-th key that is there.
     RemoveNth(usize),
     Clone,
+    /// Continue with the n-th clone, which is behind the others.
+    Resume(usize),
     /// Insert this many keys that only grow.
     Append(u8),
 }
@@ -52,6 +53,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => key().prop_map(Step::Remove),
         6 => any::<usize>().prop_map(Step::RemoveNth),
         1 => Just(Step::Clone),
+        1 => any::<usize>().prop_map(Step::Resume),
         1 => any::<u8>().prop_map(Step::Append),
     ];
     // Runs of removals shrink the tree again.
@@ -76,6 +78,10 @@ fn follows_the_model(mut table: MemoryTable, steps: Vec<Step>) {
                 assert_eq!(table.remove(&key), model.remove(&key));
             }
             Step::Clone => versions.push((table.clone(), model.clone())),
+            Step::Resume(nth) => {
+                versions.push((table, model));
+                (table, model) = versions[nth % versions.len()].clone();
+            }
             Step::Append(count) => {
                 for _ in 0..count {
                     appended += 1;
@@ -108,6 +114,7 @@ fn holds_exactly(table: &MemoryTable, model: &Model) {
     }
     let expected: Vec<_> = model.iter().map(|(key, row)| (key.clone(), row.clone())).collect();
     assert_eq!(held, expected);
+    assert!(table.sorted(|sorted| sorted.eq(model.iter().map(|(key, row)| (&key[..], row.as_row_ref())))));
 }
 
 fn recounted_heap_bytes(table: &MemoryTable) -> usize {
@@ -203,17 +210,15 @@ proptest! {
         mask in prop_oneof![Just(u32::MAX), Just(0), Just(0x8000_0001), Just(0xF0F0_0000)],
         first in proptest::collection::btree_map(key(), row(), 0..600),
         again in proptest::collection::btree_map(key(), row(), 0..60),
-        by_two: bool,
+        in_two_batches: bool,
         steps in steps(),
     ) {
-        let (mut builder, mut other) =
-            (HashedBuilder::with_hash_mask(mask), HashedBuilder::with_hash_mask(mask));
+        let mut builder = HashedBuilder::adding_to(HashedMap::with_hash_mask(mask));
         first.iter().for_each(|(key, row)| builder.push(key, row.as_row_ref()));
-        again.iter().for_each(|(key, row)| other.push(key, row.as_row_ref()));
-        builder.append(other);
+        let mut builder = if in_two_batches { HashedBuilder::adding_to(builder.finish()) } else { builder };
+        again.iter().for_each(|(key, row)| builder.push(key, row.as_row_ref()));
         let records: Model = first.into_iter().chain(again).collect();
-        let map = if by_two { builder.finish_on(&OsThreads).unwrap() } else { builder.finish() };
-        let loaded = MemoryTable::Hashed(map);
+        let loaded = MemoryTable::Hashed(builder.finish());
         prop_assert_eq!(loaded.heap_bytes(), recounted_heap_bytes(&loaded));
         holds_exactly(&loaded, &records);
         behaves_like_any_other(loaded, records, steps);
@@ -248,7 +253,7 @@ fn bound() -> impl Strategy<Value = Bound<Vec<u8>>> {
     ]
 }
 
-fn lies_between(key: &[u8], bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
+pub(super) fn lies_between(key: &[u8], bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
     let above = match bounds.0 {
         Bound::Unbounded => true,
         Bound::Included(low) => low <= key,
@@ -263,7 +268,7 @@ fn lies_between(key: &[u8], bounds: (Bound<&[u8]>, Bound<&[u8]>)) -> bool {
 }
 
 /// Deterministic keys in scattered order.
-fn scattered(number: u64) -> Vec<u8> {
+pub(super) fn scattered(number: u64) -> Vec<u8> {
     format!("user:{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15)).into_bytes()
 }
 
@@ -290,26 +295,19 @@ fn many_records_come_and_go_in_both_structures() {
 
 #[test]
 fn a_set_loaded_in_bulk_is_as_large_as_one_that_was_inserted() {
-    // Too few to fill the root, and enough that both threads build half of the table.
-    for records in [0, 10, 300, 20_000] {
-        let mut inserted = MemoryTable::hashed();
-        let (mut builder, mut first, mut second) =
-            (HashedBuilder::new(), HashedBuilder::new(), HashedBuilder::new());
+    // Too few to fill the root, and enough for several batches.
+    for records in [0, 10, 300, 50_000] {
+        let (mut inserted, mut builder) = (HashedMap::new(), HashedBuilder::new());
         for number in 0..records {
             let row = RowRef::new(number, None, &[1; 100]);
             inserted.insert(&scattered(number), row);
             builder.push(&scattered(number), row);
-            let half = if number % 2 == 0 { &mut first } else { &mut second };
-            half.push(&scattered(number), row);
         }
-        first.append(second);
-        for map in [builder.finish(), first.finish_on(&OsThreads).unwrap()] {
-            let loaded = MemoryTable::Hashed(map);
-            assert_eq!(loaded.heap_bytes(), recounted_heap_bytes(&loaded));
-            assert_eq!(loaded.heap_bytes(), inserted.heap_bytes(), "both have the same pages");
-            assert_eq!(loaded.payload_bytes(), inserted.payload_bytes());
-            assert!(loaded.iter().eq(inserted.iter()), "{records} records");
-        }
+        let loaded = builder.finish();
+        assert_eq!(loaded.heap_bytes(), loaded.recount_heap_bytes());
+        assert_eq!(loaded.heap_bytes(), inserted.folded().heap_bytes(), "both have the same pages");
+        assert_eq!((loaded.len(), loaded.payload_bytes()), (inserted.len(), inserted.payload_bytes()));
+        assert!(loaded.iter().eq(inserted.iter()), "{records} records");
     }
 }
 
@@ -327,84 +325,6 @@ fn keys_of_a_mebibyte_with_empty_values_are_stored_once() {
         assert_eq!(table.get(&vec![3; KEY_BYTES]).map(|row| row.version()), Some(1));
         assert_eq!(table.get(&[3; 3]).map(|row| row.version()), Some(2));
     }
-}
-
-#[test]
-fn a_write_beside_a_large_record_does_not_copy_it() {
-    let mut map = OrderedMap::new();
-    for number in 0..100 {
-        map.insert(&scattered(number), RowRef::new(1, None, &[1; 100]));
-    }
-    let large = scattered(50);
-    map.insert(&large, RowRef::new(2, None, &vec![2; 1 << 20]));
-    let before = map.get(&large).unwrap().value().as_ptr();
-    let held = map.clone();
-    for number in (0..100).filter(|number| *number != 50) {
-        map.insert(&scattered(number), RowRef::new(3, None, &[3; 120]));
-    }
-    assert_eq!(map.get(&large).unwrap().value().as_ptr(), before);
-    assert_eq!(held.get(&large).unwrap().value().as_ptr(), before);
-}
-
-#[test]
-fn keys_that_only_grow_fill_their_pages() {
-    let mut grown = OrderedMap::new();
-    let mut builder = OrderedBuilder::new();
-    for number in 0..20_000_u64 {
-        grown.insert(&number.to_be_bytes(), RowRef::new(1, None, &[1; 100]));
-        builder.push(&number.to_be_bytes(), RowRef::new(1, None, &[1; 100])).unwrap();
-    }
-    let loaded = builder.finish();
-    assert!(grown.heap_bytes() < loaded.heap_bytes() * 11 / 10);
-}
-
-#[test]
-fn a_builder_refuses_a_key_that_is_not_above_the_last() {
-    let mut builder = OrderedBuilder::new();
-    let row = RowRef::new(1, None, b"v");
-    builder.push(b"", row).unwrap();
-    assert_eq!(builder.push(b"", row).unwrap_err().position, 1);
-    builder.push(b"b", row).unwrap();
-    assert!(builder.push(b"a", row).is_err());
-    builder.push(b"c", row).unwrap();
-    let keys: Vec<_> = builder.finish().iter().map(|(key, _)| key.to_vec()).collect();
-    assert_eq!(keys, [b"".to_vec(), b"b".to_vec(), b"c".to_vec()]);
-}
-
-#[test]
-fn a_short_range_is_right_wherever_it_lies_among_the_leaves() {
-    let (mut map, row) = (OrderedMap::new(), RowRef::new(1, None, &[0; 500]).to_row());
-    let keys: Vec<_> = (0..1_000_u32).step_by(2).map(u32::to_be_bytes).collect();
-    keys.iter().for_each(|key| drop(map.insert(key, row.as_row_ref())));
-    for (low, length) in (0..1_001_u32).flat_map(|low| (0..6).map(move |length| (low, length))) {
-        let (low, high) = (&low.to_be_bytes()[..], &(low + length).to_be_bytes()[..]);
-        for bounds in
-            [(Bound::Included(low), Bound::Excluded(high)), (Bound::Excluded(low), Bound::Included(high))]
-        {
-            let expected = keys.iter().filter(|key| lies_between(*key, bounds));
-            let found = map.range(bounds).map(|(key, _)| key);
-            assert!(found.clone().eq(expected.clone()) && found.rev().eq(expected.rev()), "{bounds:?}");
-        }
-    }
-}
-
-#[test]
-fn the_records_of_a_prefix_are_found_across_leaves() {
-    let (mut map, row) = (OrderedMap::new(), RowRef::new(1, None, &[0; 500]));
-    let keys_of = |first: u8| (0..first % 20).map(move |second| [first, second]);
-    (0..=u8::MAX).flat_map(keys_of).for_each(|key| drop(map.insert(&key, row)));
-    for first in 0..=u8::MAX {
-        assert!(map.with_prefix(&[first]).map(|(key, _)| key).eq(keys_of(first)), "{first}");
-    }
-}
-
-#[test]
-fn ends_of_an_empty_map_are_none() {
-    let map = OrderedMap::new();
-    assert_eq!(map.iter().next(), None);
-    assert_eq!(map.iter().next_back(), None);
-    assert_eq!(map.get(b""), None);
-    assert_eq!(map.range((Bound::Excluded(b"a"), Bound::Excluded(b"a"))).next(), None);
 }
 
 #[test]
@@ -439,5 +359,37 @@ fn readers_see_whole_versions_while_the_writer_continues() {
                 sender.send((version, table.clone())).unwrap();
             }
         });
+    }
+}
+
+#[test]
+fn a_held_version_of_a_set_stays_as_it_is_and_does_not_keep_later_writes() {
+    const RECORDS: u64 = 5_000;
+    let mut map = HashedMap::new();
+    let write_all = |map: &mut HashedMap, version| {
+        (0..RECORDS)
+            .for_each(|number| drop(map.insert(&scattered(number), RowRef::new(version, None, &[1; 100]))));
+    };
+    write_all(&mut map, 0);
+    let held = map.clone();
+    (1..20).for_each(|version| write_all(&mut map, version));
+    assert!((0..RECORDS).all(|number| held.get(&scattered(number)).is_some_and(|row| row.version() == 0)));
+    assert!(held.iter().all(|(_, row)| row.version() == 0) && map.iter().all(|(_, row)| row.version() == 19));
+    let packed = map.folded().heap_bytes();
+    for version in [&held, &map] {
+        assert!(version.reachable_bytes() < packed * 3 / 2, "{} for {packed}", version.reachable_bytes());
+    }
+}
+
+#[test]
+fn a_set_gives_back_the_memory_of_deleted_records() {
+    for (records, value) in [(20_000, vec![1; 100]), (300, vec![1; 20_000])] {
+        let mut map = HashedMap::new();
+        (0..records).for_each(|number| drop(map.insert(&scattered(number), RowRef::new(1, None, &value))));
+        let full = map.heap_bytes();
+        (0..records)
+            .filter(|number| number % 20 != 0)
+            .for_each(|number| drop(map.remove(&scattered(number))));
+        assert!(map.recount_heap_bytes() < full / 10, "{} of {full}", map.heap_bytes());
     }
 }

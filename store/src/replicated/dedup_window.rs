@@ -36,7 +36,7 @@ pub(crate) struct Windows {
 
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 struct Window {
-    /// Outcomes of lower sequence numbers are dropped: every key in `chunks` holds some that are not lower.
+    /// Outcomes of lower sequence numbers are dropped.
     completed_below: u64,
     /// How many outcomes all chunks hold.
     outcomes: usize,
@@ -107,7 +107,7 @@ impl Window {
         }
     }
 
-    /// Removes whole chunks; single outcomes of the lowest one stay in memory a little longer, but are not visible.
+    /// Outcomes below `sequence` are dropped at once, so that the next change has few to copy.
     fn forget_below(&mut self, sequence: u64) {
         if sequence <= self.completed_below {
             return;
@@ -117,6 +117,13 @@ impl Window {
             && lowest < sequence / CHUNK_SEQUENCES
         {
             self.drop_lowest_chunk();
+        }
+        let Some(mut lowest) = Arc::make_mut(&mut self.chunks).first_entry() else { return };
+        while lowest.get().first_key_value().is_some_and(|(first, _)| *first < sequence)
+            && let Some((_, outcome)) = Arc::make_mut(lowest.get_mut()).pop_first()
+        {
+            self.outcomes = self.outcomes.saturating_sub(1);
+            self.result_bytes = self.result_bytes.saturating_sub(outcome.result_bytes());
         }
     }
 

@@ -1,29 +1,28 @@
 //! Which records of a table in memory the last checkpoint does not have.
 
-use std::collections::HashSet;
-
-use xxhash_rust::xxh3::xxh3_64;
-
+use crate::maps::{MemoryTable, OrderedBuilder, in_key_order, sort_keys};
 use crate::table::disk_overlay::Overlay;
 use crate::table::record_change::RecordChange;
+use crate::table::row::RowRef;
 
-/// A set of half a million keys takes a tenth of a second to grow, and it grows under the writer's lock; so there are
-/// many sets, which grow one by one.
-const SHARD_BITS: u32 = 7;
+/// Keys are noted under the writer's lock, so they are kept in blocks: a single buffer would be copied when it grows.
+const BLOCK_BYTES: usize = 16 * 1024;
 
-/// The keys of changed records: only these, since the records themselves are in memory.
+/// The keys of changed records: only these, since the records themselves are in memory. A key is noted for each change, which
+/// costs less than finding it again. The size of the changes limits how many there are.
 #[derive(Default)]
 pub(crate) struct DirtyKeys {
     /// The last checkpoint has none of the present records, so all have to be written; there are no keys then.
     whole: bool,
-    /// Empty until the first key comes.
-    shards: Vec<HashSet<Box<[u8]>>>,
+    /// Each key after its length, in four bytes.
+    blocks: Vec<Vec<u8>>,
+    count: usize,
 }
 
 impl DirtyKeys {
     /// No checkpoint has any of the records.
     pub(crate) fn whole() -> Self {
-        Self { whole: true, shards: Vec::new() }
+        Self { whole: true, ..Self::default() }
     }
 
     /// The keys of a disc-only table's changes.
@@ -50,22 +49,49 @@ impl DirtyKeys {
     }
 
     pub(crate) fn has_keys(&self) -> bool {
-        !self.shards.is_empty()
+        self.count > 0
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &[u8]> {
-        self.shards.iter().flatten().map(AsRef::as_ref)
+    /// A copy of the changed records, and the keys that have none any more.
+    pub(crate) fn changes_in(&self, records: &MemoryTable) -> Overlay {
+        let (mut puts, mut deletes) = (OrderedBuilder::new(), OrderedBuilder::new());
+        let mut push = |key: &[u8], row: Option<RowRef<'_>>| {
+            let builder = if row.is_some() { &mut puts } else { &mut deletes };
+            builder.push(key, row.unwrap_or(RowRef::EMPTY)).expect("the keys are sorted");
+        };
+        match self.whole {
+            true => records.sorted(|sorted| sorted.for_each(|(key, row)| push(key, Some(row)))),
+            false => in_key_order(&sort_keys(self.iter(), self.count), records)
+                .for_each(|(key, row)| push(key, row)),
+        }
+        Overlay::of(self.whole, puts.finish(), deletes.finish())
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &[u8]> {
+        self.blocks.iter().flat_map(|block| {
+            let mut rest = block.as_slice();
+            std::iter::from_fn(move || {
+                let (length, keys) = rest.split_first_chunk()?;
+                rest = keys;
+                rest.split_off(..u32::from_le_bytes(*length) as usize)
+            })
+        })
     }
 
     fn insert(&mut self, key: &[u8]) {
-        if self.shards.is_empty() {
-            self.shards.resize_with(1 << SHARD_BITS, HashSet::new);
+        let length = u32::try_from(key.len()).expect("keys are limited to far less than 4 GiB").to_le_bytes();
+        let bytes = length.len() + key.len();
+        if self.blocks.last().is_none_or(|block| block.len() + bytes > BLOCK_BYTES) {
+            // The first block grows from nothing, since many tables have few changes.
+            self.blocks.push(Vec::with_capacity(if self.has_keys() {
+                bytes.max(BLOCK_BYTES)
+            } else {
+                bytes
+            }));
         }
-        let shard = xxh3_64(key) >> (u64::BITS - SHARD_BITS);
-        if let Some(shard) = self.shards.get_mut(shard as usize)
-            && !shard.contains(key)
-        {
-            shard.insert(key.into());
-        }
+        let block = self.blocks.last_mut().expect("there is a block with room");
+        block.extend_from_slice(&length);
+        block.extend_from_slice(key);
+        self.count += 1;
     }
 }

@@ -30,6 +30,11 @@ impl Overlay {
         Self { whole: true, ..Self::default() }
     }
 
+    /// The two maps have no key in common.
+    pub(crate) fn of(whole: bool, puts: OrderedMap, deletes: OrderedMap) -> Self {
+        Self { whole, puts, deletes }
+    }
+
     pub(crate) fn is_whole(&self) -> bool {
         self.whole
     }

@@ -39,18 +39,8 @@ impl DiskRecords {
 
     /// A table that was held in memory, and is on disk but for the keys that have changed since.
     pub(crate) fn from_memory(records: &MemoryTable, changed: &DirtyKeys, disk: Arc<DiskTable>) -> Self {
-        let mut pending = if changed.is_whole() { Overlay::whole() } else { Overlay::default() };
-        if changed.is_whole() {
-            records.iter().for_each(|(key, row)| pending.put(key, row));
-        }
-        for key in changed.iter() {
-            match records.get(key) {
-                Some(row) => pending.put(key, row),
-                None => pending.delete(key),
-            }
-        }
         Self {
-            pending,
+            pending: changed.changes_in(records),
             frozen: None,
             disk: Some(disk),
             len: records.len() as u64,

@@ -87,12 +87,14 @@ impl<'a> RowRef<'a> {
 
     /// Names the parts of a record of record version 1.
     #[must_use]
+    #[inline]
     pub fn new(version: u64, owner: Option<Incarnation>, value: &'a [u8]) -> Self {
         Self { version, record_version: FIRST_RECORD_VERSION, owner, value }
     }
 
     /// The same row with a value of another record version.
     #[must_use]
+    #[inline]
     pub fn with_record_version(self, record_version: u32) -> Self {
         Self { record_version, ..self }
     }
@@ -149,13 +151,19 @@ impl<'a> RowRef<'a> {
 
     /// Copies the record into a row of its own.
     #[must_use]
+    #[inline]
     pub fn to_row(&self) -> Row {
-        let mut bytes = Vec::with_capacity(self.encoded_bytes());
-        self.write_to(&mut bytes);
-        Row { bytes: bytes.into() }
+        let (header, header_bytes) = self.header();
+        let mut bytes: Arc<[u8]> = std::iter::repeat_n(0, header_bytes + self.value.len()).collect();
+        let (front, value) =
+            Arc::get_mut(&mut bytes).expect("it is not shared yet").split_at_mut(header_bytes);
+        front.copy_from_slice(header.split_at(header_bytes).0);
+        value.copy_from_slice(self.value);
+        Row { bytes }
     }
 
     /// Appends the stored form to `out`.
+    #[inline]
     pub fn write_to(&self, out: &mut Vec<u8>) {
         let (header, header_bytes) = self.header();
         out.reserve(header_bytes + self.value.len());
@@ -167,7 +175,8 @@ impl<'a> RowRef<'a> {
     #[must_use]
     #[inline]
     pub fn encoded_bytes(&self) -> usize {
-        self.header().1 + self.value.len()
+        let header_bytes = if self.flags() == PLAIN { PLAIN_HEADER_BYTES } else { self.header().1 };
+        header_bytes + self.value.len()
     }
 
     /// The bytes before the value in the stored form, and how many of them are used.

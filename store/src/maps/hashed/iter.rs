@@ -1,76 +1,61 @@
 use std::iter::FusedIterator;
+use std::ops::Range;
 
-use crate::maps::page::Page;
-use crate::table::row::RowRef;
-
+use super::leaf::Leaf;
+use super::stamps::Stamps;
 use super::trie::{Branch, Slot};
+use crate::maps::page::{Edit, Parts};
+use crate::maps::record::read_record;
+use crate::table::row::RowRef;
 
 /// The records of a [`HashedMap`](super::HashedMap), in the order of their keys' hashes.
 #[derive(Clone)]
 pub struct HashedIter<'a> {
-    /// The branches above the current page, each with how many bits led to it and the next slot to visit.
+    stamps: &'a Stamps,
+    /// The branches above the current leaf, each with how many bits led to it and the next slot to visit.
     path: Vec<(&'a Branch, u32, usize)>,
-    page: Option<&'a Page>,
-    position: usize,
-    page_len: usize,
+    page: Parts<'a>,
+    /// The positions in the page that are left.
+    left: Range<usize>,
+    /// What the leaf's cells change in them; the next edit is last.
+    edits: Vec<Edit<'a>>,
 }
 
 impl<'a> HashedIter<'a> {
-    pub(super) fn all(root: &'a Branch) -> Self {
-        Self { path: vec![(root, 0, 0)], page: None, position: 0, page_len: 0 }
+    pub(super) fn all(root: &'a Branch, stamps: &'a Stamps) -> Self {
+        Self { stamps, path: vec![(root, 0, 0)], page: Parts::default(), left: 0..0, edits: Vec::new() }
     }
 
     /// The records after the place of a key with this hash, whether it exists or not.
-    pub(super) fn after(root: &'a Branch, hash: u32, key: &[u8]) -> Self {
-        let mut iter = Self { path: Vec::new(), page: None, position: 0, page_len: 0 };
-        let mut branch = root;
-        let mut consumed = 0;
-        loop {
-            let position = branch.position(hash, consumed);
-            match branch.slots().get(position) {
-                Some(Slot::Branch(below)) => {
-                    iter.path.push((branch, consumed, position + 1));
-                    consumed += branch.bits();
-                    branch = below;
-                }
-                Some(Slot::Page(page)) => {
-                    iter.path.push((branch, consumed, branch.slots_of(page, position, consumed).end));
-                    let position = match page.find(hash, key) {
-                        Ok(found) => found + 1,
-                        Err(position) => position,
-                    };
-                    iter.enter(page, position);
-                    return iter;
-                }
-                None => return iter,
+    pub(super) fn after(root: &'a Branch, stamps: &'a Stamps, hash: u32, key: &[u8]) -> Self {
+        let mut iter = Self::all(root, stamps);
+        while let Some((branch, consumed, _)) = iter.path.pop() {
+            if let Some(leaf) = iter.visit(branch, consumed, branch.position(hash, consumed)) {
+                iter.left.start = leaf.find(hash, key).map_or_else(|place| place, |found| found + 1);
+                let is_later =
+                    |edit: &Edit<'_>| edit.added.is_none_or(|added| (added.head, added.key) > (hash, key));
+                iter.edits.retain(|edit| edit.removed.start >= iter.left.start && is_later(edit));
+                break;
             }
         }
+        iter
     }
 
-    fn enter(&mut self, page: &'a Page, position: usize) {
-        self.page = Some(page);
-        self.position = position;
-        self.page_len = page.len();
-    }
-
-    /// Enters the next page; false if there is none.
-    fn move_to_next_page(&mut self) -> bool {
-        while let Some((branch, consumed, position)) = self.path.pop() {
-            match branch.slots().get(position) {
-                None => {}
-                Some(Slot::Branch(below)) => {
-                    self.path.push((branch, consumed, position + 1));
-                    self.path.push((below, consumed + branch.bits(), 0));
-                }
-                Some(Slot::Page(page)) => {
-                    self.path.push((branch, consumed, branch.slots_of(page, position, consumed).end));
-                    self.enter(page, 0);
-                    return true;
-                }
+    /// Follows a slot of a branch that was taken off the path. Returns the leaf if it has entered one.
+    fn visit(&mut self, branch: &'a Branch, consumed: u32, position: usize) -> Option<&'a Leaf> {
+        match branch.slots().get(position)? {
+            Slot::Branch(below) => {
+                self.path.extend([(branch, consumed, position + 1), (below, consumed + branch.bits(), 0)]);
+                None
+            }
+            Slot::Leaf(leaf) => {
+                self.path.push((branch, consumed, branch.slots_of(leaf, position, consumed).end));
+                let (count, page) = leaf.parts();
+                (self.page, self.left, self.edits) = (page, 0..count, leaf.edits(&[], self.stamps));
+                self.edits.reverse();
+                Some(leaf)
             }
         }
-        self.page = None;
-        false
     }
 }
 
@@ -80,14 +65,16 @@ impl<'a> Iterator for HashedIter<'a> {
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            if let Some(page) = self.page
-                && self.position < self.page_len
-            {
-                self.position += 1;
-                return Some(page.record(self.position - 1));
-            }
-            if !self.move_to_next_page() {
-                return None;
+            if let Some(edit) = self.edits.pop_if(|edit| edit.removed.start == self.left.start) {
+                self.left.start = edit.removed.end;
+                if let Some(added) = edit.added {
+                    return Some((added.key, added.row));
+                }
+            } else if let Some(position) = self.left.next() {
+                return Some(read_record(self.page.record(position)));
+            } else {
+                let (branch, consumed, position) = self.path.pop()?;
+                self.visit(branch, consumed, position);
             }
         }
     }

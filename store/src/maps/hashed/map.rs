@@ -1,10 +1,17 @@
-use crate::maps::heap::HeapTally;
-use crate::maps::page::Page;
-use crate::table::row::{Row, RowRef};
+use std::hint::black_box;
 
+use super::cells::{Cells, Write};
 use super::hashing::Hashing;
 use super::iter::HashedIter;
-use super::trie::{Branch, Put};
+use super::leaf::Leaf;
+use super::stamps::Stamps;
+use super::trie::{Branch, Change};
+use crate::maps::heap::HeapTally;
+use crate::maps::record::touch_front;
+use crate::table::row::{Row, RowRef};
+
+/// How many lookups wait for memory together. A processor has about as many loads in flight.
+pub(crate) const STAGED_KEYS: usize = 16;
 
 /// Records in the order of their keys' hashes: the table structure of sets.
 ///
@@ -14,6 +21,7 @@ use super::trie::{Branch, Put};
 pub struct HashedMap {
     root: Branch,
     hashing: Hashing,
+    stamps: Stamps,
     len: usize,
     /// Bytes of all keys and values.
     payload_bytes: usize,
@@ -34,20 +42,13 @@ impl HashedMap {
     }
 
     pub(super) fn with_hashing(hashing: Hashing) -> Self {
-        let root = Branch::empty();
-        let mut tally = HeapTally::default();
-        tally.add(root.heap_bytes() + Page::default().heap_bytes());
-        Self { root, hashing, len: 0, payload_bytes: 0, tally }
+        let (root, stamps, mut tally) = (Branch::empty(), Stamps::default(), HeapTally::default());
+        tally.add(root.heap_bytes() + root.leaf(0).heap_bytes(&stamps));
+        Self { root, hashing, stamps, len: 0, payload_bytes: 0, tally }
     }
 
-    pub(super) fn from_parts(
-        root: Branch,
-        hashing: Hashing,
-        len: usize,
-        payload_bytes: usize,
-        tally: HeapTally,
-    ) -> Self {
-        Self { root, hashing, len, payload_bytes, tally }
+    pub(super) fn hashing(&self) -> Hashing {
+        self.hashing
     }
 
     /// A map in which keys collide, since only these bits of their hashes count.
@@ -59,7 +60,22 @@ impl HashedMap {
     /// Counts the heap of the map again.
     #[cfg(test)]
     pub(in crate::maps) fn recount_heap_bytes(&self) -> usize {
-        self.root.recount_heap_bytes(0)
+        self.root.recount_heap_bytes(0, &self.stamps)
+    }
+
+    /// The heap that this version keeps alive, with the cells that it does not see.
+    #[cfg(test)]
+    pub(in crate::maps) fn reachable_bytes(&self) -> usize {
+        self.root.recount_heap_bytes(0, &self.stamps.newest())
+    }
+
+    /// The same records without cells.
+    #[cfg(test)]
+    pub(in crate::maps) fn folded(&self) -> Self {
+        let mut folded = self.clone();
+        let again = |(key, row)| Write { hash: self.hashing.hash(key), key, row: Some(row) };
+        folded.put_sorted(self.iter().map(again));
+        folded
     }
 
     /// How many records the map holds.
@@ -88,39 +104,95 @@ impl HashedMap {
 
     /// The row under `key`.
     #[must_use]
+    #[inline]
     pub fn get(&self, key: &[u8]) -> Option<RowRef<'_>> {
-        self.root.get(self.hashing.hash(key), key)
+        let hash = self.hashing.hash(key);
+        self.root.leaf(hash).get(hash, key, &self.stamps)
+    }
+
+    /// Loads the records of the first [`STAGED_KEYS`] keys into the processor's cache. A lookup waits for memory twice; in
+    /// stages, the waits of all keys overlap.
+    pub(crate) fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>, writes: bool) {
+        let mut places = [None; STAGED_KEYS];
+        for (place, key) in places.iter_mut().zip(keys) {
+            let hash = self.hashing.hash(key);
+            *place = Some((hash, self.root.leaf(hash)));
+        }
+        // The loops that load are short, so that the processor has many of their loads in flight.
+        let places = places.iter().flatten();
+        let cells = places.clone().filter_map(|(hash, leaf)| Some((*hash, leaf.cells()?)));
+        black_box(places.clone().map(|(hash, leaf)| leaf.touch_entries(*hash)).sum::<usize>());
+        black_box(cells.clone().map(|(hash, cells)| cells.touch_newest(hash)).sum::<usize>());
+        black_box(cells.filter(|_| writes).map(|(_, cells)| cells.touch_free()).sum::<usize>());
+        let mut records = [&[][..]; STAGED_KEYS];
+        for (record, (hash, leaf)) in records.iter_mut().zip(places) {
+            let in_cell = leaf.cells().and_then(|cells| cells.likely_record(*hash));
+            *record = in_cell.unwrap_or_else(|| leaf.likely_record(*hash));
+        }
+        black_box(records.into_iter().map(touch_front).sum::<usize>());
     }
 
     /// Puts `row` under `key` and returns the row it replaces.
     pub fn insert(&mut self, key: &[u8], row: RowRef<'_>) -> Option<Row> {
-        let put = Put { hash: self.hashing.hash(key), key, row };
-        let replaced = self.root.insert(put, 0, self.hashing, &mut self.tally);
-        self.len += usize::from(replaced.is_none());
-        self.payload_bytes += row.value().len();
-        match &replaced {
-            Some(replaced) => self.payload_bytes -= replaced.value().len(),
-            None => self.payload_bytes += key.len(),
-        }
-        replaced
+        self.write(Write { hash: self.hashing.hash(key), key, row: Some(row) })
     }
 
     /// Takes the row under `key` out of the map.
     pub fn remove(&mut self, key: &[u8]) -> Option<Row> {
-        // Looking first keeps a key that is not there from copying its path.
-        self.get(key)?;
-        let removed = self.root.remove(self.hashing.hash(key), key, 0, self.hashing, &mut self.tally);
-        if let Some(removed) = &removed {
-            self.len -= 1;
-            self.payload_bytes -= key.len() + removed.value().len();
+        let removed = self.write(Write { hash: self.hashing.hash(key), key, row: None })?;
+        if self.is_empty() {
+            *self = Self::with_hashing(self.hashing);
         }
-        removed
+        Some(removed)
+    }
+
+    fn write(&mut self, write: Write<'_>) -> Option<Row> {
+        let leaf = self.root.leaf(write.hash);
+        black_box(leaf.touch_entries(write.hash) + leaf.cells().map_or(0, Cells::touch_free));
+        let old = leaf.get(write.hash, write.key, &self.stamps);
+        if old.is_none() && write.row.is_none() {
+            return None;
+        }
+        // What a cell hides stays in memory until the fold, so it counts too.
+        let cost = write.bytes().max(Write { row: old, ..write }.bytes());
+        let payload = |row: Option<RowRef<'_>>| row.map_or(0, |row| write.key.len() + row.value().len());
+        self.len = self.len + usize::from(write.row.is_some()) - usize::from(old.is_some());
+        self.payload_bytes = self.payload_bytes + payload(write.row) - payload(old);
+        let old = old.map(|row| row.to_row());
+        self.stamps.advance();
+        match leaf.add(write, cost, &self.stamps) {
+            Some(heap_bytes) => self.tally.add(heap_bytes),
+            None => self.replace(write.hash, leaf.renewed(write, cost, &self.stamps)),
+        }
+        old
+    }
+
+    /// Puts records with different keys, in the order of their hashes. Each leaf is built once, for all of its records.
+    pub(super) fn put_sorted<'w>(&mut self, writes: impl Iterator<Item = Write<'w>>) {
+        let (mut writes, mut run) = (writes.peekable(), Vec::new());
+        while let Some(&Write { hash, .. }) = writes.peek() {
+            let leaf = self.root.leaf(hash);
+            let is_covered = |next: &Write<'_>| (next.hash ^ hash).leading_zeros() >= leaf.prefix_len();
+            run.clear();
+            run.extend(std::iter::from_fn(|| writes.next_if(is_covered)));
+            let (folded, replaced) = leaf.with_records(&run, &self.stamps);
+            self.len = self.len + run.len() - replaced.0;
+            let added =
+                run.iter().map(|write| write.key.len() + write.row.map_or(0, |row| row.value().len()));
+            self.payload_bytes = self.payload_bytes + added.sum::<usize>() - replaced.1;
+            self.replace(hash, folded);
+        }
+    }
+
+    fn replace(&mut self, hash: u32, leaf: Leaf) {
+        let mut change = Change { hashing: self.hashing, stamps: &self.stamps, tally: &mut self.tally };
+        self.root.replace(hash, leaf, 0, &mut change);
     }
 
     /// All records, in the order of their keys' hashes.
     #[must_use]
     pub fn iter(&self) -> HashedIter<'_> {
-        HashedIter::all(&self.root)
+        HashedIter::all(&self.root, &self.stamps)
     }
 
     /// The records that follow `key` in the order of [`HashedMap::iter`].
@@ -130,7 +202,7 @@ impl HashedMap {
     /// meanwhile. The order is the same only within one process, or for one seed.
     #[must_use]
     pub fn iter_after(&self, key: &[u8]) -> HashedIter<'_> {
-        HashedIter::after(&self.root, self.hashing.hash(key), key)
+        HashedIter::after(&self.root, &self.stamps, self.hashing.hash(key), key)
     }
 }
 

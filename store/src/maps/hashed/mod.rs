@@ -1,11 +1,19 @@
-//! Hashed maps: a copy-on-write trie over the bits of the keys' hashes, with packed pages as leaves.
+//! Hashed maps: a copy-on-write trie over the bits of the keys' hashes. Its leaves are packed pages, with cells for the newest
+//! writes.
 
 mod build;
+mod cells;
 mod hashing;
 mod iter;
+mod leaf;
 mod map;
+mod stamps;
 mod trie;
 
 pub use build::HashedBuilder;
+pub(crate) use build::RecordBatch;
 pub use iter::HashedIter;
 pub use map::HashedMap;
+pub(crate) use map::STAGED_KEYS;
+#[cfg(feature = "test-hooks")]
+pub use stamps::RECLAIMS_EARLY;

@@ -1,7 +1,8 @@
 use thiserror::Error;
 
 use crate::maps::heap::HeapTally;
-use crate::maps::page::{PAGE_BYTES, PageBuilder};
+use crate::maps::page::PAGE_BYTES;
+use crate::maps::page_builder::PageBuilder;
 use crate::table::row::RowRef;
 
 use super::fences::{Fences, separator};

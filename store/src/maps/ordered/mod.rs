@@ -5,6 +5,8 @@ mod fences;
 mod map;
 mod node;
 mod range;
+#[cfg(test)]
+mod tests;
 
 pub use build::{NotAscending, OrderedBuilder};
 pub(crate) use fences::leading_number;

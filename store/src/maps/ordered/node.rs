@@ -2,7 +2,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::maps::heap::{self, HeapTally};
-use crate::maps::page::{PAGE_BYTES, Page, PageBuilder};
+use crate::maps::page::{PAGE_BYTES, Page};
+use crate::maps::page_builder::PageBuilder;
 use crate::table::row::{Row, RowRef};
 
 use super::fences::{Fences, head, separator};

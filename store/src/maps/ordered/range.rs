@@ -54,7 +54,10 @@ impl<'a> OrderedRange<'a> {
 
 /// The records from the first whose key is not below `key`. Unlike a range, it does not search for an end.
 pub(super) fn records_from<'a>(root: &'a Node, key: &[u8]) -> impl Iterator<Item = (&'a [u8], RowRef<'a>)> {
+    /// As many records are loaded together, since most callers read several.
+    const TOUCHED: usize = 12;
     let mut cursor = TreeCursor::before(root, key);
+    std::hint::black_box(cursor.leaf.page().touch_records(cursor.position..cursor.position + TOUCHED));
     std::iter::from_fn(move || {
         (cursor.position < cursor.page_len || cursor.move_to_next_leaf(root)).then(|| {
             cursor.position += 1;
