@@ -65,7 +65,8 @@ async fn names_of_64_kib_work_where_the_settings_allow_them() {
         peer.subscribe(&name, 1).await;
         peer.hears(&format!("33('{name}' ~1 () <x>)")).await;
         peer.subscribe(&format!("$share/g/{}", &name[9..]), 1).await;
-        peer.publish(&name[9..], "y").await;
+        // A publisher could get its own message before its PUBACK.
+        Peer::new(&broker).await.publish(&name[9..], "y").await;
         peer.hears(&format!("32('{}' ~2 () <y>)", &name[9..])).await;
     }
 }
