@@ -69,8 +69,8 @@ pub use server::decoders;
 pub use tabularaft_discovery::text_file;
 pub use tabularaft_schema as schema;
 pub use tabularaft_schema::{
-    Boot, CopyMode, CopyModes, FieldShape, Layout, Module, NodeId, NodeName, Operand, Record, Subject,
-    TableDef, TableKind, TableName, register_module,
+    Boot, CopyMode, CopyModes, FieldShape, Layout, Module, NodeId, NodeName, Operand, Record, RecordRef,
+    Subject, TableDef, TableKind, TableName, register_module,
 };
 #[doc(hidden)]
 pub use tabularaft_store as store;
@@ -110,7 +110,7 @@ pub use engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
 #[doc(hidden)]
 pub use engine::write::functions::{AnyFunction, Registered};
 pub use engine::write::functions::{Function, Update};
-pub use engine::write::{Delta, DuplicateValue, Rejection, TableLimit};
+pub use engine::write::{Delta, DuplicateValue, Durability, Rejection, TableLimit};
 #[doc(hidden)]
 #[expect(deprecated, reason = "the former names are kept")]
 pub use error::LeaveError;

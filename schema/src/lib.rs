@@ -42,6 +42,7 @@ pub use error::{
 pub use handles::field::{Field, HasItems};
 pub use handles::filter::{Condition, Filter, Operand, Subject, by_index, field};
 pub use handles::index::IndexHandle;
+pub use handles::record_ref::{Lend, RecordRef};
 pub use handles::update::{FieldUpdate, Number};
 pub use handles::value::{Compound, Untyped, ValueFor};
 pub use index::definition::{IndexDef, IndexOn};

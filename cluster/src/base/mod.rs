@@ -4,6 +4,7 @@ pub(crate) mod backoff;
 pub(crate) mod counters;
 pub(crate) mod example;
 pub(crate) mod executor;
+pub(crate) mod handover;
 pub(crate) mod progress;
 pub(crate) mod runtime;
 pub(crate) mod runtimes;

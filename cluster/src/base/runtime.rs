@@ -4,9 +4,12 @@
 //! from the [simulation](crate::base::simulation) on this thread, if there is one.
 #![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
+use std::task::Poll;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use futures::FutureExt;
+use futures::future::BoxFuture;
 use tokio::task::JoinHandle;
 
 pub(crate) use tokio::time::sleep;
@@ -50,6 +53,23 @@ pub(crate) async fn unless<F: Future>(stop: impl Future, work: F) -> Option<F::O
         _ = stop => None,
         done = work => Some(done),
     }
+}
+
+/// Takes out the first of the futures that is ready; waits for ever if there is none. `FuturesUnordered` would wake its task
+/// once more after it has polled all. Cancel-safe.
+pub(crate) async fn next_ready<T>(futures: &mut Vec<BoxFuture<'static, T>>) -> T {
+    poll_fn(|context| {
+        let ready =
+            futures.iter_mut().enumerate().find_map(|(place, future)| match future.poll_unpin(context) {
+                Poll::Ready(output) => Some((place, output)),
+                Poll::Pending => None,
+            });
+        ready.map_or(Poll::Pending, |(place, output)| {
+            drop(futures.remove(place));
+            Poll::Ready(output)
+        })
+    })
+    .await
 }
 
 /// Waits until the instant; for ever without one.

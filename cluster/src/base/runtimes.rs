@@ -3,6 +3,7 @@
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -14,7 +15,7 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::base::executor::Executor;
-use crate::base::runtime;
+use crate::base::{handover, runtime};
 
 /// By default a node has as many threads as the application's runtime, within these limits. With two, a long apply does not
 /// delay heartbeats.
@@ -22,6 +23,8 @@ const THREADS_MIN: usize = 2;
 const THREADS_MAX: usize = 8;
 /// How long the end of the application's runtime waits for the node's threads.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
+/// A step that takes longer than this has another thread beside it that serves sockets and timers.
+const LONG_STEP: Duration = Duration::from_millis(20);
 
 /// The node's threads end with the last clone, or with the application's runtime.
 #[derive(Debug, Clone, Default)]
@@ -34,6 +37,8 @@ pub(crate) struct Runtimes {
     pub(crate) failed: watch::Sender<Vec<&'static str>>,
     /// `None`: both runtimes are the same.
     threads: Option<Arc<oneshot::Sender<()>>>,
+    /// Whether another thread is about to be woken; `None` with a paused clock.
+    relief: Option<Arc<AtomicBool>>,
 }
 
 impl Runtimes {
@@ -43,9 +48,10 @@ impl Runtimes {
         let threads =
             threads.unwrap_or_else(|| current.metrics().num_workers().clamp(THREADS_MIN, THREADS_MAX));
         let application = Executor::from(current);
-        // Two runtimes would not agree on the time.
-        if threads == 0 || runtime::is_paused() {
-            return Ok(Self { own: application.clone(), application, ..Self::default() });
+        let relief = (!runtime::is_paused()).then(Arc::default);
+        // Two runtimes would not agree on the time of a paused clock.
+        if threads == 0 || relief.is_none() {
+            return Ok(Self { own: application.clone(), application, relief, ..Self::default() });
         }
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)
@@ -58,11 +64,33 @@ impl Runtimes {
             let _ = unused.await;
             threads.end_in_background();
         });
-        Ok(Self { own, application, threads: Some(Arc::new(in_use)), ..Self::default() })
+        Ok(Self { own, application, threads: Some(Arc::new(in_use)), relief, ..Self::default() })
     }
 
     pub(crate) fn has_threads(&self) -> bool {
         self.threads.is_some()
+    }
+
+    /// Runs `wake`, and then the chained tasks that it has woken, in this thread instead of one of the node.
+    pub(crate) fn run_here<T>(&self, wake: impl FnOnce() -> T) -> T {
+        let _own = self.own.enter();
+        // If the caller's budget ran out, its runtime would have to wake the node's tasks again.
+        let turn = tokio::task::unconstrained(async { handover::run(wake) });
+        turn.now_or_never().expect("a turn waits for nothing")
+    }
+
+    /// For a chained task, before work that may take long: no heartbeat will wait behind it.
+    pub(crate) async fn before_long_step(&self) {
+        handover::after_others().await;
+        // Only one idle thread of tokio waits for sockets and timers. If that is this one, no other takes over until it gets a task.
+        if let Some(relief) = self.relief.as_ref().filter(|relief| !relief.swap(true, Ordering::AcqRel)) {
+            let (relief, own) = (Arc::clone(relief), self.own.clone());
+            runtime::blocking(move || {
+                std::thread::park_timeout(LONG_STEP);
+                relief.store(false, Ordering::Release);
+                own.spawn(async {});
+            });
+        }
     }
 
     /// On both runtimes together.
@@ -178,6 +206,28 @@ mod tests {
         let task = runtimes.own.spawn(std::future::pending::<()>());
         drop(application);
         assert!(runtimes.has_threads() && task.is_finished());
+    }
+
+    #[tokio::test]
+    async fn timers_and_woken_tasks_continue_during_a_long_step() {
+        let runtimes = Runtimes::start(Some(2)).unwrap();
+        for _ in 0..10 {
+            let ((wake, woken), (beat, beats)) = (oneshot::channel(), std::sync::mpsc::sync_channel(1));
+            runtimes.own.spawn(handover::chained(async move {
+                woken.await.unwrap();
+                runtime::sleep(runtime::ms(2)).await;
+                beat.send(()).unwrap();
+            }));
+            let stepping = runtimes.clone();
+            let step = runtimes.own.spawn(handover::chained(async move {
+                // Afterwards this runs in the thread that has waited for the timer.
+                runtime::sleep(runtime::ms(5)).await;
+                wake.send(()).unwrap();
+                stepping.before_long_step().await;
+                beats.recv_timeout(Duration::from_secs(20))
+            }));
+            step.await.unwrap().unwrap();
+        }
     }
 
     #[tokio::test(start_paused = true)]

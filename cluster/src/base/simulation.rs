@@ -68,6 +68,10 @@ pub enum Mutation {
     LeaseUnconfirmed,
     /// A call whose outcome is unknown is reported as not sent.
     CallsDenied,
+    /// Writes of the class `written` get no periodic sync.
+    WrittenNeverSynced,
+    /// A set in memory drops the version of a record that a view still needs.
+    VersionReclaimedEarly,
 }
 
 struct Simulation {
@@ -86,6 +90,7 @@ mod control {
 
     use rand::SeedableRng;
     use rand::rngs::StdRng;
+    use tabularaft_store::maps::RECLAIMS_EARLY;
 
     use crate::base::simulation::{Mutation, NodeFault, Simulation};
 
@@ -118,11 +123,13 @@ mod control {
     /// Ends the simulation of this thread.
     pub fn end() {
         RUNNING.set(None);
+        RECLAIMS_EARLY.set(false);
     }
 
     /// Reintroduces a bug in the nodes of this thread's simulation.
     pub fn mutate(mutation: Mutation) {
         running(|simulation| simulation.mutation = Some(mutation));
+        RECLAIMS_EARLY.set(mutation == Mutation::VersionReclaimedEarly);
     }
 
     /// Reintroduces a bug in all nodes of this process, which need no simulation for it.

@@ -126,7 +126,12 @@ impl<R, T> Field<R, T> {
     /// The field's name in the table; of a nested field the path, such as `home.city`.
     #[must_use]
     pub fn name(&self) -> String {
-        self.path.0.into_iter().take_while(|name| !name.is_empty()).collect::<Vec<_>>().join(".")
+        self.names().join(".")
+    }
+
+    #[inline]
+    pub(super) fn names(&self) -> &[&'static str] {
+        self.path.0.split(|name| name.is_empty()).next().unwrap_or_default()
     }
 
     /// The handles on the fields of a nested struct.

@@ -3,5 +3,6 @@
 pub(crate) mod field;
 pub(crate) mod filter;
 pub(crate) mod index;
+pub(crate) mod record_ref;
 pub(crate) mod update;
 pub(crate) mod value;

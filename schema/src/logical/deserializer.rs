@@ -5,9 +5,9 @@ use std::marker::PhantomData;
 use chrono::{Datelike as _, Timelike as _};
 use serde::de::value::{SeqDeserializer, U32Deserializer, U64Deserializer};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Error as _, Visitor};
-use serde::{Deserializer as _, forward_to_deserialize_any};
+use serde::{Deserialize, Deserializer as _, forward_to_deserialize_any};
 
-use super::logical_type::LogicalType;
+use super::logical_type::{LogicalType, Named};
 use super::scalars;
 use super::serializer_parts::Failed;
 use crate::error::RecordError;
@@ -19,6 +19,58 @@ pub(crate) fn read_record<R: DeserializeOwned>(of: &LogicalType, bytes: &[u8]) -
     let mut reader = Reader::new(bytes);
     let record = read(PhantomData, of, &mut reader, true).map_err(|Failed(error)| error)?;
     reader.finish().map(|()| record)
+}
+
+/// The field at this path of a record. `of` is the struct of its fields.
+#[inline]
+pub(crate) fn read_field<'de, T: Deserialize<'de>>(
+    of: &LogicalType,
+    path: &[&str],
+    bytes: &'de [u8],
+) -> Result<T, RecordError> {
+    let mut reader = Reader::new(bytes);
+    let field = find_field(of, path, &mut reader);
+    let value = field.and_then(|of| read(PhantomData, of, &mut reader, false).map_err(|Failed(error)| error));
+    value.map_err(|error| error.within(&path.join(".")))
+}
+
+/// Reads up to the field at this path, and returns its type.
+fn find_field<'t>(
+    mut of: &'t LogicalType,
+    path: &[&str],
+    reader: &mut Reader<'_>,
+) -> Result<&'t LogicalType, RecordError> {
+    for (depth, name) in path.iter().enumerate() {
+        while let LogicalType::Optional(inner) = of {
+            if !reader.is_some()? {
+                return Err(inner.mistyped("no value around the field"));
+            }
+            of = inner;
+        }
+        let LogicalType::Struct(fields) = of else { return Err(of.mistyped("a struct")) };
+        if depth > 0 {
+            *reader = Reader::new(reader.bytes()?);
+        }
+        let unknown = || RecordError::UnknownField { field: (*name).to_owned(), known: Named::names(fields) };
+        let mut rest = fields.iter();
+        of = loop {
+            let field = rest.next().ok_or_else(unknown)?;
+            match &field.of {
+                found if field.name == *name => break found,
+                LogicalType::String | LogicalType::Bytes | LogicalType::Struct(_) => drop(reader.bytes()?),
+                LogicalType::Integer(integer) if integer.bits <= 64 => drop(reader.u64()?),
+                other => other.check(reader)?,
+            }
+        };
+    }
+    match of {
+        // Only the record type knows the functions of serde's `with`.
+        LogicalType::Json => Err(RecordError::Refused {
+            field: String::new(),
+            problem: "it is stored as JSON, so it is read with the whole record: use `to_record`".to_owned(),
+        }),
+        _ => Ok(of),
+    }
 }
 
 fn read<'de, S: DeserializeSeed<'de>>(

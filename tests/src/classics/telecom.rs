@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
-use tabularaft::{CopyMode, Error, Node, ReadError, Record, TableError, TransactionError, Tx, TxError};
+use tabularaft::{
+    CopyMode, Durability, Error, Node, ReadError, Record, TableError, TransactionError, Tx, TxError,
+};
 
 use super::{Caller, Read, create_table, insert_all, percent};
 
@@ -181,6 +183,7 @@ pub fn sessions_made_and_ended(node: &Node) -> Result<(u64, u64), ReadError> {
 pub struct Generator {
     scale: Scale,
     sessions: Vec<(u64, u64)>,
+    durability: Durability,
     random: SmallRng,
 }
 
@@ -196,7 +199,18 @@ enum Branch {
 impl Generator {
     /// `number` is the seed of the generator's random choices.
     pub fn new(number: u64, scale: Scale) -> Self {
-        Self { scale, sessions: Vec::new(), random: SmallRng::seed_from_u64(number) }
+        Self {
+            scale,
+            sessions: Vec::new(),
+            durability: Durability::Synced,
+            random: SmallRng::seed_from_u64(number),
+        }
+    }
+
+    /// The same generator, whose transactions have this durability.
+    #[must_use]
+    pub fn with_durability(self, durability: Durability) -> Self {
+        Self { durability, ..self }
     }
 
     fn any(&mut self) -> (u64, u64) {
@@ -215,6 +229,7 @@ impl Generator {
     async fn update_location(&mut self, node: &Node) -> Result<(), TransactionError> {
         let (number, _) = self.any();
         node.transaction(|tx| {
+            tx.set_durability(self.durability);
             let subscribers = tx.table::<Subscriber>()?;
             let mut subscriber = Read::ForUpdate.one(&subscribers, number)?;
             subscriber.location = 4711;
@@ -236,6 +251,7 @@ impl Generator {
     async fn read_details(&mut self, node: &Node) -> Result<(), TransactionError> {
         let (number, server) = self.known_or_any();
         node.transaction(|tx| {
+            tx.set_durability(self.durability);
             let subscriber = Read::Plain.one(&tx.table::<Subscriber>()?, number)?;
             let allowed = group_of(tx, subscriber.group)?.allow_read & bit(server) != 0;
             if !allowed || subscriber.active_sessions & bit(server) == 0 {
@@ -252,6 +268,7 @@ impl Generator {
         let rollback = percent(&mut self.random, ROLLBACK_PERCENT);
         let branch = node
             .transaction(|tx| {
+                tx.set_durability(self.durability);
                 let subscribers = tx.table::<Subscriber>()?;
                 let mut subscriber = Read::ForUpdate.one(&subscribers, number)?;
                 let allowed = group_of(tx, subscriber.group)?.allow_insert & bit(server) != 0;
@@ -277,6 +294,7 @@ impl Generator {
         let rollback = percent(&mut self.random, ROLLBACK_PERCENT);
         let branch = node
             .transaction(|tx| {
+                tx.set_durability(self.durability);
                 let subscribers = tx.table::<Subscriber>()?;
                 let mut subscriber = Read::ForUpdate.one(&subscribers, number)?;
                 let allowed = group_of(tx, subscriber.group)?.allow_delete & bit(server) != 0;

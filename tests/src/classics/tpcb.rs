@@ -6,7 +6,9 @@
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
-use tabularaft::{CopyMode, Error, Node, ReadError, Record, TableError, TransactionError, Tx, TxError};
+use tabularaft::{
+    CopyMode, Durability, Error, Node, ReadError, Record, TableError, TransactionError, Tx, TxError,
+};
 
 use super::{Caller, Read, create_table, insert_all, percent};
 
@@ -165,13 +167,27 @@ pub struct Driver {
     sequence: u64,
     scale: Scale,
     form: Form,
+    durability: Durability,
     random: SmallRng,
 }
 
 impl Driver {
     /// `number` is part of the keys of the driver's history: a restarted driver needs another one.
     pub fn new(number: u64, scale: Scale, form: Form) -> Self {
-        Self { number, sequence: 0, scale, form, random: SmallRng::seed_from_u64(number) }
+        Self {
+            number,
+            sequence: 0,
+            scale,
+            form,
+            durability: Durability::Synced,
+            random: SmallRng::seed_from_u64(number),
+        }
+    }
+
+    /// The same driver, whose transactions have this durability.
+    #[must_use]
+    pub fn with_durability(self, durability: Durability) -> Self {
+        Self { durability, ..self }
     }
 
     /// The account is one of the teller's branch in 85 of 100 cases, else one of another branch.
@@ -202,11 +218,15 @@ impl Caller for Driver {
             account: transfer.account,
             amount: transfer.amount,
         };
-        match self.form {
-            Form::ReadModifyWrite => node.transaction(|tx| modify(tx, transfer, &entry, Read::Plain)).await,
-            Form::ForUpdate => node.transaction(|tx| modify(tx, transfer, &entry, Read::ForUpdate)).await,
-            Form::Add => node.transaction(|tx| add(tx, transfer, &entry)).await,
-        }
+        node.transaction(|tx| {
+            tx.set_durability(self.durability);
+            match self.form {
+                Form::ReadModifyWrite => modify(tx, transfer, &entry, Read::Plain),
+                Form::ForUpdate => modify(tx, transfer, &entry, Read::ForUpdate),
+                Form::Add => add(tx, transfer, &entry),
+            }
+        })
+        .await
     }
 }
 

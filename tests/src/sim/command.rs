@@ -12,9 +12,9 @@ use tabularaft::simulation::Mutation;
 use super::event_counts::EventCounts;
 use super::fleet::service_trials;
 use super::fleet::trials::{TRIALS, Trial};
-use super::log_output;
 use super::mutations::{MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::run::{Failure, Plan, Report};
+use super::{durability, log_output};
 
 /// Runs simulated clusters with faults.
 #[derive(Debug, Parser)]
@@ -33,7 +33,7 @@ struct Wish {
     /// from the first of --seeds
     #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no such bug"))]
     mutations: Option<Vec<Mutation>>,
-    /// Runs the seeds as this trial of nodes with a discovery, or of services
+    /// Runs the seeds as this trial of durability, of nodes with a discovery, or of services
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
     trial: Option<String>,
     /// Writes the requests of clients and their outcomes, as JSON lines
@@ -101,6 +101,14 @@ pub fn command() -> ExitCode {
 fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> {
     let mut missed = Vec::new();
     for &bug in bugs {
+        if durability::BUGS.contains(&bug) {
+            let mut seeds = first_seed..first_seed + SEEDS_MAX;
+            match seeds.find_map(|seed| durability::run_with(seed, Some(bug)).err()) {
+                Some(failure) => println!("{bug:?}: found: {failure}"),
+                None => missed.push(format!("{bug:?}")),
+            }
+            continue;
+        }
         if MUTATIONS.iter().all(|(known, _)| *known != bug) {
             println!("{bug:?}: found with the first seed: {}", service_trials::catch(first_seed, bug)?);
             continue;

@@ -12,6 +12,7 @@
 //! | `marks.rs`, `log_output.rs` | counts of the rare paths that nodes took; their log |
 //! | `mutations.rs` | bugs put back on purpose |
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
+//! | `durability.rs` | what synced and written transactions survive |
 //! | `fleet/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
 //! | `command.rs`, `history.rs` | the command line, and the histories that it writes |
 
@@ -20,6 +21,7 @@ mod clients;
 mod command;
 mod copy_modes;
 mod data_dirs;
+mod durability;
 pub(crate) mod execute;
 mod fault;
 mod faults;

@@ -30,9 +30,13 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::MemoryDropped, Some(7)),
 ];
 
-/// Those bugs, and the ones that the workload of services finds.
+/// Those bugs, and the ones that the trials of durability and of services find.
 pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
-    MUTATIONS.into_iter().map(|(bug, _)| bug).chain(WEAKENED.map(|(bug, ..)| bug))
+    MUTATIONS
+        .into_iter()
+        .map(|(bug, _)| bug)
+        .chain(super::durability::BUGS)
+        .chain(WEAKENED.map(|(bug, ..)| bug))
 }
 
 /// The bug with this name in the code.

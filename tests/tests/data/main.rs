@@ -3,6 +3,7 @@
 
 mod backup;
 mod classic_workloads;
+mod durability;
 mod events;
 mod expiry;
 mod histories;

@@ -1,5 +1,4 @@
-//! The task that reads the changes of the system tables, and wakes those whom they concern. Writes to other tables wake only
-//! this task.
+//! The task that reads the changes of the system tables, and wakes those whom they concern.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -48,7 +47,8 @@ pub(super) async fn run(node: Arc<NodeShared>) {
 
 /// Returns if there is no replica, or a copy is being loaded.
 async fn follow(node: &NodeShared) -> Option<()> {
-    let (mut applied, own) = node.replica().map(|replica| (replica.applied.clone(), replica.incarnation))?;
+    let (mut applied, own) =
+        node.replica().map(|replica| (replica.system_applied.clone(), replica.incarnation))?;
     let (mut members, mut tables) = (Weak::new(), <[Weak<TableView>; TABLES.len()]>::default());
     let mut feed = None;
     loop {

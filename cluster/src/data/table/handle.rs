@@ -8,10 +8,11 @@ use tabularaft_schema::{Record, TableName};
 use tabularaft_store::{TableView, View};
 
 use super::table_id_cache::TableIdCache;
+use crate::base::example::example;
 use crate::data::ddl::record_types::InUse;
 use crate::engine::error::ReadError;
 use crate::engine::system::lock_token::FencingToken;
-use crate::engine::write::Guard;
+use crate::engine::write::{Durability, Guard};
 use crate::node::shared::NodeShared;
 
 /// A record with the version under which it is stored. Versions grow with every write anywhere in the cluster and are
@@ -33,7 +34,7 @@ pub struct Versioned<R> {
 /// # Durability
 ///
 /// A committed write survives the loss of any minority of nodes; in a table with a disc copy also a power loss of
-/// all nodes.
+/// all nodes, unless the handle has [another durability](Table::with_durability).
 ///
 /// # Cancel safety
 ///
@@ -65,6 +66,7 @@ pub struct Table<R> {
     pub(super) timeout: Duration,
     /// What each write requires.
     pub(crate) guards: Vec<Guard>,
+    pub(super) durability: Durability,
     record: PhantomData<fn() -> R>,
 }
 
@@ -77,6 +79,7 @@ impl<R> Clone for Table<R> {
             known: Arc::clone(&self.known),
             timeout: self.timeout,
             guards: self.guards.clone(),
+            durability: self.durability,
             record: PhantomData,
         }
     }
@@ -90,7 +93,8 @@ impl<R: Record> Table<R> {
         node.record_types.check(R::declaration(), view.schema(), table)?;
         let (own, timeout) = (node.record_types.open(name, R::declaration()), node.config.write_timeout());
         let known = Arc::new(TableIdCache::new(&view, table.id));
-        Ok(Self { node, name: name.clone(), own, known, timeout, guards: Vec::new(), record: PhantomData })
+        let (guards, durability) = (Vec::new(), Durability::default());
+        Ok(Self { node, name: name.clone(), own, known, timeout, guards, durability, record: PhantomData })
     }
 
     /// The name under which the table was opened. The handle stays with its table when that is renamed.
@@ -110,6 +114,18 @@ impl<R: Record> Table<R> {
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self { timeout, ..self.clone() }
+    }
+
+    /// The same table, whose writes have this durability. A transaction has [its own](crate::Tx::set_durability).
+    ///
+    #[doc = example!(
+        "let fast = users.with_durability(tabularaft::Durability::Written);"
+        "fast.delete(1).await?;"
+        "assert!(!users.contains(1)?);"
+    )]
+    #[must_use]
+    pub fn with_durability(&self, durability: Durability) -> Self {
+        Self { durability, ..self.clone() }
     }
 
     /// The same table, whose writes the leader rejects with [`Rejection::StaleToken`](crate::Rejection::StaleToken) unless

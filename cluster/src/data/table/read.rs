@@ -3,7 +3,7 @@
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
-use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, TableKind};
+use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, RecordRef, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 
 use super::bounds::key_bounds;
@@ -12,7 +12,7 @@ use crate::base::example::example;
 use crate::base::runtime;
 use crate::data::table::record_iter::Records;
 use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{all_decoded, decode, decoded, ready};
+use crate::engine::replica::readable::{all_decoded, decode, lend, ready};
 
 impl<R: Record> Table<R> {
     /// The record under the key; of a bag, the first one.
@@ -37,16 +37,70 @@ impl<R: Record> Table<R> {
     pub fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
         let key = key.to_key();
         self.read(|copy| {
-            if copy.def().kind == TableKind::Bag {
-                let Some(stored) = copy.prefix(key.as_bytes()).next().transpose()? else { return Ok(None) };
-                return Ok(Some(Versioned { version: stored.version(), record: decoded(copy, Ok(stored))? }));
-            }
-            let read = |row: RowRef<'_>| {
-                let record = copy.record_of(row)?;
-                Ok(Versioned { record: decode(copy, &record)?, version: row.version() })
-            };
-            copy.get_with(key.as_bytes(), read)?.transpose()
+            first(copy, &key, |row| {
+                Ok(Versioned { record: decode(copy, &copy.record_of(row)?)?, version: row.version() })
+            })
         })
+    }
+
+    /// As [`Table::get`] for each key, in their order and from one view. For a large set in memory this takes about half as
+    /// long, because the lookups wait for memory together.
+    ///
+    #[doc = example!(
+        "let found = users.get_many([2, 1])?;"
+        "assert!(found[0].is_none() && found[1].is_some());"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`].
+    pub fn get_many<K: KeyFor<R::Key>>(
+        &self,
+        keys: impl IntoIterator<Item = K>,
+    ) -> Result<Vec<Option<R>>, ReadError> {
+        let keys: Vec<Key> = keys.into_iter().map(|key| key.to_key()).collect();
+        self.read(|copy| {
+            let mut found = Vec::with_capacity(keys.len());
+            for key in copy.staged(&keys) {
+                found.push(first(copy, key, |row| decode(copy, &copy.record_of(row)?))?);
+            }
+            Ok(found)
+        })
+    }
+
+    /// As [`Table::get`], but lends the stored record to `read` instead of decoding it. A record in memory is not copied,
+    /// unless it was written with another version of its type.
+    ///
+    #[doc = example!(
+        "let name = <User as tabularaft::Record>::fields().name;"
+        "let length = users.get_with(1, |user| Ok(user.borrow(name)?.len()))?;"
+        "assert_eq!(length, Some(3));"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`], or the error of `read`.
+    pub fn get_with<T>(
+        &self,
+        key: impl KeyFor<R::Key>,
+        read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
+    ) -> Result<Option<T>, ReadError> {
+        let key = key.to_key();
+        self.read(|copy| first(copy, &key, |row| lend(copy, row, read)))
+    }
+
+    /// As [`Table::get_all`], but lends each record as [`Table::get_with`] does. For a range, see [`Records::collect_with`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::get`], or the first error of `read`.
+    pub fn get_all_with<T>(
+        &self,
+        key: impl KeyFor<R::Key>,
+        mut read: impl FnMut(RecordRef<'_, R>) -> Result<T, ReadError>,
+    ) -> Result<Vec<T>, ReadError> {
+        let key = key.to_key();
+        self.read(|copy| copy.get_all_with(&key, |row| lend(copy, row, &mut read)))
     }
 
     /// All records under the key: of a bag any number, otherwise one or none.
@@ -205,5 +259,18 @@ impl<R: Record> Table<R> {
             known => known,
         };
         ready(copy, self.name())
+    }
+}
+
+/// What `read` makes of the row under the key; of a bag, the first one.
+#[inline]
+fn first<T>(
+    copy: &TableView,
+    key: &[u8],
+    read: impl FnOnce(RowRef<'_>) -> Result<T, ReadError>,
+) -> Result<Option<T>, ReadError> {
+    match copy.def().kind {
+        TableKind::Bag => copy.prefix(key).next().map(|stored| read(stored?.row())).transpose(),
+        _ => copy.get_with(key, read)?.transpose(),
     }
 }

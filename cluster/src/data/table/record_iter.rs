@@ -1,14 +1,16 @@
 //! Iterates over the records of one view.
 
+use std::iter::Take;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use tabularaft_schema::{Record, TableId};
-use tabularaft_store::{IndexBounds, KeyBounds, TableView, View};
+use tabularaft_schema::{Record, RecordRef, TableId};
+use tabularaft_store::{IndexBounds, KeyBounds, TableRange, TableView, View};
 
+use crate::base::example::example;
 use crate::data::table::{Cursor, Page};
 use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decoded;
+use crate::engine::replica::readable::{decode, decoded, lend};
 
 /// How many records are decoded at first, before it is known how many are wanted.
 const BATCH_RECORDS_MIN: usize = 16;
@@ -134,9 +136,50 @@ impl<R: Record> Records<R> {
         Ok(page)
     }
 
+    /// Lends up to `limit` of the records to `read`, as [`Table::get_with`](crate::Table::get_with) does, and collects what it
+    /// returns.
+    ///
+    #[doc = example!(
+        "let name = <User as tabularaft::Record>::fields().name;"
+        "let lengths = users.range(..=100)?.collect_with(10, |user| Ok(user.borrow(name)?.len()))?;"
+        "assert_eq!(lengths, [3]);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// The first record that cannot be read, or the first error of `read`.
+    pub fn collect_with<T>(
+        self,
+        limit: usize,
+        mut read: impl FnMut(RecordRef<'_, R>) -> Result<T, ReadError>,
+    ) -> Result<Vec<T>, ReadError> {
+        match self
+            .view
+            .table(self.table)
+            .filter(|_| !self.done && self.front.is_empty() && self.back.is_empty())
+        {
+            Some(copy) => self
+                .left(copy, self.reversed, limit)
+                .map(|stored| lend(copy, stored?.row(), &mut read))
+                .collect(),
+            // Some records were decoded already.
+            None => self.take(limit).map(|record| read(RecordRef::of_encoded(&record?.encode()?))).collect(),
+        }
+    }
+
     /// The view, the table and the bounds of these records, if none has been taken yet.
     pub(crate) fn selection(&self) -> (&Arc<View>, TableId, &IndexBounds) {
         (&self.view, self.table, &self.bounds)
+    }
+
+    /// Some of the stored records that have not been decoded, from one end.
+    fn left<'c>(&self, copy: &'c TableView, from_back: bool, limit: usize) -> Take<TableRange<'c>> {
+        let stored = match (self.any_order, &self.bounds.low) {
+            (true, Bound::Excluded(last)) => copy.rows_after(Some(last)),
+            (true, _) => copy.rows_after(None),
+            (false, _) => copy.in_key_order(self.bounds.as_bytes(), from_back, Some(limit)),
+        };
+        stored.take(limit)
     }
 
     /// Decodes a batch from one end of what is left.
@@ -146,18 +189,12 @@ impl<R: Record> Records<R> {
             return;
         };
         let limit = self.batch;
-        let stored = match (self.any_order, &self.bounds.low) {
-            (true, Bound::Excluded(last)) => copy.rows_after(Some(last)),
-            (true, _) => copy.rows_after(None),
-            (false, _) => copy.in_key_order(self.bounds.as_bytes(), from_back, Some(limit)),
-        };
-        let (mut batch, mut last) = (Vec::new(), None);
-        for stored in stored.take(limit) {
-            if let Ok(stored) = &stored {
-                last = Some(stored.key().to_vec());
-            }
-            batch.push(decoded(copy, stored));
+        let (mut batch, mut last) = (Vec::with_capacity(limit.min(BATCH_RECORDS_MAX)), None);
+        for stored in self.left(copy, from_back, limit) {
+            let stored = stored.map_err(ReadError::from).map(|stored| last.insert(stored));
+            batch.push(stored.and_then(|stored| decode(copy, &copy.record_bytes(stored)?)));
         }
+        let last = last.map(|stored| stored.key().to_vec());
         self.batch = match copy.is_ordered() || self.any_order {
             true => limit.saturating_mul(2).min(BATCH_RECORDS_MAX),
             false => limit.saturating_mul(SORTED_BATCH_GROWTH),

@@ -178,7 +178,7 @@ impl<R: Record> Table<R> {
     /// Sends a request whose records are encoded as the record type encodes them.
     pub(super) async fn send(&self, request: Request, target: Target) -> Result<Committed, WriteError> {
         let (Target { id, version, mut names_layout }, deadline) = (target, runtime::after(self.timeout));
-        let mut request = request.with_record_version(id, version);
+        let mut request = request.with_record_version(id, version).with_durability(self.durability);
         request.guards.splice(..0, self.guards.iter().cloned());
         loop {
             if std::mem::take(&mut names_layout) {

@@ -26,7 +26,7 @@ impl Node {
     ///
     /// # Durability
     ///
-    /// As that of single writes, see [`Table`](crate::Table).
+    /// As that of single writes, see [`Table`](crate::Table) and [`Tx::set_durability`].
     ///
     /// # Cancel safety
     ///

@@ -156,7 +156,7 @@ impl Run<'_> {
         lease: Option<(Lease, BTreeMap<RecordKey, Option<Bytes>>)>,
         state: TxState,
     ) -> Result<Verdict, TransactionError> {
-        let TxState { reads, writes, leased, record_versions, last_version, index, .. } = state;
+        let TxState { reads, writes, leased, record_versions, last_version, index, durability, .. } = state;
         let (guards, ops) = (reads.into_guards(last_version), writes.into_ops());
         if guards.is_empty() && ops.is_empty() {
             return Ok(Verdict::Accepted(index));
@@ -165,7 +165,7 @@ impl Run<'_> {
         let releases = lease.as_ref().and_then(|(lease, _)| lease.releases());
         let written: BTreeSet<TableId> =
             ops.iter().filter_map(Op::table).chain(leased.keys().map(|key| key.0)).collect();
-        let mut request = Request::transaction(guards, ops, releases);
+        let mut request = Request::transaction(guards, ops, releases).with_durability(durability);
         for (table, version) in record_versions.into_iter().filter(|(table, _)| written.contains(table)) {
             request = request.with_record_version(table, version);
         }

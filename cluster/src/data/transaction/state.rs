@@ -11,7 +11,7 @@ use crate::data::transaction::writes::Writes;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::ReadError;
 use crate::engine::error::TooLarge;
-use crate::engine::write::RecordKey;
+use crate::engine::write::{Durability, RecordKey};
 
 /// What was read and written so far, and the limits for it.
 #[derive(Debug)]
@@ -29,6 +29,7 @@ pub(super) struct TxState {
     pub(super) index: LogIndex,
     /// How much one transaction may read and write: it is sent as one request, and becomes part of one entry of the
     /// log.
+    pub(super) durability: Durability,
     records_max: usize,
     bytes_max: usize,
 }
@@ -44,6 +45,7 @@ impl TxState {
             record_versions: versions.filter(|(_, version)| *version != 1).collect(),
             last_version: view.last_version(),
             index: view.applied_index(),
+            durability: Durability::default(),
             records_max: config.transaction_records_max as usize,
             bytes_max: config.transaction_bytes_max as usize,
         }

@@ -14,7 +14,7 @@ use super::write_table::TxTable;
 use crate::base::example::example;
 use crate::data::table::Table;
 use crate::engine::system::lock_token::FencingToken;
-use crate::engine::write::{Guard, RecordKey, Rejection};
+use crate::engine::write::{Durability, Guard, RecordKey, Rejection};
 use crate::node::shared::NodeShared;
 
 /// One attempt of a transaction: reads come from one view, writes are collected. See
@@ -85,6 +85,20 @@ impl Tx {
     /// The leader rejects the transaction with [`Rejection::StaleToken`] unless this token is still valid.
     pub fn require(&self, token: &FencingToken) {
         self.state.borrow_mut().reads.token(&Guard::Token(token.clone()));
+    }
+
+    /// Chooses the durability of all writes of this transaction; the last choice counts.
+    ///
+    #[doc = example!(
+        "node.transaction(|tx| {"
+        "    tx.set_durability(tabularaft::Durability::Written);"
+        "    tx.table::<User>()?.delete(1)"
+        "})"
+        ".await?;"
+        "assert!(!users.contains(1)?);"
+    )]
+    pub fn set_durability(&self, durability: Durability) {
+        self.state.borrow_mut().durability = durability;
     }
 
     /// The log index of the view that is read.

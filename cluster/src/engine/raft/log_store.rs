@@ -13,8 +13,8 @@ use tokio::sync::oneshot;
 use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
 use super::{codec, wire};
 use crate::base::counters::Counters;
-use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
+use crate::base::{handover, runtime};
 
 /// What one read for replication returns at most; a follower that is far behind needs several.
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -170,7 +170,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }
             callback.io_completed(result.map_err(io::Error::other));
         };
-        self.log.append(entries, Box::new(done)).map_err(io::Error::other)
+        self.log.append(entries, Box::new(done)).map_err(io::Error::other)?;
+        // If the entries are written already, Raft's core learns of that in this round and saves another one.
+        handover::after_others().await;
+        Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {

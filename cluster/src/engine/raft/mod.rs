@@ -1,5 +1,6 @@
 //! The adapter to openraft; no other module names an openraft type.
 
+mod applied;
 mod codec;
 #[cfg(feature = "test-hooks")]
 mod decoders;
@@ -13,6 +14,7 @@ mod log_store;
 mod message;
 mod network;
 mod offline_apply;
+mod pipeline;
 mod restored_log;
 mod runtime;
 mod server;
@@ -24,8 +26,10 @@ mod step_down;
 #[cfg(test)]
 mod storage_suite;
 mod types;
+mod watch;
 mod wire;
 
+pub(crate) use applied::AppliedSignals;
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{entry as decode_entry, message as decode_message};
 pub(crate) use force_single_voter::force;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{Stream, StreamExt};
+use futures::{FutureExt, Stream, StreamExt};
 use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
@@ -19,6 +19,7 @@ use openraft::raft::{
 use super::codec;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
+use super::pipeline;
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::types::{LogId, Peer, TypeConfig, Vote};
@@ -27,9 +28,6 @@ use crate::engine::rpc::message::GROUP;
 use crate::transport::{Connection, Lane, Order};
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
-
-/// Append requests that may be in flight to one follower.
-const APPENDS_IN_FLIGHT: usize = 8;
 
 /// How long to wait for the answer to an append while nothing moves on the connection; a broken connection is
 /// noticed earlier. The append as a whole has no timeout: a large one takes as long as its bytes need, and sending
@@ -142,17 +140,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
                 }
             };
             let (majority, target) = (self.network.majority.clone(), self.target);
-            let answers = input
-                .then(move |request| append(connection.clone(), request, majority.report_for(target)))
-                .buffered(APPENDS_IN_FLIGHT);
-            // The pipeline ends at the first request that did not succeed completely; openraft then starts a new
-            // one.
-            let until_failure = answers.scan(false, |failed, answer| {
-                let stop = *failed;
-                *failed = !matches!(answer, Ok(Ok(_)));
-                futures::future::ready((!stop).then_some(answer))
-            });
-            Ok(until_failure.boxed())
+            let send =
+                move |request| append(connection.clone(), request, majority.report_for(target)).boxed();
+            Ok(pipeline::answers(input, send, self.appends == Lane::Raft).boxed())
         })
     }
 

@@ -4,11 +4,12 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
 
+use futures::future::{Either, Ready, ready};
 use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use tracing::instrument::WithSubscriber as _;
 
-use crate::base::runtime;
+use crate::base::{handover, runtime};
 
 /// As [`TokioRuntime`], but randomness and blocking work come from sources that a simulation owns.
 #[derive(Debug)]
@@ -17,13 +18,13 @@ pub(crate) struct RaftRuntime(TokioRuntime);
 impl AsyncRuntime for RaftRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
-    type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
+    type Sleep = Either<<TokioRuntime as AsyncRuntime>::Sleep, Ready<()>>;
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = RaftRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
-    type Watch = <TokioRuntime as AsyncRuntime>::Watch;
+    type Watch = super::watch::PlainWatch;
     type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
     type Mutex<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
@@ -34,15 +35,19 @@ impl AsyncRuntime for RaftRuntime {
     {
         // openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
         // openraft's tasks log to the subscriber of the task that starts them.
-        TokioRuntime::spawn(future.with_current_subscriber())
+        TokioRuntime::spawn(handover::chained(future.with_current_subscriber()))
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {
-        TokioRuntime::sleep(duration)
+        Either::Left(TokioRuntime::sleep(duration))
     }
 
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        TokioRuntime::sleep_until(deadline)
+        // openraft holds back the news of a finished write for up to a microsecond, which tokio would round up to a millisecond.
+        match deadline <= <Self::Instant as openraft::Instant>::now() + Duration::from_micros(1) {
+            true => Either::Right(ready(())),
+            false => Either::Left(TokioRuntime::sleep_until(deadline)),
+        }
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(

@@ -1,9 +1,7 @@
 //! Raft messages from one peer, handed to openraft in the order of their arrival.
 
 use bytes::Bytes;
-use futures::StreamExt;
 use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::sync::mpsc;
 
@@ -13,13 +11,16 @@ use super::hearing::LeaderReport;
 use super::message::{RaftAnswer, RaftMessage, TransferRefusal};
 use super::types::TypeConfig;
 use crate::base::executor::Executor;
-use crate::base::runtime;
+use crate::base::{handover, runtime};
 use crate::engine::rpc::message::GROUP;
 use crate::transport::fault_log::PeerFaults;
 use crate::transport::{Reply, Session};
 
 /// Messages of one peer that may wait for openraft.
 const WAITING_MAX: usize = 1_024;
+
+/// Messages of one peer that openraft has not answered yet; a leader sends fewer at once.
+const ANSWERING_MAX: usize = 64;
 
 /// Serves one connection of the Raft lane.
 pub(crate) struct RaftSession {
@@ -35,7 +36,7 @@ impl RaftSession {
         raft: impl Fn() -> Option<RaftHandle> + Send + 'static,
     ) -> Self {
         let (messages, waiting) = mpsc::channel(WAITING_MAX);
-        executor.spawn(serve(raft, waiting, faults.clone()));
+        executor.spawn(handover::chained(serve(raft, waiting, faults.clone())));
         Self { messages, faults }
     }
 }
@@ -54,13 +55,13 @@ async fn serve(
     mut waiting: mpsc::Receiver<(Bytes, Reply)>,
     faults: PeerFaults,
 ) {
-    let mut answering: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
+    let mut answering: Vec<BoxFuture<'static, ()>> = Vec::new();
     loop {
         tokio::select! {
-            // Both arms are cancel-safe: a channel receive and a stream's next.
+            // Both arms are cancel-safe: futures polled in place, and a channel receive.
             biased;
-            Some(()) = answering.next(), if !answering.is_empty() => {}
-            message = waiting.recv() => {
+            () = runtime::next_ready(&mut answering) => {}
+            message = waiting.recv(), if answering.len() < ANSWERING_MAX => {
                 let Some((payload, reply)) = message else { return };
                 let mut answer: BoxFuture<'static, ()> = match (raft(), decode(&payload, &faults)) {
                     (Some(handle), Some(message)) => Box::pin(answer(handle, message, reply)),

@@ -8,6 +8,7 @@ use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
 use tracing::instrument::WithSubscriber as _;
 
+use super::applied::AppliedSignals;
 use super::divergence::DivergenceCheck;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
@@ -29,7 +30,7 @@ pub(crate) struct RaftParts {
     pub(crate) log: RaftLog,
     pub(crate) peers: Arc<Peers>,
     pub(crate) offering: Offering,
-    pub(crate) applied: watch::Sender<u64>,
+    pub(crate) applied: AppliedSignals,
     pub(crate) leadership: watch::Sender<Leadership>,
     /// Receives the leader whose entries contradict what this node has applied.
     pub(crate) contradicted_by: watch::Sender<Option<u64>>,
@@ -45,17 +46,18 @@ pub(crate) async fn start(
 ) -> Result<(RaftHandle, impl Future<Output = ()> + Send), RaftError> {
     let config = openraft_config(&parts.config, parts.campaigns).map_err(failed)?;
     let majority = MajorityWatch::new(&parts.config);
-    let applied = parts.applied.subscribe();
+    let applied = parts.applied.index.subscribe();
     let divergence = DivergenceCheck::new(Arc::clone(&parts.store), parts.log.clone(), parts.contradicted_by);
     let voted = saved_vote(&parts.log).map_err(failed)?;
     let restored_log =
         RestoredLogCheck::new(parts.complete_until, voted.map_or(0, |vote| vote.leader_id.term));
+    let counters = Arc::clone(parts.peers.counters());
     let starting = Raft::new(
         parts.node,
         Arc::new(config),
         Network { peers: Arc::clone(&parts.peers), offering: parts.offering, majority: majority.clone() },
-        LogStore::new(parts.log.clone(), Arc::clone(parts.peers.counters())),
-        StateMachine::new(parts.store, parts.log, parts.applied, Arc::clone(parts.peers.counters())),
+        LogStore::new(parts.log.clone(), Arc::clone(&counters)),
+        StateMachine::new(parts.store, parts.log, parts.applied, counters, parts.peers.runtimes().clone()),
     );
     let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
     let metrics = raft.metrics();
@@ -76,6 +78,8 @@ fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openr
         election_timeout_min,
         election_timeout_max,
         max_payload_entries: 1_024,
+        // The sequencer has made batches already.
+        api_batch_capacity: 1,
         // Snapshots are held views, taken when the log is to be purged up to a checkpoint, or a follower needs
         // one.
         snapshot_policy: SnapshotPolicy::Never,

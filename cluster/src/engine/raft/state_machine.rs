@@ -13,12 +13,13 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Batch, Staging, Store, StoreError, View};
-use tokio::sync::watch;
 
+use super::applied::AppliedSignals;
 use super::types::{Applied, Entry, LogId, StoredMembership, TypeConfig, log_id, position};
 use super::{codec, wire};
 use crate::base::counters::Counters;
 use crate::base::runtime;
+use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
 
 /// How many entries are applied before the view is published and other tasks may run.
@@ -40,18 +41,20 @@ pub(crate) struct StateMachine {
     store: Arc<Store>,
     /// Invariant: `applied <= committed`, once the log has a committed position.
     log: RaftLog,
-    applied: watch::Sender<u64>,
+    applied: AppliedSignals,
     counters: Arc<Counters>,
+    runtimes: Runtimes,
 }
 
 impl StateMachine {
     pub(crate) fn new(
         store: Arc<Store>,
         log: RaftLog,
-        applied: watch::Sender<u64>,
+        applied: AppliedSignals,
         counters: Arc<Counters>,
+        runtimes: Runtimes,
     ) -> Self {
-        Self { store, log, applied, counters }
+        Self { store, log, applied, counters, runtimes }
     }
 
     /// Waits while the checkpoint is too far behind: this is the backpressure of a slow disk on writers of disc
@@ -63,34 +66,31 @@ impl StateMachine {
     }
 
     fn apply_run(
-        &self,
+        &mut self,
         run: Vec<EntryResponder<TypeConfig>>,
     ) -> io::Result<Vec<(ApplyResponder<TypeConfig>, Applied)>> {
         let mut answers = Vec::with_capacity(run.len());
         let mut writer = self.store.writer();
-        let (mut last, mut unpublished_bytes) = (None, 0);
+        let (mut bytes, mut published_bytes) = (0, 0);
         for (entry, responder) in run {
-            if unpublished_bytes >= UNPUBLISHED_BYTES_MAX {
+            if bytes - published_bytes >= UNPUBLISHED_BYTES_MAX {
                 writer.publish();
-                unpublished_bytes = 0;
+                published_bytes = bytes;
             }
             if let EntryPayload::Normal(payload) = &entry.payload {
-                unpublished_bytes += payload.0.len();
+                bytes += payload.0.len();
             }
             debug_assert!(
                 self.log.committed().is_none_or(|committed| entry.log_id.index <= committed.index),
                 "applying {}, which is not committed",
                 entry.log_id
             );
-            last = Some(entry.log_id.index);
             let applied = apply_entry(&mut writer, entry).map_err(io::Error::other)?;
             answers.extend(responder.map(|responder| (responder, applied)));
         }
         writer.publish();
         drop(writer);
-        if let Some(index) = last {
-            self.applied.send_replace(index);
-        }
+        self.applied.send(&self.store.read(), bytes);
         Ok(answers)
     }
 }
@@ -168,6 +168,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(run) = runs.next().await {
             let began = runtime::now();
             self.wait_for_checkpoint().await;
+            self.runtimes.before_long_step().await;
             let run = run.into_iter().collect::<io::Result<Vec<_>>>()?;
             for (responder, applied) in self.apply_run(run)? {
                 responder.send(applied);
@@ -197,9 +198,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             .await
             .map_err(io::Error::other)?
             .map_err(io::Error::other)?;
-        if let Some(applied) = self.store.view().applied() {
-            self.applied.send_replace(applied.index);
-        }
+        self.applied.send_all(&self.store.view());
         Ok(())
     }
 
@@ -240,7 +239,7 @@ mod tests {
         let log = RaftLog::in_memory(LogOptions::default());
         log.set_committed(Position::new(1, 4));
         let entry = Entry { log_id: log_id(Position::new(1, 5)), payload: EntryPayload::Blank };
-        let _ =
-            StateMachine::new(store, log, watch::channel(0).0, Arc::default()).apply_run(vec![(entry, None)]);
+        let _ = StateMachine::new(store, log, AppliedSignals::at(0), Arc::default(), Runtimes::default())
+            .apply_run(vec![(entry, None)]);
     }
 }

@@ -4,7 +4,6 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use tabularaft_schema::NodeName;
 use tabularaft_store::log::{LogOptions, RaftLog};
 use tabularaft_store::{Store, StoreOptions};
-use tokio::sync::watch;
 
 use super::log_store::LogStore;
 use super::state_machine::StateMachine;
@@ -31,7 +30,13 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnD
         Ok((
             dir,
             LogStore::new(log.clone(), Default::default()),
-            StateMachine::new(store, log, watch::channel(0).0, Default::default()),
+            StateMachine::new(
+                store,
+                log,
+                super::AppliedSignals::at(0),
+                Default::default(),
+                Default::default(),
+            ),
         ))
     }
 }

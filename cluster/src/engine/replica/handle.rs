@@ -14,12 +14,13 @@ use tokio::task::JoinSet;
 
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
+use crate::base::handover::chained;
 use crate::base::runtime;
 use crate::base::runtimes::Tasks;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::{StartError, WriteError};
-use crate::engine::raft::{Hearing, Leadership, Offering, RaftHandle, RaftParts};
+use crate::engine::raft::{AppliedSignals, Hearing, Leadership, Offering, RaftHandle, RaftParts};
 use crate::engine::replica::crash_state::CrashState;
 use crate::engine::replica::read_index::ReadIndex;
 use crate::engine::rpc::client::Peers;
@@ -86,6 +87,8 @@ pub(crate) struct Replica {
     pub(crate) work: mpsc::Sender<Work>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) applied: watch::Receiver<u64>,
+    /// See [`AppliedSignals::system`].
+    pub(crate) system_applied: watch::Receiver<u64>,
     /// The leader whose entries contradict what this node has applied; see `raft/divergence.rs`.
     pub(crate) contradicted_by: watch::Receiver<Option<NodeId>>,
     /// Empty while the node must not vote, see `membership/crash_rejoin.rs`.
@@ -105,7 +108,7 @@ pub(crate) struct Replica {
 }
 
 struct Idle {
-    applied: watch::Sender<u64>,
+    applied: AppliedSignals,
     leadership: watch::Sender<Leadership>,
     contradicted_by: watch::Sender<Option<NodeId>>,
     work: mpsc::Receiver<Work>,
@@ -116,7 +119,8 @@ impl Replica {
     pub(crate) fn open(name: NodeName, config: NodeConfig, opened: Opened, peers: Arc<Peers>) -> Arc<Self> {
         let Opened { store, log, storage, incarnation, .. } = opened;
         let at = store.view().applied().map_or(0, |position| position.index);
-        let (applied_tx, applied) = watch::channel(at);
+        let applied_tx = AppliedSignals::at(at);
+        let applied = applied_tx.index.subscribe();
         let (leadership_tx, leadership) = watch::channel(Leadership::UNKNOWN);
         let (contradicted_tx, contradicted_by) = watch::channel(None);
         let (work, waiting) = mpsc::channel(WORK_WAITING_MAX);
@@ -131,8 +135,8 @@ impl Replica {
         let leader = LeaderClient { peers: Arc::clone(&peers), leadership: leadership.clone() };
         let (hot_records, leasing) = HotRecords::new(LockClient { leader, sequencer: work.clone() });
         let tasks = Tasks::new(peers.runtimes());
-        tasks.spawn("proposer", proposing);
-        tasks.spawn("row locks", leasing);
+        tasks.spawn("proposer", chained(proposing));
+        tasks.spawn("row locks", chained(leasing));
         Arc::new(Self {
             name,
             incarnation,
@@ -155,6 +159,7 @@ impl Replica {
             work,
             leadership,
             applied,
+            system_applied: applied_tx.system.subscribe(),
             contradicted_by,
             raft: OnceLock::new(),
             idle: Mutex::new(Some(Idle {
@@ -202,10 +207,8 @@ impl Replica {
 
     /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
     pub(crate) async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
-        let Some(idle) = self.idle.lock().take() else { return Ok(false) };
-        if let Some(applied) = self.store.view().applied() {
-            idle.applied.send_replace(applied.index);
-        }
+        let Some(mut idle) = self.idle.lock().take() else { return Ok(false) };
+        idle.applied.send_all(&self.store.view());
         let parts = RaftParts {
             node: self.node(),
             config: self.config.clone(),
@@ -238,12 +241,12 @@ impl Replica {
             },
             is_out_of_space: Arc::clone(&self.is_out_of_space),
             proofs: JoinSet::new(),
-            executor: self.peers.runtimes().own.clone(),
+            runtimes: self.peers.runtimes().clone(),
         };
         let _ = self.raft.set((raft, read_index));
         self.tasks.spawn("raft", watching);
         self.tasks.spawn("read index", answering);
-        self.tasks.spawn("sequencer", sequencer.run());
+        self.tasks.spawn("sequencer", chained(sequencer.run()));
         Ok(true)
     }
 

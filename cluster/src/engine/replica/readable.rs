@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{Record, TableName};
-use tabularaft_store::{StoreError, StoredRecord, TableView};
+use tabularaft_schema::{Record, RecordRef, TableName};
+use tabularaft_store::{RowRef, StoreError, StoredRecord, TableView};
 
 use crate::engine::error::ReadError;
 
@@ -34,4 +34,15 @@ pub(crate) fn decoded<R: Record>(
 /// All records under an encoded key.
 pub(crate) fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
     copy.get_all_with(key, |row| decode(copy, &copy.record_of(row)?))
+}
+
+/// Lends a row as a record of the type.
+#[inline]
+pub(crate) fn lend<R: Record, T>(
+    copy: &TableView,
+    row: RowRef<'_>,
+    read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
+) -> Result<T, ReadError> {
+    let record = copy.record_of(row)?;
+    read(RecordRef::of_encoded(&R::declaration().converted::<R>(copy.def(), copy.layout(), &record)?))
 }

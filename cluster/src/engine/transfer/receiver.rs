@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tabularaft_schema::{TableId, TableName};
-use tabularaft_store::{LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest};
+use tabularaft_store::{
+    LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable,
+};
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
@@ -76,9 +78,34 @@ impl OpenedCopy {
     pub(crate) async fn fetch(
         &self,
         table: &OfferedTable,
-        mut builder: TableBuilder,
+        builder: TableBuilder,
         on_progress: &OnProgress<'_>,
     ) -> Result<LoadedTable, CopyError> {
+        // The source reads all its records for the digest while it sends them. A broken connection ends only this early call.
+        let early = async { Ok(self.digest(table.id).await.ok()) };
+        let (built, digest) =
+            futures::future::try_join(self.build(table, builder, on_progress), early).await?;
+        let digest = match digest {
+            _ if simulation::has(Mutation::CopyUnchecked) => built.digest(),
+            Some(digest) => digest,
+            None => self.digest(table.id).await?,
+        };
+        let checked = blocking(move || built.check(digest)).await;
+        if let Err(CopyError::Store(StoreError::CopyDiffers { .. })) = &checked {
+            simulation::mark!("copy refused for its digest");
+        }
+        if checked.is_ok() {
+            simulation::mark!("table copied");
+        }
+        checked
+    }
+
+    async fn build(
+        &self,
+        table: &OfferedTable,
+        mut builder: TableBuilder,
+        on_progress: &OnProgress<'_>,
+    ) -> Result<UncheckedTable, CopyError> {
         let mut progress =
             Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
         on_progress(progress);
@@ -95,18 +122,7 @@ impl OpenedCopy {
             arrived = following?;
             on_progress(progress);
         }
-        // The source reads all its records for the digest while this node builds the table.
-        let (built, digest) = tokio::join!(blocking(move || builder.build()), self.digest(table.id));
-        let built = built?;
-        let digest = if simulation::has(Mutation::CopyUnchecked) { built.digest() } else { digest? };
-        let checked = blocking(move || built.check(digest)).await;
-        if let Err(CopyError::Store(StoreError::CopyDiffers { .. })) = &checked {
-            simulation::mark!("copy refused for its digest");
-        }
-        if checked.is_ok() {
-            simulation::mark!("table copied");
-        }
-        checked
+        blocking(move || builder.build()).await
     }
 
     /// Copies every table that this node is to hold. Tables that the source has not loaded are loaded later.

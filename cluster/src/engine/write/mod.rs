@@ -9,6 +9,7 @@ mod decide;
 #[cfg(test)]
 mod decide_tests;
 mod decided_state;
+mod durability;
 pub(crate) mod functions;
 mod guard;
 mod guard_check;
@@ -33,24 +34,27 @@ mod sequencer;
 mod size;
 #[cfg(test)]
 mod size_tests;
+mod submission;
 mod system_ops;
 pub(crate) mod transform_check;
 mod unique_claims;
 mod unique_index;
 mod update;
 
+pub use durability::Durability;
 pub(crate) use guard::{Guard, Space, bound_bytes};
 pub(crate) use hot::row_lock_client::{LockClient, lock_local};
 pub(crate) use hot::row_lock_service::LockAnswer;
 pub(crate) use hot::row_lock_table::{LockId, RecordKey};
 pub(crate) use local::{is_local, write_local};
 pub(crate) use pending_effects::Rules;
-pub(crate) use proposer::{Proposer, ProposerParts, Submitted, WAITING_BYTES_MAX};
+pub(crate) use proposer::ProposerParts;
 pub(crate) use rejection::not_applicable;
 pub use rejection::{DuplicateValue, Rejection, TableLimit};
 pub(crate) use request::{Committed, Op, Request, Rewritten, conditional_deletions};
 pub(crate) use sequencer::{Sequencer, Work};
 pub(crate) use size::{EFFECTS_BYTES_MAX, MIGRATED_BYTES_MAX};
+pub(crate) use submission::{Proposer, Submitted, WAITING_BYTES_MAX};
 pub(crate) use unique_index::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 pub use update::Delta;
 pub(crate) use update::{Combine, Update};

@@ -4,21 +4,19 @@
 //! retry; the exactly-once window at the leader makes retries idempotent.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
 use tabularaft_store::{Incarnation, Store};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Sleep;
 
-use super::rejection::Rejection;
 use super::request::{Committed, Op, Request};
 use super::sequencer::Work;
-use super::size::REQUEST_BYTES_MAX;
-use crate::base::counters::Counters;
+use super::submission::{Proposer, Submission, WAITING_MAX, unknown};
 use crate::base::runtime;
 use crate::engine::error::WriteError;
 use crate::engine::raft::Leadership;
@@ -26,12 +24,6 @@ use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::leader::while_unchanged;
 use crate::engine::rpc::message::{Answer, Call, GROUP, RequestOutcome, Sending, WriteBatch};
 
-/// Requests that may wait in the proposer, sent or not. The exactly-once window of an incarnation is larger.
-const WAITING_MAX: usize = 16_384;
-/// How many bytes they may have together.
-pub(crate) const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// What a small request counts for, so that neither of the limits is exceeded.
-const REQUEST_BYTES_MIN: usize = WAITING_BYTES_MAX / WAITING_MAX;
 /// Batches that may be in flight at once.
 const BATCHES_IN_FLIGHT: usize = 4;
 const BATCH_REQUESTS_MAX: usize = 4_096;
@@ -42,51 +34,6 @@ const IDLE_AFTER: Duration = Duration::from_secs(1);
 const OUTCOMES_KEPT: u64 = 128;
 /// How long to wait before a retry when there is no leader, or the node asked does not lead.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
-
-/// The callers' end.
-#[derive(Clone)]
-pub(crate) struct Proposer {
-    submissions: mpsc::Sender<Submission>,
-    /// One permit for each byte that may wait; callers beyond it wait in the order in which they came.
-    room: Arc<Semaphore>,
-    counters: Arc<Counters>,
-}
-
-struct Submission {
-    request: Request,
-    reply: oneshot::Sender<Result<Committed, WriteError>>,
-    state: Arc<SendState>,
-    /// Whether it need not be sent once its caller has gone.
-    is_droppable: bool,
-    /// Its share of the bytes that may wait.
-    _room: OwnedSemaphorePermit,
-}
-
-/// Whether a request may have reached the leader: from then on a missing outcome means unknown, not rejected. The
-/// caller that gives up and the task that sends agree through this atomic, so that a request that was reported as
-/// not written is never sent.
-#[derive(Debug, Default)]
-struct SendState(AtomicU8);
-
-const WAITS: u8 = 0;
-const SENT: u8 = 1;
-const GIVEN_UP: u8 = 2;
-
-impl SendState {
-    /// Marks the request as sent; `false` if its caller has already given it up, so that it must not be sent.
-    fn mark_sent(&self) -> bool {
-        self.0.compare_exchange(WAITS, SENT, Ordering::AcqRel, Ordering::Acquire) != Err(GIVEN_UP)
-    }
-
-    /// Gives the request up. Returns whether it was never sent; then it never will be.
-    fn give_up(&self) -> bool {
-        self.0.compare_exchange(WAITS, GIVEN_UP, Ordering::AcqRel, Ordering::Acquire).is_ok()
-    }
-
-    fn was_sent(&self) -> bool {
-        self.0.load(Ordering::Acquire) == SENT
-    }
-}
 
 struct Waiting {
     sequence: u64,
@@ -110,100 +57,22 @@ pub(crate) struct ProposerParts {
 impl Proposer {
     /// The handle, and the task that its owner runs.
     pub(crate) fn new(parts: ProposerParts) -> (Self, impl Future<Output = ()> + Send) {
-        let (submissions, incoming) = mpsc::channel(WAITING_MAX);
-        let room = Arc::new(Semaphore::new(WAITING_BYTES_MAX));
-        let counters = Arc::clone(parts.peers.counters());
+        let (proposer, incoming) =
+            Self::channel(Arc::clone(parts.peers.counters()), parts.peers.runtimes().clone());
         let task = Task {
             parts,
             incoming,
             queue: VecDeque::new(),
             outstanding: BTreeSet::new(),
             next_sequence: 1,
-            in_flight: FuturesUnordered::new(),
+            in_flight: Vec::new(),
             hold_until: None,
             announced: 0,
             active_at: runtime::now(),
-            room: Arc::clone(&room),
+            idle_timer: Box::pin(runtime::sleep(IDLE_AFTER)),
         };
-        (Self { submissions, room, counters }, task.run())
+        (proposer, task.run())
     }
-
-    /// How much of [`WAITING_BYTES_MAX`] is taken.
-    pub(crate) fn waiting_bytes(&self) -> usize {
-        WAITING_BYTES_MAX - self.room.available_permits()
-    }
-
-    /// Takes a place in the order of this node's requests: whatever is submitted later is decided later. The
-    /// deadline also applies to the outcome. A request that is not droppable is sent even if its caller has gone
-    /// by then, since others may be based on it.
-    pub(crate) async fn submit(
-        &self,
-        request: Request,
-        is_droppable: bool,
-        deadline: Instant,
-    ) -> Result<Submitted, WriteError> {
-        let (counters, began) = (Arc::clone(&self.counters), runtime::now());
-        let overloaded = || count(&self.counters, WriteError::Overloaded { waiting: WAITING_MAX });
-        let (bytes, limit) = (request.bytes() as u64, REQUEST_BYTES_MAX as u64);
-        if bytes > limit {
-            return Err(count(&counters, Rejection::RequestTooLarge { bytes, limit }.into()));
-        }
-        let bytes = request.room_bytes().clamp(REQUEST_BYTES_MIN, WAITING_BYTES_MAX) as u32;
-        let room = runtime::until(deadline, Arc::clone(&self.room).acquire_many_owned(bytes)).await;
-        let _room = room.ok_or_else(overloaded)?.map_err(|_| WriteError::Stopped)?;
-        let (reply, outcome) = oneshot::channel();
-        let state = Arc::new(SendState::default());
-        let submission = Submission { request, reply, state: Arc::clone(&state), is_droppable, _room };
-        match runtime::until(deadline, self.submissions.send(submission)).await {
-            Some(Ok(())) => Ok(Submitted { outcome, state, deadline, began, counters }),
-            Some(Err(_)) => Err(WriteError::Stopped),
-            None => Err(overloaded()),
-        }
-    }
-}
-
-/// A request that has its place in the order.
-pub(crate) struct Submitted {
-    outcome: oneshot::Receiver<Result<Committed, WriteError>>,
-    state: Arc<SendState>,
-    deadline: Instant,
-    began: Instant,
-    counters: Arc<Counters>,
-}
-
-impl Submitted {
-    /// Waits until the write is applied on this node, or certainly will not be.
-    ///
-    /// # Cancel safety
-    ///
-    /// A dropped future may or may not have written.
-    pub(crate) async fn outcome(self) -> Result<Committed, WriteError> {
-        let outcome = match runtime::until(self.deadline, self.outcome).await {
-            Some(Ok(outcome)) => outcome,
-            // The replica stopped, or time ran out, with the request on its way.
-            Some(Err(_)) if !self.state.give_up() => Err(unknown("this node stopped before the answer came")),
-            None if !self.state.give_up() => Err(unknown("no answer came before the deadline")),
-            Some(Err(_)) => Err(WriteError::Stopped),
-            None => Err(WriteError::NoLeader),
-        };
-        let committed = outcome.map_err(|error| count(&self.counters, error))?;
-        self.counters.writes_committed.add(1);
-        self.counters.write_times.note(runtime::now() - self.began);
-        Ok(committed)
-    }
-}
-
-/// Counts a write that has failed.
-fn count(counters: &Counters, error: WriteError) -> WriteError {
-    let outcome = match &error {
-        WriteError::Rejected(Rejection::Conflict { .. }) => &counters.writes_conflicted,
-        WriteError::Unknown { .. } => &counters.writes_unknown,
-        WriteError::Overloaded { .. } => &counters.writes_overloaded,
-        WriteError::NoLeader | WriteError::Stopped => &counters.writes_without_quorum,
-        _ => &counters.writes_rejected,
-    };
-    outcome.add(1);
-    error
 }
 
 struct Task {
@@ -214,14 +83,15 @@ struct Task {
     /// Sequence numbers without an outcome; the smallest is what the window must reach back to.
     outstanding: BTreeSet<u64>,
     next_sequence: u64,
-    in_flight: FuturesUnordered<BoxFuture<'static, SentBatch>>,
+    in_flight: Vec<BoxFuture<'static, SentBatch>>,
     /// Nothing is sent before this instant: there was no leader, or the last batch got no answer.
     hold_until: Option<Instant>,
     /// The leader knows that it may drop the outcomes of all lower sequence numbers.
     announced: u64,
     /// When something was last submitted or answered.
     active_at: Instant,
-    room: Arc<Semaphore>,
+    /// Runs until `IDLE_AFTER` has passed since an earlier `active_at`: a new timer for each write would cost more.
+    idle_timer: Pin<Box<Sleep>>,
 }
 
 /// The requests of a batch, and the outcomes of the first of them; the others are sent again.
@@ -234,18 +104,19 @@ impl Task {
             self.send_batches();
             let room = WAITING_MAX.saturating_sub(self.outstanding.len());
             let held = self.hold_until.filter(|_| !self.queue.is_empty());
-            let idle_at = self.idle_at();
+            let keeps_outcomes =
+                self.outstanding.is_empty() && self.next_sequence > self.announced + OUTCOMES_KEPT;
             tokio::select! {
-                // All arms are cancel-safe: stream next, channel receive, a watch change and a timer.
+                // All arms are cancel-safe: futures polled in place, a channel receive, a watch change and a timer.
                 // Rare events are polled first, so that many callers do not starve them.
                 biased;
                 changed = self.parts.leadership.changed() => {
                     if changed.is_err() { return; }
                     self.hold_until = None;
                 }
-                Some(batch) = self.in_flight.next(), if !self.in_flight.is_empty() => self.complete(batch),
+                batch = runtime::next_ready(&mut self.in_flight) => self.complete(batch),
                 () = runtime::sleep_until(held) => self.hold_until = None,
-                () = runtime::sleep_until(idle_at) => self.announce(),
+                () = &mut self.idle_timer, if keeps_outcomes => self.announce_if_idle(),
                 received = self.incoming.recv_many(&mut gathered, room.min(BATCH_REQUESTS_MAX)), if room > 0 => {
                     if received == 0 { return; }
                     self.take(&mut gathered);
@@ -254,19 +125,19 @@ impl Task {
         }
     }
 
-    /// When to let the leader drop outcomes, if there are any to drop.
-    fn idle_at(&self) -> Option<Instant> {
-        let is_due = self.outstanding.is_empty() && self.next_sequence > self.announced + OUTCOMES_KEPT;
-        is_due.then(|| self.active_at + IDLE_AFTER)
-    }
-
     /// Submits a request that changes nothing: its batch says that everything before it has been answered.
-    fn announce(&mut self) {
-        let Ok(room) = Arc::clone(&self.room).try_acquire_many_owned(0) else { return };
-        let (reply, _) = oneshot::channel();
-        let request = Request::one(Op::Nothing);
-        let state = Arc::default();
-        self.take(&mut vec![Submission { request, reply, state, is_droppable: false, _room: room }]);
+    fn announce_if_idle(&mut self) {
+        if runtime::now() >= self.active_at + IDLE_AFTER {
+            let (request, reply) = (Request::one(Op::Nothing), oneshot::channel().0);
+            self.take(&mut vec![Submission {
+                request,
+                reply,
+                state: Arc::default(),
+                is_droppable: false,
+                _room: None,
+            }]);
+        }
+        self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
     }
 
     fn take(&mut self, gathered: &mut Vec<Submission>) {
@@ -381,10 +252,6 @@ fn result_of(outcome: RequestOutcome) -> Result<Committed, WriteError> {
         RequestOutcome::Rejected(rejection) => Err(WriteError::Rejected(rejection)),
         RequestOutcome::Forgotten => Err(unknown("the leader no longer keeps its outcome")),
     }
-}
-
-fn unknown(why: &str) -> WriteError {
-    WriteError::Unknown { why: why.to_owned() }
 }
 
 async fn send_local(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<RequestOutcome> {

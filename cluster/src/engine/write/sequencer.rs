@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
-use tabularaft_schema::{Schema, Table};
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
 use super::decide::Decider;
+use super::durability::Unsynced;
 use super::hot::row_lock_service::{LockAnswer, LockService};
 use super::hot::row_lock_table::{LockId, RecordKey};
 use super::in_flight::{InFlight, Next};
@@ -21,8 +21,8 @@ use super::replies::{EntryIndex, PendingOutcome, PendingReply};
 use super::request::{Committed, Request};
 use super::send_attempts::Attempts;
 use super::size::ENTRY_BYTES;
-use crate::base::executor::Executor;
 use crate::base::runtime;
+use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
 use crate::engine::rpc::message::{RequestOutcome, Sending, WriteBatch};
@@ -49,7 +49,7 @@ pub(crate) struct Sequencer {
     pub(crate) is_out_of_space: Arc<AtomicBool>,
     /// Tasks that confirm that this node led, each with the replies that depend on it.
     pub(crate) proofs: JoinSet<()>,
-    pub(crate) executor: Executor,
+    pub(crate) runtimes: Runtimes,
 }
 
 /// What the sequencer knows while it leads one term.
@@ -58,6 +58,7 @@ struct Term {
     attempts: Attempts,
     /// The number of the newest batch that was proposed, accepted or not.
     last_number: u64,
+    unsynced: Unsynced,
 }
 
 /// What the sequencer knows until an entry is lost. Then it waits for everything in flight, and starts a new
@@ -95,6 +96,7 @@ struct Open {
     batch: Batch,
     /// What its effects and outcomes take, at most.
     bytes: usize,
+    needs_sync: bool,
     replies: Vec<PendingReply>,
 }
 
@@ -124,9 +126,11 @@ impl Sequencer {
     }
 
     async fn lead(&mut self, term: u64) {
-        let mut of = Term { term, attempts: Attempts::default(), last_number: 0 };
+        let mut of =
+            Term { term, attempts: Attempts::default(), last_number: 0, unsynced: Unsynced::default() };
         while self.leads(term) && !self.leadership.is_closed() && !self.work.is_closed() {
             self.decide_until_lost(&mut of).await;
+            of.unsynced.doubt();
         }
     }
 
@@ -158,7 +162,7 @@ impl Sequencer {
     async fn step(&mut self, state: &mut Session<'_>) -> Result<(), SessionOver> {
         let room = state.in_flight.len() < ENTRIES_IN_FLIGHT;
         tokio::select! {
-            // All arms are cancel-safe: a watch change, a oneshot polled in place, a timer, a channel receive.
+            // All arms are cancel-safe: a watch change, a oneshot polled in place, timers, a channel receive.
             biased;
             changed = self.leadership.changed() => {
                 if changed.is_err() || !self.leads(state.of.term) { Err(SessionOver) } else { Ok(()) }
@@ -169,6 +173,10 @@ impl Sequencer {
                 state.locks.expire(state.decider.state(&view));
                 Ok(())
             }
+            () = state.of.unsynced.due(), if room => {
+                let open = Open { needs_sync: true, ..state.open(self.store.view()) };
+                self.propose(state, open).await
+            }
             work = self.work.recv(), if room => self.sequence(state, work.ok_or(SessionOver)?).await,
         }
     }
@@ -176,6 +184,7 @@ impl Sequencer {
     /// Decides the waiting work as far as it fits into one entry, and proposes it. A batch is always decided
     /// completely, if need be in several entries.
     async fn sequence(&mut self, state: &mut Session<'_>, first: Work) -> Result<(), SessionOver> {
+        self.runtimes.before_long_step().await;
         let mut open = state.open(self.store.view());
         let (entry, mut next) = (open.entry, Some(first));
         while let Some(work) = next {
@@ -250,8 +259,9 @@ impl Sequencer {
         open: &mut Open,
         id: RequestId,
         completed_below: u64,
-        request: Request,
+        mut request: Request,
     ) -> PendingOutcome {
+        let durability = request.take_durability();
         let seen = match simulation::has(Mutation::RequestsForgotten) {
             true => Seen::No,
             false => self.store.outcome(&id),
@@ -275,10 +285,12 @@ impl Sequencer {
             Ok(results) => {
                 state.deciding.insert(id);
                 let decided = Decided { request: id, completed_below, results: results.clone() };
-                let effects = open.batch.effects.iter().skip(first_effect).map(Effect::bytes_max);
+                let (_, effects) = open.batch.effects.split_at(first_effect);
+                open.needs_sync |=
+                    state.of.unsynced.note(open.view.schema(), &request.ops, effects, durability);
                 open.bytes += match simulation::has(Mutation::EntriesClosedByRequests) {
                     true => request.bytes(),
-                    false => effects.sum::<usize>() + decided.bytes_max(),
+                    false => effects.iter().map(Effect::bytes_max).sum::<usize>() + decided.bytes_max(),
                 };
                 open.batch.decided.push(decided);
                 PendingOutcome::InEntry(open.index.clone(), results)
@@ -307,20 +319,24 @@ impl Sequencer {
             let next = next_outcome(&mut state.in_flight, InFlight::next).await;
             Self::finish(state, next)?;
         }
+        self.runtimes.before_long_step().await;
         // The next decisions need a view that shows what was applied and dropped from the overlay meanwhile.
         open.view = self.store.view();
         Ok(())
     }
 
     async fn propose(&mut self, state: &mut Session<'_>, mut open: Open) -> Result<(), SessionOver> {
-        if open.batch.decided.is_empty() {
+        if open.batch.decided.is_empty() && !open.needs_sync {
             self.answer_without_entry(state, open.replies);
             return Ok(());
         }
         let number = state.next_number();
         open.batch.based_on = Some(Link { number, after: state.follows });
         let requests = open.batch.decided.iter().map(|decided| decided.request).collect();
-        let bytes = open.batch.encode(needs_sync(open.view.schema(), &open.batch.effects));
+        let bytes = open.batch.encode(open.needs_sync);
+        if open.needs_sync {
+            state.of.unsynced.end();
+        }
         simulation::wait_for_processor(self.raft.node()).await;
         let proposal = self.raft.propose(bytes).await.map_err(|_| SessionOver)?;
         let Open { entry, index, replies, .. } = open;
@@ -343,7 +359,7 @@ impl Sequencer {
         }
         let (raft, term) = (self.raft.clone(), state.of.term);
         while self.proofs.try_join_next().is_some() {}
-        self.executor.spawn_in(&mut self.proofs, async move {
+        self.runtimes.own.spawn_in(&mut self.proofs, async move {
             let led = raft.read_index().await.is_ok_and(|at| at.term == term);
             let is_true = led && is_applied.await.is_ok();
             if is_true {
@@ -400,21 +416,8 @@ impl<'a> Session<'a> {
         self.next_entry += 1;
         let batch = Batch { term: self.of.term, ..Batch::default() };
         let (index, replies) = (EntryIndex::default(), Vec::new());
-        Open { entry, index, view, batch, bytes: 0, replies }
+        Open { entry, index, view, batch, bytes: 0, needs_sync: false, replies }
     }
-}
-
-/// Whether the entry must survive a power loss of all nodes: it changes a table with a disc copy on any node, or
-/// the schema or the members of the cluster.
-fn needs_sync(schema: &Schema, effects: &[Effect]) -> bool {
-    effects.iter().any(|effect| match effect.table() {
-        Some(table) => schema.table_by_id(table).is_some_and(|table| has_disc_copy(table)),
-        None => !matches!(effect, Effect::Barrier { .. } | Effect::Clock { .. }),
-    })
-}
-
-fn has_disc_copy(table: &Table) -> bool {
-    table.def.copy.is_on_disk() || table.copies.values().flatten().any(|mode| mode.is_on_disk())
 }
 
 /// Resolves when `next` returns something, and polls the outcomes of entries in flight until then.

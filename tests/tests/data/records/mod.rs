@@ -2,6 +2,7 @@
 
 mod bulk;
 mod commands;
+mod lent;
 mod random_definitions;
 mod random_operations;
 mod reference;

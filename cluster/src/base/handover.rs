@@ -1,0 +1,243 @@
+//! Tasks that hand over to each other on one thread; see decision 0041.
+//!
+//! A write passes through five tasks. tokio wakes another thread when a task wakes two others, or after three hand-overs in a row,
+//! and that takes longer than the work. A [`chained`] task that is woken during the *turn* of another one is polled next by the
+//! same thread. Woken from anywhere else, it runs in its own tokio task, its *home*, and begins a turn there. So two chained tasks
+//! can still run at the same time, and one that blocks holds up only those that wait in its turn.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::BoxFuture;
+use futures::task::AtomicWaker;
+use parking_lot::Mutex;
+
+/// After this many polls a turn sends the tasks that still wait to their homes, so that it does not starve other work.
+const POLLS_MAX: usize = 32;
+
+/// The state of a task is these bits. One that is woken and not running is in the queue of a thread, or its home has been woken.
+const IDLE: u8 = 0;
+const WOKEN: u8 = 1;
+const RUNNING: u8 = 2;
+
+thread_local! {
+    static QUEUE: RefCell<ThreadQueue> = const { RefCell::new(ThreadQueue { is_on: false, next: VecDeque::new(), later: VecDeque::new() }) };
+}
+
+struct ThreadQueue {
+    is_on: bool,
+    next: VecDeque<Arc<Chained>>,
+    /// Tasks that were woken while they ran. They run when no other waits.
+    later: VecDeque<Arc<Chained>>,
+}
+
+struct Chained {
+    state: AtomicU8,
+    home: AtomicWaker,
+    /// `None` once it has ended, or its home is gone.
+    future: Mutex<Option<(BoxFuture<'static, ()>, Waker)>>,
+}
+
+/// The same future, to be spawned. Its output, its panic and its abortion work as those of any task.
+pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F) -> F::Output {
+    let (done, mut outcome) = oneshot::channel();
+    let future = async move { drop(done.send(AssertUnwindSafe(future).catch_unwind().await)) };
+    let task =
+        Home(Arc::new(Chained { state: WOKEN.into(), home: AtomicWaker::new(), future: Mutex::new(None) }));
+    *task.0.future.lock() = Some((future.boxed(), Arc::clone(&task.0).into()));
+    let outcome = poll_fn(|context| {
+        task.0.home.register(context.waker());
+        run(|| task.0.poll());
+        outcome.poll_unpin(context)
+    });
+    outcome
+        .await
+        .expect("the future is dropped only after this one")
+        .unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// Runs `first`, and then the chained tasks that it has woken, in this thread. Their runtime must be the current one.
+pub(crate) fn run<T>(first: impl FnOnce() -> T) -> T {
+    if QUEUE.with_borrow_mut(|queue| std::mem::replace(&mut queue.is_on, true)) {
+        return first();
+    }
+    let _end = SendsHome;
+    let output = first();
+    std::iter::from_fn(waiting).take(POLLS_MAX).for_each(|task| task.poll());
+    output
+}
+
+/// Waits until no other task would be held up by what this one does next.
+pub(crate) async fn after_others() {
+    poll_fn(|context| {
+        if QUEUE.with_borrow(|queue| queue.next.is_empty()) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+fn waiting() -> Option<Arc<Chained>> {
+    QUEUE.with_borrow_mut(|queue| queue.next.pop_front().or_else(|| queue.later.pop_front()))
+}
+
+impl Chained {
+    /// Polls the future if it was woken, and no other thread has taken it meanwhile.
+    #[inline(never)] // `cargo xtask cost` counts its calls.
+    fn poll(self: &Arc<Self>) {
+        if !self.changes(WOKEN, RUNNING) {
+            return;
+        }
+        let mut running = self.future.lock();
+        let Some((future, waker)) = running.as_mut() else { return };
+        if future.poll_unpin(&mut Context::from_waker(waker)).is_ready() {
+            *running = None;
+            return;
+        }
+        drop(running);
+        if !self.changes(RUNNING, IDLE) {
+            self.state.swap(WOKEN, Ordering::AcqRel);
+            QUEUE.with_borrow_mut(|queue| queue.later.push_back(Arc::clone(self)));
+        }
+    }
+
+    fn changes(&self, from: u8, to: u8) -> bool {
+        self.state.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
+    }
+}
+
+impl Wake for Chained {
+    fn wake(self: Arc<Self>) {
+        // Always a write, so that the next poll sees what the waking thread has done before.
+        if self.state.fetch_or(WOKEN, Ordering::AcqRel) != IDLE {
+            return;
+        }
+        // Wakers are also called by the destructors of a thread that ends.
+        match QUEUE.try_with(|queue| queue.borrow().is_on) {
+            Ok(true) => QUEUE.with_borrow_mut(|queue| queue.next.push_back(self)),
+            _ => self.home.wake(),
+        }
+    }
+}
+
+/// Drops the future with its home, once no other thread polls it.
+struct Home(Arc<Chained>);
+
+impl Drop for Home {
+    fn drop(&mut self) {
+        let future = self.0.future.lock().take();
+        drop(future);
+    }
+}
+
+struct SendsHome;
+
+impl Drop for SendsHome {
+    fn drop(&mut self) {
+        QUEUE.with_borrow_mut(|queue| queue.is_on = false);
+        std::iter::from_fn(waiting).for_each(|task| task.home.wake());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread::{self, ThreadId};
+
+    use tokio::sync::mpsc;
+
+    use super::*;
+    use crate::base::executor::Executor;
+
+    /// A chained task that answers each message with its thread, once it waits for the next one.
+    async fn echo() -> (mpsc::Sender<()>, mpsc::Receiver<ThreadId>) {
+        let ((ask, mut asked), (answer, mut answers)) = (mpsc::channel(1), mpsc::channel(1));
+        Executor::default().spawn(chained(async move {
+            while answer.send(thread::current().id()).await.is_ok() && asked.recv().await.is_some() {}
+        }));
+        answers.recv().await.unwrap();
+        (ask, answers)
+    }
+
+    #[tokio::test]
+    async fn a_task_that_is_woken_in_a_turn_runs_in_that_thread_and_otherwise_at_home() {
+        let (ask, mut answers) = echo().await;
+        let in_thread = |work: &(dyn Fn() + Sync)| {
+            thread::scope(|scope| scope.spawn(|| (work(), thread::current().id()).1).join().unwrap())
+        };
+        let other = in_thread(&|| run(|| ask.try_send(()).unwrap()));
+        assert_eq!(answers.try_recv(), Ok(other));
+        in_thread(&|| ask.try_send(()).unwrap());
+        assert_eq!(answers.recv().await, Some(thread::current().id()));
+    }
+
+    #[tokio::test]
+    async fn a_task_that_waits_for_the_others_continues_after_them() {
+        let (ask, mut answers) = echo().await;
+        let asking = chained(async move {
+            ask.try_send(()).unwrap();
+            assert!(answers.try_recv().is_err());
+            after_others().await;
+            answers.try_recv().is_ok()
+        });
+        assert!(Executor::default().spawn(asking).await.unwrap());
+    }
+
+    #[tokio::test]
+    async fn tasks_that_wake_each_other_without_end_let_the_runtime_continue() {
+        let (ask, mut answers) = echo().await;
+        let endless = async move { while ask.send(()).await.is_ok() && answers.recv().await.is_some() {} };
+        let endless = Executor::default().spawn(tokio::task::unconstrained(chained(endless)));
+        crate::base::runtime::sleep(crate::base::runtime::ms(1)).await;
+        endless.abort();
+        assert!(endless.await.unwrap_err().is_cancelled());
+    }
+
+    #[tokio::test]
+    async fn a_panic_ends_its_own_task_and_not_the_one_whose_turn_it_is() {
+        let (wake, woken) = oneshot::channel();
+        let faulty = Executor::default().spawn(chained(woken.map(|_| panic!("on purpose"))));
+        tokio::task::yield_now().await;
+        run(|| wake.send(())).unwrap();
+        assert!(faulty.await.unwrap_err().is_panic());
+    }
+
+    #[tokio::test]
+    async fn an_aborted_task_is_dropped_although_its_waker_is_kept() {
+        let (kept, waits) = oneshot::channel::<()>();
+        let task = Executor::default().spawn(chained(waits));
+        tokio::task::yield_now().await;
+        task.abort();
+        assert!(task.await.unwrap_err().is_cancelled() && kept.is_canceled());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn no_wake_is_lost_between_threads() {
+        let (count, mut counted) = mpsc::channel(1);
+        let counting = Executor::default().spawn(chained(async move {
+            let mut total = 0;
+            while counted.recv().await.is_some() {
+                total += 1;
+            }
+            total
+        }));
+        for _ in 0..4 {
+            let count = count.clone();
+            Executor::default().spawn(chained(async move {
+                for _ in 0..5_000 {
+                    count.send(()).await.unwrap();
+                }
+            }));
+        }
+        drop(count);
+        assert_eq!(counting.await.unwrap(), 20_000);
+    }
+}

@@ -1,0 +1,49 @@
+//! Which writes wait for a sync. `cargo xtask sim --trial durability` checks what they survive.
+
+use serde::{Deserialize, Serialize};
+use tabularaft::{Durability, Node, Record, Sum};
+use tabularaft_tests::tables::DiscCount;
+
+#[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+#[record(table = "own_note", local_content)]
+struct OwnNote {
+    #[key]
+    key: u8,
+}
+
+fn syncs(node: &Node) -> u64 {
+    node.metrics().log_sync_duration.count()
+}
+
+#[test]
+fn written_writes_return_their_results_on_every_node_and_share_one_later_sync() {
+    let mut cluster = tabularaft_testing::Cluster::new(3, 1);
+    cluster.run(0, async |node| node.create_table::<DiscCount>().await.unwrap());
+    cluster.advance(std::time::Duration::from_secs(2));
+    for at in 0..3 {
+        let before = cluster.with_node(at, syncs);
+        cluster.run(at, async move |node| {
+            let counts = node.table::<DiscCount>().unwrap().with_durability(Durability::Written);
+            let version = counts.insert(&DiscCount { writer: "w".into(), value: 1 }).await.unwrap();
+            assert_eq!(counts.get_versioned("w").unwrap().unwrap().version, version);
+            assert_eq!(counts.add("w", "value", 2_i64, None).await.unwrap(), Sum::Unsigned(3));
+            let deleted = node.transaction(|tx| {
+                tx.set_durability(Durability::Written);
+                tx.table::<DiscCount>()?.delete("w")
+            });
+            deleted.await.unwrap();
+        });
+        assert_eq!(cluster.with_node(at, syncs), before);
+        cluster.advance(std::time::Duration::from_secs(2));
+        assert_eq!(cluster.with_node(at, syncs), before + 1);
+    }
+}
+
+#[tokio::test]
+async fn a_table_with_local_content_stays_local_with_any_durability() {
+    let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await.unwrap();
+    node.create_table::<OwnNote>().await.unwrap();
+    let notes = node.table::<OwnNote>().unwrap().with_durability(Durability::Written);
+    notes.insert(&OwnNote { key: 1 }).await.unwrap();
+    assert_eq!(notes.get(1).unwrap(), Some(OwnNote { key: 1 }));
+}
