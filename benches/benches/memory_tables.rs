@@ -21,6 +21,9 @@ use rustix::time::{ClockId, clock_gettime};
 use tabularaft_store::RowRef;
 use tabularaft_store::maps::{MemoryTable, OrderedBuilder};
 
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const VALUE: [u8; 100] = [7; 100];
 const BATCH: usize = 64;
 const READS_PER_CHUNK: usize = 10_000;
@@ -96,12 +99,15 @@ fn main() {
         Some("ordered") => measure::<Ordered>("ordered", &scattered_keys(records)),
         Some("ordered_prefixed") => measure::<Ordered>("ordered_prefixed", &prefixed_keys(records)),
         Some("ordered_bulk") => bulk_load("ordered_bulk", scattered_keys(records)),
+        Some("hashed_growth") => growth::<Hashed>("hashed_growth", 5 * records),
+        Some("ordered_growth") => growth::<Ordered>("ordered_growth", 5 * records),
         Some(name) => panic!("no table structure is called {name}; it is one of {NAMES:?}"),
         None => NAMES.iter().for_each(|name| measure_in_own_process(records, name)),
     }
 }
 
-const NAMES: [&str; 5] = ["std", "hashed", "ordered", "ordered_prefixed", "ordered_bulk"];
+const NAMES: [&str; 7] =
+    ["std", "hashed", "ordered", "ordered_prefixed", "ordered_bulk", "hashed_growth", "ordered_growth"];
 
 /// Memory freed by one structure would make the next one look smaller.
 fn measure_in_own_process(records: usize, name: &str) {
@@ -231,6 +237,20 @@ fn held_view<T: Table>(name: &str, table: &mut T, keys: &[Key]) {
     }
     report(name, "held_view", (resident_bytes() - memory_before) / writes as f64, "bytes/write");
     report(name, "drop_held_view", per_item(time(|| drop(held)), writes), "ns/write");
+}
+
+/// The longest write and the longest read while a table grows. The reader drops the version before, which may be its last holder.
+fn growth<T: Table>(name: &str, records: usize) {
+    let (mut table, mut read) = (T::empty(), T::empty());
+    let (mut longest_write, mut longest_read) = (Duration::ZERO, Duration::ZERO);
+    for (number, key) in scattered_keys(records).iter().enumerate() {
+        longest_write = longest_write.max(time(|| table.put(key, 1)));
+        if number % BATCH == 0 {
+            longest_read = longest_read.max(time(|| std::mem::replace(&mut read, table.clone()).read(key)));
+        }
+    }
+    report(name, "longest_write", longest_write.as_secs_f64() * 1e6, "us");
+    report(name, "longest_read", longest_read.as_secs_f64() * 1e6, "us");
 }
 
 fn bulk_load(name: &str, mut keys: Vec<Key>) {

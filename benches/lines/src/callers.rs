@@ -104,6 +104,24 @@ where
     Ok(Figures { per_second, ..Figures::default() })
 }
 
+/// Times calls that end in this thread. The time within which 999 of 1,000 end is in the place of the median.
+///
+/// # Errors
+///
+/// When a call failed.
+pub fn tail(command: &Line, mut call: impl FnMut(usize) -> Result<(), Failure>) -> Result<Figures, Failure> {
+    let count_from = Instant::now() + WARM_UP;
+    let until = count_from + Duration::from_secs_f64(command.number("seconds")?);
+    let mut nanos = Histogram::<u64>::new_with_bounds(1, LONGEST_NANOS, DIGITS)?;
+    for (turn, began) in std::iter::repeat_with(Instant::now).take_while(|began| *began < until).enumerate() {
+        call(turn)?;
+        if began >= count_from {
+            nanos.saturating_record(began.elapsed().as_nanos() as u64);
+        }
+    }
+    Ok(Figures { p50_micros: nanos.value_at_quantile(0.999) as f64 / 1e3, ..Figures::default() })
+}
+
 fn calls_per_second(
     mut call: impl FnMut(usize) -> Result<(), Failure>,
     length: Duration,

@@ -8,6 +8,8 @@ pub const BAG_RECORDS: u64 = 10;
 pub const GROUP_RECORDS: u64 = 10;
 /// Records of one range.
 pub const RANGE_RECORDS: u64 = 1_000;
+/// Keys that are read at once.
+pub const MANY_KEYS: usize = 100;
 /// Keys that are made beforehand where short reads are measured.
 pub const KEYS: usize = 256 * 1024;
 

@@ -4,6 +4,7 @@
 
 mod broker;
 mod check;
+mod cost;
 mod fix;
 mod flips;
 mod fuzz;
@@ -24,6 +25,7 @@ usage: cargo xtask COMMAND
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
   compat  [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
+  cost    instructions and task polls per write, alone and in batches; needs valgrind
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
@@ -46,6 +48,7 @@ fn main() -> ExitCode {
         ["trials", words @ ..] => trials::long_tests(words),
         ["compat", words @ ..] => releases::compat(words),
         ["upgrade", words @ ..] => releases::upgrade(words),
+        ["cost"] => cost::run(),
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),

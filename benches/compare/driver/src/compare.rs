@@ -165,7 +165,7 @@ async fn run_round(
                 let title = &result.workload.title;
                 step(format!(
                     "{title}: {}: {:.0}/s, p50 {:.0} µs, p99 {:.0} µs, {:.0} restarts",
-                    contender.label(),
+                    format_args!("{} ({})", contender.label(), contender.promise.text()),
                     run.per_second,
                     run.p50_micros,
                     run.p99_micros,

@@ -6,21 +6,20 @@ use compare_lines::{Failure, Figures, Line};
 
 use crate::compare::{SceneResult, Settings, WorkloadResult, step};
 use crate::peers::{Cluster, Peer, mnesia, tabularaft};
-use crate::workload::{Contender, Measure, Workload};
+use crate::workload::{Contender, Measure, Promise, Workload};
 use compare_lines::process::Process;
 
 const TABLE: &str = "item";
 const PEERS: [Peer; 2] = [Peer::Tabularaft, Peer::Mnesia];
-/// The aim for copies and restarts, and for memory.
-const TIMES_AIM: f64 = 3.0;
-const MEMORY_AIM: f64 = 1.0;
 
 /// What one peer came to.
 #[derive(Default)]
 struct Taken {
     memory: Vec<Figures>,
     copies: Vec<Figures>,
+    memory_after_copy: Vec<Figures>,
     restarts: Vec<Figures>,
+    memory_after_restart: Vec<Figures>,
 }
 
 /// Takes the figures for tables in ram and on disc.
@@ -29,26 +28,27 @@ pub async fn run(records: u64, settings: &Settings) -> SceneResult {
     step(title);
     let mut workloads = Vec::new();
     for copy in ["ram", "disc"] {
-        let mut memory = row(format!("bytes of memory per record, {copy}"), Measure::Bytes);
-        let mut copies = row(format!("copy of {records} records, {copy}"), Measure::Seconds);
-        let mut restarts =
-            row(format!("restart of a node alone with {records} records, {copy}"), Measure::Seconds);
+        let mut all = Vec::new();
         for peer in PEERS.into_iter().filter(|peer| settings.peers.contains(peer)) {
             let taken = of_peer(peer, copy, records, settings).await.map_err(|error| error.to_string());
-            if let Err(error) = &taken {
-                step(format!("{peer} failed: {error}"));
-            }
-            let add = |to: &mut WorkloadResult, aim, what: fn(&Taken) -> &Vec<Figures>| {
-                let outcome = taken.as_ref().map(|taken| what(taken).clone()).map_err(Clone::clone);
-                to.outcomes.push((Contender::new(peer, TABLE).aim(aim), outcome));
-            };
-            add(&mut memory, MEMORY_AIM, |taken| &taken.memory);
-            add(&mut copies, TIMES_AIM, |taken| &taken.copies);
-            add(&mut restarts, TIMES_AIM, |taken| &taken.restarts);
+            all.push((peer, taken.inspect_err(|error| step(format!("{peer} failed: {error}")))));
         }
-        workloads.extend([memory, copies]);
+        let mut add = |title: &str, measure, what: fn(&Taken) -> &Vec<Figures>| {
+            let mut row = row(format!("{title}, {copy}"), measure);
+            for (peer, taken) in &all {
+                let outcome = taken.as_ref().map(|taken| what(taken).clone()).map_err(Clone::clone);
+                row.outcomes.push((Contender::new(*peer, TABLE, Promise::Nothing), outcome));
+            }
+            workloads.push(row);
+        };
+        add("bytes of memory per record", Measure::Bytes, |taken| &taken.memory);
+        add(&format!("copy of {records} records"), Measure::Seconds, |taken| &taken.copies);
+        add("bytes per record after the first copy", Measure::Bytes, |taken| &taken.memory_after_copy);
         if copy == "disc" {
-            workloads.push(restarts);
+            add(&format!("restart of a node alone with {records} records"), Measure::Seconds, |taken| {
+                &taken.restarts
+            });
+            add("bytes per record after a restart", Measure::Bytes, |taken| &taken.memory_after_restart);
         }
     }
     SceneResult { title, workloads }
@@ -74,12 +74,18 @@ async fn of_peer(peer: Peer, copy: &str, records: u64, settings: &Settings) -> R
     let before = node.resident_bytes()?;
     node.order(&command("fill")).await?;
     node.order(&command("wait")).await?;
-    let bytes = (node.resident_bytes()?.saturating_sub(before)) as f64 / records as f64;
-    let mut taken = Taken { memory: vec![figure(peer, "bytes per record", bytes)], ..Taken::default() };
+    let memory = |node: &Process| {
+        let bytes = node.resident_bytes()?.saturating_sub(before);
+        Ok::<_, Failure>(figure(peer, "bytes per record", bytes as f64 / records as f64))
+    };
+    let mut taken = Taken { memory: vec![memory(&node)?], ..Taken::default() };
     let mut other = start(peer, &dir, 2).await?;
     for _ in 0..settings.rounds {
         let copied = other.ask(&command("copy").with("peer", &node.address)).await?;
         taken.copies.push(figure(peer, "copy, s", copied.number("seconds")?));
+        if taken.memory_after_copy.is_empty() {
+            taken.memory_after_copy.push(memory(&other)?);
+        }
         other.order(&command("drop-copy")).await?;
     }
     other.stop().await?;
@@ -90,6 +96,7 @@ async fn of_peer(peer: Peer, copy: &str, records: u64, settings: &Settings) -> R
         node.order(&Line::new("resume")).await?;
         node.order(&command("wait")).await?;
         taken.restarts.push(figure(peer, "restart, s", began.elapsed().as_secs_f64()));
+        taken.memory_after_restart.push(memory(&node)?);
     }
     Ok(taken)
 }

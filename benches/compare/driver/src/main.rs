@@ -104,7 +104,9 @@ async fn measure(args: &Args) -> Result<(), Failure> {
     if args.only.is_empty() || args.only.contains(&Group::Load) {
         results.push(load::run(args.sizes().read, &settings).await);
     }
-    let page = report::page(&results);
+    let versions = futures::future::join_all(settings.peers.iter().map(|peer| peer.version())).await;
+    let rounds = format!("{} rounds of {} s", settings.rounds, settings.seconds);
+    let page = format!("{}; {rounds}.\n\n{}", versions.join(", "), report::page(&results));
     print!("{page}");
     if let Some(file) = &args.results {
         report::paste(&page, file)?;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::compare::{Outcome, SceneResult, WorkloadResult};
 use crate::peers::Peer;
-use crate::workload::{Contender, Measure};
+use crate::workload::Measure;
 use compare_lines::Failure;
 use compare_lines::Figures;
 
@@ -17,8 +17,10 @@ pub fn page(scenes: &[SceneResult]) -> String {
     let mut page = String::new();
     for scene in scenes {
         let _ = writeln!(page, "### {}\n", scene.title);
-        page.push_str("| workload | Tabularaft | against | its figure | ratio (rounds) | aim |\n");
-        page.push_str("|---|---|---|---|---|---|\n");
+        page.push_str(
+            "| workload | Tabularaft | promises | against | its figure | promises | ratio (rounds) |\n",
+        );
+        page.push_str("|---|---|---|---|---|---|---|\n");
         for result in &scene.workloads {
             rows(&mut page, result);
         }
@@ -36,17 +38,18 @@ fn rows(page: &mut String, result: &WorkloadResult) {
         } else {
             format!("{}: {}", result.workload.title, own.remark)
         };
-        let figure = shown(own_outcome, result.workload.measure);
+        let figure = format!("{} | {}", shown(own_outcome, result.workload.measure), own.promise.text());
         if theirs.is_empty() {
             let _ = writeln!(page, "| {title} | {figure} | | | | |");
         }
         for (contender, outcome) in &theirs {
             let _ = writeln!(
                 page,
-                "| {title} | {figure} | {} | {} | {} |",
+                "| {title} | {figure} | {} | {} | {} | {} |",
                 contender.label(),
                 shown(outcome, result.workload.measure),
-                ratio_and_aim(own_outcome, outcome, contender, result.workload.measure)
+                contender.promise.text(),
+                ratio(own_outcome, outcome, result.workload.measure)
             );
         }
     }
@@ -65,30 +68,28 @@ fn shown(outcome: &Outcome, measure: Measure) -> String {
         Measure::Latency => format!("**p50 {}**, p99 {}, {rate}", micros(p50), micros(p99)),
         Measure::Rate if p50 > 0.0 => format!("**{rate}**, p50 {}, p99 {}", micros(p50), micros(p99)),
         Measure::Rate => format!("**{rate}**"),
+        Measure::Tail => format!("**p99.9 {p50:.1} µs**"),
         Measure::Seconds => format!("**{p50:.2} s**"),
         Measure::Bytes => format!("**{p50:.0} B**"),
     }
 }
 
 /// How many times better ours is: the median of the rounds, in each of which both ran close to each other.
-fn ratio_and_aim(own: &Outcome, other: &Outcome, contender: &Contender, measure: Measure) -> String {
-    let (Ok(own), Ok(other)) = (own, other) else { return "– | ".to_owned() };
+fn ratio(own: &Outcome, other: &Outcome, measure: Measure) -> String {
+    let (Ok(own), Ok(other)) = (own, other) else { return "–".to_owned() };
     let ratios: Vec<f64> = own.iter().zip(other).map(|(own, other)| better(own, other, measure)).collect();
-    let Some(middle) = median(ratios.iter().copied()) else { return "– | ".to_owned() };
+    let Some(middle) = median(ratios.iter().copied()) else { return "–".to_owned() };
     let least = ratios.iter().copied().fold(f64::INFINITY, f64::min);
     let most = ratios.iter().copied().fold(0.0, f64::max);
-    let aim = match contender.aim {
-        Some(aim) if middle >= aim => format!("{aim}×: met"),
-        Some(aim) => format!("{aim}×: short by {:.1}×", aim / middle),
-        None => String::new(),
-    };
-    format!("**{}** ({} to {}) | {aim}", times(middle), times(least), times(most))
+    format!("**{}** ({} to {})", times(middle), times(least), times(most))
 }
 
 fn better(own: &Figures, other: &Figures, measure: Measure) -> f64 {
     match measure {
         Measure::Rate => own.per_second / other.per_second,
-        Measure::Latency | Measure::Seconds | Measure::Bytes => other.p50_micros / own.p50_micros,
+        Measure::Latency | Measure::Tail | Measure::Seconds | Measure::Bytes => {
+            other.p50_micros / own.p50_micros
+        }
     }
 }
 

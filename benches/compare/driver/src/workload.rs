@@ -81,6 +81,8 @@ impl Workload {
     pub fn command_of(&self, contender: &Contender, seconds: f64, first: usize) -> Line {
         let command = self.command.clone().with("seconds", seconds).with("first", first);
         let command = command.with("table", contender.table);
+        let command =
+            command.with("syncs", matches!(contender.promise, Promise::Synced | Promise::SyncedHere));
         if contender.form.is_empty() { command } else { command.with("form", contender.form) }
     }
 }
@@ -92,10 +94,52 @@ pub enum Measure {
     Rate,
     /// The median time of a call.
     Latency,
+    /// The time within which 999 of 1,000 calls end, in the place of the median.
+    Tail,
     /// Seconds of something that is done once.
     Seconds,
     /// Bytes of memory.
     Bytes,
+}
+
+/// What a call has done when it returns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Promise {
+    /// The row is about no call.
+    Nothing,
+    /// It has read one consistent state of its node.
+    View,
+    /// It has read each record as it was at that moment.
+    Dirty,
+    /// The write is in the memory of its node, and sent to the others.
+    Sent,
+    /// The write is in the memory of a majority.
+    InMemory,
+    /// The write is handed to its node's log, which writes it later, and sent to the others.
+    Buffered,
+    /// The write is in the log files of a majority.
+    Written,
+    /// The write is synced on its node, and sent to the others.
+    SyncedHere,
+    /// The write is synced on a majority.
+    Synced,
+}
+
+impl Promise {
+    /// How it is called in the tables.
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::Nothing => "",
+            Self::View => "one consistent view",
+            Self::Dirty => "no view",
+            Self::Sent => "in its own memory",
+            Self::InMemory => "in a majority's memory",
+            Self::Buffered => "in its own log's buffer",
+            Self::Written => "in a majority's log files",
+            Self::SyncedHere => "synced on its own disk",
+            Self::Synced => "synced on a majority",
+        }
+    }
 }
 
 /// A peer, and how it goes about the workload.
@@ -107,26 +151,21 @@ pub struct Contender {
     pub table: &'static str,
     /// Which of its ways it is, where it has several; empty otherwise.
     pub form: &'static str,
-    /// How many times better Tabularaft aims to be.
-    pub aim: Option<f64>,
+    /// What a call of it promises.
+    pub promise: Promise,
     /// What to know about the figure, in a few words.
     pub remark: &'static str,
 }
 
 impl Contender {
     /// This peer on this table.
-    pub const fn new(peer: Peer, table: &'static str) -> Self {
-        Self { peer, table, form: "", aim: None, remark: "" }
+    pub const fn new(peer: Peer, table: &'static str, promise: Promise) -> Self {
+        Self { peer, table, form: "", promise, remark: "" }
     }
 
     /// In this way.
     pub const fn form(self, form: &'static str) -> Self {
         Self { form, ..self }
-    }
-
-    /// Tabularaft aims to be this many times better.
-    pub const fn aim(self, aim: f64) -> Self {
-        Self { aim: Some(aim), ..self }
     }
 
     /// With this to know about it.

@@ -3,24 +3,25 @@
 -export([run/2]).
 
 -import(compare_tables, [key/1, ordered_key/1, value/2]).
--import(compare_loop, [random/1]).
+-import(compare_loop, [random/1, transaction/1]).
 
-%% As many keys as in src/workload.rs.
+%% As many keys as in benches/lines/src/content.rs.
 -define(KEYS, 262144).
 -define(RANGE, 1000).
+-define(MANY, 100).
 
 run("write", Command) ->
     Records = records(Command),
     compare_loop:timed(Command, fun(_) -> 0 end, fun(Stamp) ->
         N = random(Records),
-        {atomic, ok} = mnesia:transaction(fun() -> mnesia:write(item, {item, key(N), value(N, Stamp)}, write) end),
+        {atomic, ok} = transaction(fun() -> mnesia:write(item, {item, key(N), value(N, Stamp)}, write) end),
         Stamp + 1
     end);
 run("rmw", Command) ->
     Records = records(Command),
     compare_loop:timed(Command, fun(_) -> 0 end, fun(State) ->
         Key = key(random(Records)),
-        {atomic, ok} = mnesia:transaction(fun() ->
+        {atomic, ok} = transaction(fun() ->
             [{item, _, <<First, Rest/binary>>}] = mnesia:read(item, Key, write),
             mnesia:write(item, {item, Key, <<(First + 1), Rest/binary>>}, write)
         end),
@@ -31,6 +32,19 @@ run("read", Command) ->
     compare_loop:counted(Command, fun(_) -> ok end, fun(_, Turn) ->
         [_] = mnesia:dirty_read(item, element(Turn rem ?KEYS + 1, persistent_term:get(Keys)))
     end);
+run("read-many", Command) ->
+    Keys = keys(Command, fun compare_tables:key/1),
+    compare_loop:counted(Command, fun(_) -> ok end, fun(_, Turn) ->
+        read_many(persistent_term:get(Keys), Turn rem (?KEYS div ?MANY) * ?MANY, ?MANY)
+    end);
+run("read-beside-writer", Command) ->
+    Keys = keys(Command, fun compare_tables:key/1),
+    {_, Writer} = spawn_monitor(fun() -> run("write", Command) end),
+    Figures = compare_loop:tail(Command, fun(Turn) ->
+        [_] = mnesia:dirty_read(item, element(Turn rem ?KEYS + 1, persistent_term:get(Keys)))
+    end),
+    receive {'DOWN', Writer, _, _, Reason} -> normal = Reason end,
+    Figures;
 run("range", #{"form" := "prefix"} = Command) ->
     Groups = records(Command) div ?RANGE,
     compare_loop:counted(Command, fun(_) -> ok end, fun(_, _) ->
@@ -44,7 +58,7 @@ run("bag-insert", Command) ->
     Records = records(Command),
     compare_loop:timed(Command, fun(I) -> I end, fun(Next) ->
         Record = {bag_item, key(random(Records) div 10), value(Next rem 10, 0)},
-        {atomic, ok} = mnesia:transaction(fun() -> mnesia:write(bag_item, Record, write) end),
+        {atomic, ok} = transaction(fun() -> mnesia:write(bag_item, Record, write) end),
         Next + 1
     end);
 run("bag-read", Command) ->
@@ -57,6 +71,11 @@ run("index-read", Command) ->
     compare_loop:counted(Command, fun(_) -> ok end, fun(_, _) ->
         10 = length(mnesia:dirty_index_read(indexed_item, random(Groups), group))
     end).
+
+read_many(_, _, 0) -> [];
+read_many(Keys, First, Left) ->
+    [Record] = mnesia:dirty_read(item, element(First + Left, Keys)),
+    [Record | read_many(Keys, First, Left - 1)].
 
 walk(_, 0) -> ok;
 walk(Key, Left) ->

@@ -1,6 +1,6 @@
 %% Callers in a closed loop, as in src/callers.rs: calls that are timed one by one, and short ones that are counted.
 -module(compare_loop).
--export([timed/3, timed/4, counted/3, random/1]).
+-export([timed/3, timed/4, tail/2, counted/3, transaction/1, random/1]).
 
 -define(WARM_UP_NS, 200000000).
 -define(CHUNK, 64).
@@ -14,10 +14,29 @@ timed(Command, Init, Call, CountRestarts) ->
     Before = CountRestarts(),
     CountFrom = erlang:monotonic_time(nanosecond) + ?WARM_UP_NS,
     Until = CountFrom + Length,
-    Nanos = lists:append(callers(Command, fun(I) -> timed_until(Call, Init(I), CountFrom, Until, []) end)),
+    Nanos = lists:append(callers(Command, fun(I) ->
+        put(syncs, maps:get("syncs", Command, "false") =:= "true"),
+        timed_until(Call, Init(I), CountFrom, Until, [])
+    end)),
     Sorted = list_to_tuple(lists:sort(Nanos)),
     Restarts = CountRestarts() - Before,
     {length(Nanos) / (Length / 1.0e9), quantile(Sorted, 0.5), quantile(Sorted, 0.99), Restarts}.
+
+%% One caller calls Call(Turn). The time within which 999 of 1,000 calls end is in the place of the median.
+tail(Command, Call) ->
+    CountFrom = erlang:monotonic_time(nanosecond) + ?WARM_UP_NS,
+    Step = fun(Turn) -> Call(Turn), Turn + 1 end,
+    [Nanos] = callers(Command, fun(_) -> timed_until(Step, 0, CountFrom, CountFrom + length_ns(Command), []) end),
+    {0.0, quantile(list_to_tuple(lists:sort(Nanos)), 0.999), 0.0, 0}.
+
+%% A transaction of a timed caller. If its command asks for that, the log is synced, unless Fun says that it has written nothing.
+transaction(Fun) ->
+    Outcome = mnesia:transaction(Fun),
+    case {get(syncs), Outcome} of
+        {true, {atomic, Result}} when Result =/= false, Result =/= none -> ok = mnesia:sync_log();
+        _ -> ok
+    end,
+    Outcome.
 
 timed_until(Call, State, CountFrom, Until, Nanos) ->
     Began = erlang:monotonic_time(nanosecond),

@@ -2,7 +2,7 @@
 -module(compare_telecom).
 -export([create/1, fill/1, run/1, sum/0]).
 
--import(compare_loop, [random/1]).
+-import(compare_loop, [random/1, transaction/1]).
 
 -define(GROUPS, 5).
 -define(SUFFIXES, 100).
@@ -35,7 +35,7 @@ run(Command) ->
     compare_loop:timed(Command, fun(_) -> [] end, fun(Own) -> call(random(100), random(Subscribers), Own) end).
 
 call(R, N, Own) when R < 25 ->
-    {atomic, ok} = mnesia:transaction(fun() ->
+    {atomic, ok} = transaction(fun() ->
         [Subscriber] = mnesia:read(subscriber, N, write),
         Located = setelement(5, Subscriber, 4711),
         mnesia:write(subscriber, setelement(8, setelement(7, Located, <<4711:200>>), <<4711:200>>), write)
@@ -45,16 +45,16 @@ call(R, N, Own) when R < 50 ->
     [_] = mnesia:sync_dirty(fun() -> mnesia:read(subscriber, N, read) end),
     Own;
 call(R, N, Own) when R < 70 ->
-    {atomic, _} = mnesia:transaction(fun() -> read_details(first(Own, N)) end),
+    {atomic, _} = transaction(fun() -> read_details(first(Own, N)) end),
     Own;
 call(R, N, Own) when R < 85 ->
-    case mnesia:transaction(fun() -> create_session(N, random(100) < 2) end) of
+    case transaction(fun() -> create_session(N, random(100) < 2) end) of
         {atomic, true} -> [N | Own];
         _ -> Own
     end;
 call(_, N, Own) ->
     Known = first(Own, N),
-    case mnesia:transaction(fun() -> delete_session(Known, random(100) < 2) end) of
+    case transaction(fun() -> delete_session(Known, random(100) < 2) end) of
         {atomic, true} when Own =/= [] -> tl(Own);
         {atomic, false} when Own =/= [] -> tl(Own);
         _ -> Own

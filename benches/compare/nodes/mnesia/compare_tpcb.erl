@@ -3,7 +3,7 @@
 -module(compare_tpcb).
 -export([create/1, fill/1, run/1, sum/0]).
 
--import(compare_loop, [random/1]).
+-import(compare_loop, [random/1, transaction/1]).
 -import(compare_node, [number/2]).
 
 -define(FILLER, <<"ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff">>).
@@ -45,7 +45,7 @@ transact(Driver, Sequence, {Branches, Accounts}) ->
     end,
     A = Of * Accounts + random(Accounts),
     Amount = random(2 * ?AMOUNT_MAX + 1) - ?AMOUNT_MAX,
-    {atomic, ok} = mnesia:transaction(fun() ->
+    {atomic, ok} = transaction(fun() ->
         [{branch, _, BranchBalance, BranchFiller}] = mnesia:read(branch, B, write),
         mnesia:write(branch, {branch, B, BranchBalance + Amount, BranchFiller}, write),
         [{teller, _, TellerBranch, TellerBalance, TellerFiller}] = mnesia:read(teller, T, write),

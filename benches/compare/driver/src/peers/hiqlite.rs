@@ -7,19 +7,19 @@ use super::free_ports;
 use compare_lines::Failure;
 use compare_lines::process::Process;
 
-/// Starts the nodes, which find each other, and waits until they are healthy.
+/// Starts the nodes, which find each other, and waits until they are healthy. The flag chooses how they keep their log.
 ///
 /// # Errors
 ///
 /// When a node does not start.
-pub async fn form(dir: &Path, nodes: usize, synced: bool) -> Result<Vec<Process>, Failure> {
+pub async fn form(dir: &Path, nodes: usize, flag: Option<&'static str>) -> Result<Vec<Process>, Failure> {
     let ports: Vec<_> = free_ports(2 * nodes)?.iter().map(u16::to_string).collect();
     let ports = ports.join(",");
     // The nodes wait for each other, so all are started before one is waited for.
     let mut starting = Vec::new();
     for number in 1..=nodes {
         let data = dir.join(format!("hiqlite{number}"));
-        starting.push(tokio::spawn(start(data, number, ports.clone(), synced)));
+        starting.push(tokio::spawn(start(data, number, ports.clone(), flag)));
     }
     let mut formed = Vec::new();
     for node in starting {
@@ -28,11 +28,14 @@ pub async fn form(dir: &Path, nodes: usize, synced: bool) -> Result<Vec<Process>
     Ok(formed)
 }
 
-async fn start(data: PathBuf, number: usize, ports: String, synced: bool) -> Result<Process, Failure> {
+async fn start(
+    data: PathBuf,
+    number: usize,
+    ports: String,
+    flag: Option<&'static str>,
+) -> Result<Process, Failure> {
     let mut program = super::program("hiqlite-node")?;
     program.args(["--number", &number.to_string(), "--ports", &ports, "--dir"]).arg(data);
-    if synced {
-        program.arg("--synced");
-    }
+    program.args(flag);
     Process::start(format!("hiqlite {number}"), program).await
 }

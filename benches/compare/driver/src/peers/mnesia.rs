@@ -17,6 +17,10 @@ const COMPILED: &str = "modules";
 /// A port mapper of our own, so that one which runs already is not disturbed. Ended by the script `run`.
 const PORT_MAPPER: &str = "14370";
 
+/// An Erlang expression that prints the versions of Mnesia and OTP.
+pub const PRINT_VERSION: &str = r#"application:load(mnesia), {ok, Version} = application:get_key(mnesia, vsn),
+    io:format("~s on OTP ~s~n", [Version, erlang:system_info(otp_release)]), halt()."#;
+
 /// Compiles the modules and starts the emulators with a schema on all of them.
 ///
 /// # Errors

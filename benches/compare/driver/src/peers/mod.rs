@@ -27,6 +27,8 @@ pub enum Peer {
     Etcd,
     /// Raft over SQLite and a cache, in Rust.
     Hiqlite,
+    /// The same, with the log of its cache in memory.
+    HiqliteInMemory,
 }
 
 impl Peer {
@@ -37,7 +39,23 @@ impl Peer {
             Self::Mnesia => "Mnesia",
             Self::Etcd => "etcd",
             Self::Hiqlite => "hiqlite",
+            Self::HiqliteInMemory => "hiqlite with its log in memory",
         }
+    }
+
+    /// Its name and version. Erlang and etcd are the first ones on the path.
+    pub async fn version(self) -> String {
+        let version = match self {
+            Self::Tabularaft => locked_version("tabularaft"),
+            Self::Hiqlite | Self::HiqliteInMemory => locked_version("hiqlite"),
+            Self::Mnesia => {
+                first_line(Command::new("erl").args(["-noshell", "-eval", mnesia::PRINT_VERSION])).await
+            }
+            Self::Etcd => first_line(Command::new("etcd").arg("--version"))
+                .await
+                .map(|line| line.replace("etcd Version: ", "")),
+        };
+        format!("{self} {}", version.as_deref().unwrap_or("of an unknown version"))
     }
 }
 
@@ -70,7 +88,8 @@ impl Cluster {
             Peer::Tabularaft => tabularaft::form(data.path(), nodes).await?,
             Peer::Mnesia => mnesia::form(data.path(), nodes).await?,
             Peer::Etcd => etcd::form(data.path(), nodes, &mut servers).await?,
-            Peer::Hiqlite => hiqlite::form(data.path(), nodes, synced).await?,
+            Peer::Hiqlite => hiqlite::form(data.path(), nodes, synced.then_some("--synced")).await?,
+            Peer::HiqliteInMemory => hiqlite::form(data.path(), nodes, Some("--log-in-memory")).await?,
         };
         Ok(Self { nodes, _servers: servers, data })
     }
@@ -115,4 +134,15 @@ fn program(name: &str) -> Result<Command, Failure> {
         Err(format!("{} is missing: build the whole workspace, as benches/compare/run does", path.display())
             .into())
     }
+}
+
+fn locked_version(package: &str) -> Option<String> {
+    let (_, rest) =
+        include_str!("../../../Cargo.lock").split_once(&format!("name = \"{package}\"\nversion = \""))?;
+    rest.split('"').next().map(str::to_owned)
+}
+
+async fn first_line(program: &mut Command) -> Option<String> {
+    let output = program.output().await.ok()?;
+    String::from_utf8(output.stdout).ok()?.lines().next().map(str::to_owned)
 }

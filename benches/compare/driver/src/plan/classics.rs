@@ -1,8 +1,8 @@
 //! TPC-B and the telecom workload. Each scene has tables of its own, which are checked after the last round.
 
-use super::workload;
+use super::{ours, theirs, workload};
 use crate::peers::Peer::{Mnesia, Tabularaft};
-use crate::workload::{CallersOn, Contender, Group, Scene, Table};
+use crate::workload::{CallersOn, Group, Scene, Table};
 
 /// Accounts of a branch where there is one, or ten.
 const FEW: &[(&str, u64)] = &[("branches", 1), ("accounts", 100_000)];
@@ -11,30 +11,19 @@ const TEN: &[(&str, u64)] = &[("branches", 10), ("accounts", 10_000)];
 const CONFLICT: &[(&str, u64)] = &[("branches", 1), ("accounts", 10)];
 /// Transactions hardly ever meet.
 const DISTRIBUTED: &[(&str, u64)] = &[("branches", 3_000), ("accounts", 10)];
-/// The aim for TPC-B's conflict, and for the telecom mix.
-const CONFLICT_AIM: f64 = 20.0;
-const TELECOM_AIM: f64 = 10.0;
 const SUBSCRIBERS: u64 = 25_000;
 
 /// The four configurations of TPC-B.
 pub(super) fn tpcb(copy: &'static str) -> Vec<Scene> {
     let title = |ram, disc| if copy == "ram" { ram } else { disc };
     vec![
-        bank(
-            title("TPC-B, one node, ram: 1 driver", "TPC-B, one node, disc: 1 driver"),
-            copy,
-            1,
-            1,
-            FEW,
-            None,
-        ),
+        bank(title("TPC-B, one node, ram: 1 driver", "TPC-B, one node, disc: 1 driver"), copy, 1, 1, FEW),
         bank(
             title("TPC-B, one node, ram: 10 drivers", "TPC-B, one node, disc: 10 drivers"),
             copy,
             1,
             10,
             TEN,
-            None,
         ),
         bank(
             title(
@@ -45,7 +34,6 @@ pub(super) fn tpcb(copy: &'static str) -> Vec<Scene> {
             3,
             10,
             CONFLICT,
-            Some(CONFLICT_AIM),
         ),
         bank(
             title(
@@ -56,7 +44,6 @@ pub(super) fn tpcb(copy: &'static str) -> Vec<Scene> {
             3,
             10,
             DISTRIBUTED,
-            None,
         ),
     ]
 }
@@ -67,14 +54,11 @@ fn bank(
     nodes: usize,
     drivers: usize,
     fields: &'static [(&'static str, u64)],
-    aim: Option<f64>,
 ) -> Scene {
-    let mnesia = Contender { aim, ..Contender::new(Mnesia, "tpcb") };
-    let ours = [
-        Contender::new(Tabularaft, "tpcb").form("for-update").remark("get_for_update"),
-        Contender::new(Tabularaft, "tpcb").form("add").remark("add at the leader"),
-        Contender::new(Tabularaft, "tpcb").form("rmw").remark("get, tried again on conflict"),
-    ];
+    let queued = ours("tpcb", copy).into_iter().map(|own| own.form("for-update").remark("get_for_update"));
+    let others = ours("tpcb", copy).into_iter().take(1).flat_map(|own| {
+        [own.form("add").remark("add at the leader"), own.form("rmw").remark("get, tried again on conflict")]
+    });
     let all = fields.iter().fold(workload("transactions", "tpcb", 0, drivers), |all, (name, value)| {
         all.with_field(name, *value)
     });
@@ -85,7 +69,7 @@ fn bank(
         synced: copy == "disc",
         tables: vec![Table { name: "tpcb", copy, records: 0, fields, peers: &[Tabularaft, Mnesia] }],
         callers_on: CallersOn::EveryNode,
-        workloads: vec![ours.into_iter().fold(all, |all, own| all.against(own)).against(mnesia)],
+        workloads: vec![all.against(queued).against(others).against(theirs("tpcb", copy))],
     }
 }
 
@@ -101,8 +85,8 @@ pub(super) fn telecom(copy: &'static str) -> Vec<Scene> {
 fn register(title: &'static str, copy: &'static str, nodes: usize) -> Scene {
     let generators = |callers| {
         workload(format!("transactions, {callers} generators per node"), "telecom", SUBSCRIBERS, callers)
-            .against(Contender::new(Tabularaft, "telecom"))
-            .against(Contender::new(Mnesia, "telecom").aim(TELECOM_AIM))
+            .against(ours("telecom", copy))
+            .against(theirs("telecom", copy))
     };
     let records = SUBSCRIBERS;
     Scene {

@@ -1,10 +1,10 @@
-//! The comparison: every scene with its workloads, contenders and aims.
+//! The comparison: every scene with its workloads and contenders.
 
-use crate::peers::Peer::{Etcd, Hiqlite, Mnesia, Tabularaft};
+use crate::peers::Peer::{Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
 use compare_lines::Line;
-use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, RANGE_RECORDS};
+use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, MANY_KEYS, RANGE_RECORDS};
 
-use crate::workload::{CallersOn, Contender, Group, Measure, Scene, Table, Workload};
+use crate::workload::{CallersOn, Contender, Group, Measure, Promise, Scene, Table, Workload};
 
 mod classics;
 
@@ -19,6 +19,7 @@ pub struct Sizes {
 
 /// Keys of the read-modify-write workload.
 const HOT_KEYS: u64 = 100;
+const CALLERS: [usize; 3] = [1, 16, 64];
 
 /// Everything, in the order in which it is run.
 pub fn scenes(sizes: Sizes) -> Vec<Scene> {
@@ -47,136 +48,165 @@ fn reads(sizes: Sizes) -> Scene {
             table("item", sizes.written, &[Etcd]),
             table("ordered_item", sizes.written, &[Etcd]),
         ],
-        workloads: vec![
-            workload("one record, 1 thread", "read", sizes.read, 1)
-                .against(Contender::new(Tabularaft, "item"))
-                .against(Contender::new(Mnesia, "item").aim(10.0).remark("dirty_read"))
-                .against(Contender::new(Hiqlite, "item").aim(10.0).remark("cache get")),
-            workload("one record, 2 threads", "read", sizes.read, 2)
-                .against(Contender::new(Tabularaft, "item"))
-                .against(Contender::new(Mnesia, "item").aim(10.0).remark("dirty_read"))
-                .against(Contender::new(Hiqlite, "item").aim(10.0).remark("cache get")),
-            workload("one record, 16 callers", "read", sizes.written, 16)
-                .against(Contender::new(Tabularaft, "item"))
-                .against(Contender::new(Etcd, "item").remark("serializable get")),
-            workload("ordered range of 1000, records", "range", sizes.read, 1)
-                .of_records(RANGE_RECORDS)
-                .against(Contender::new(Tabularaft, "ordered_item"))
-                .against(Contender::new(Mnesia, "ordered_item").remark("dirty_next, dirty_read"))
-                .against(
-                    Contender::new(Mnesia, "prefix_item").form("prefix").remark("dirty_select of a prefix"),
-                ),
-            workload("ordered range of 1000, records, 16 callers", "range", sizes.written, 16)
-                .of_records(RANGE_RECORDS)
-                .against(Contender::new(Tabularaft, "ordered_item"))
-                .against(Contender::new(Etcd, "ordered_item").remark("serializable get")),
-            workload("index: 10 records of a value", "index-read", sizes.written, 1)
-                .of_records(GROUP_RECORDS)
-                .against(Contender::new(Tabularaft, "indexed_item"))
-                .against(Contender::new(Mnesia, "indexed_item").remark("dirty_index_read")),
-            workload("bag: 10 records of a key", "bag-read", sizes.written, 1)
-                .of_records(BAG_RECORDS)
-                .against(Contender::new(Tabularaft, "bag_item"))
-                .against(Contender::new(Mnesia, "bag_item").remark("dirty_read")),
-            workload("bag: insert, 16 callers", "bag-insert", sizes.written, 16)
-                .against(Contender::new(Tabularaft, "bag_item"))
-                .against(Contender::new(Mnesia, "bag_item").remark("transaction")),
+        workloads: single_reads(sizes).into_iter().chain(reads_of_several(sizes)).collect(),
+    }
+}
+
+fn single_reads(sizes: Sizes) -> Vec<Workload> {
+    let (own, mnesia) = (reader("item"), dirty("item").remark("dirty_read"));
+    let hiqlite = Contender::new(Hiqlite, "item", Promise::Dirty).remark("cache get");
+    let floor =
+        Contender::new(Tabularaft, "item", Promise::Dirty).form("std").remark("the floor, a HashMap of std");
+    vec![
+        workload("one record, 1 thread", "read", sizes.read, 1).against([
+            own,
+            borrowed("item"),
+            floor,
+            mnesia,
+            hiqlite,
+        ]),
+        workload("one record, 2 threads", "read", sizes.read, 2).against([own, mnesia, hiqlite]),
+        workload("one record, 16 callers", "read", sizes.written, 16)
+            .against([own, Contender::new(Etcd, "item", Promise::View).remark("serializable get")]),
+        workload("one record beside a writer", "read-beside-writer", sizes.read, 1)
+            .by(Measure::Tail)
+            .against([own, mnesia]),
+        workload(format!("{MANY_KEYS} keys at once, records"), "read-many", sizes.read, 1)
+            .of_records(MANY_KEYS as u64)
+            .against([own.remark("get_many"), mnesia]),
+    ]
+}
+
+fn reads_of_several(sizes: Sizes) -> Vec<Workload> {
+    let (ordered, indexed, bag) = ("ordered_item", "indexed_item", "bag_item");
+    vec![
+        workload("ordered range of 1000, records", "range", sizes.read, 1).of_records(RANGE_RECORDS).against(
+            [
+                reader(ordered),
+                borrowed(ordered),
+                dirty(ordered).remark("dirty_next, dirty_read"),
+                dirty("prefix_item").form("prefix").remark("dirty_select of a prefix"),
+            ],
+        ),
+        workload("ordered range of 1000, records, 16 callers", "range", sizes.written, 16)
+            .of_records(RANGE_RECORDS)
+            .against([
+                reader(ordered),
+                Contender::new(Etcd, ordered, Promise::View).remark("serializable get"),
+            ]),
+        workload("index: 10 records of a value", "index-read", sizes.written, 1)
+            .of_records(GROUP_RECORDS)
+            .against([reader(indexed), dirty(indexed).remark("dirty_index_read")]),
+        workload("bag: 10 records of a key", "bag-read", sizes.written, 1).of_records(BAG_RECORDS).against([
+            reader(bag),
+            borrowed(bag),
+            dirty(bag).remark("dirty_read"),
+        ]),
+        workload("bag: insert, 16 callers", "bag-insert", sizes.written, 16)
+            .against(ours(bag, "ram"))
+            .against(theirs(bag, "ram")),
+    ]
+}
+
+fn reader(table: &'static str) -> Contender {
+    Contender::new(Tabularaft, table, Promise::View)
+}
+
+fn borrowed(table: &'static str) -> Contender {
+    reader(table).form("borrowed").remark("borrowed")
+}
+
+fn dirty(table: &'static str) -> Contender {
+    Contender::new(Mnesia, table, Promise::Dirty)
+}
+
+/// Tabularaft's writers of a table in this copy mode, the default first.
+fn ours(table: &'static str, copy: &str) -> Vec<Contender> {
+    let promises: &[_] =
+        if copy == "ram" { &[Promise::Written] } else { &[Promise::Synced, Promise::Written] };
+    promises.iter().map(|promise| Contender::new(Tabularaft, table, *promise)).collect()
+}
+
+/// The same of Mnesia.
+fn theirs(table: &'static str, copy: &str) -> Vec<Contender> {
+    let transaction = |promise| Contender::new(Mnesia, table, promise).remark("transaction");
+    match copy {
+        "ram" => vec![transaction(Promise::Sent)],
+        _ => vec![
+            transaction(Promise::Buffered),
+            transaction(Promise::SyncedHere).remark("transaction and sync_log"),
         ],
     }
 }
 
 fn ram_writes(sizes: Sizes) -> Scene {
-    let (item, hiqlite) =
-        ("item", Contender::new(Hiqlite, "item").remark("cache put, log synced each 200 ms"));
-    let transaction = Contender::new(Mnesia, item).remark("transaction");
+    let hiqlite = [(Hiqlite, Promise::Written), (HiqliteInMemory, Promise::InMemory)]
+        .map(|(peer, promise)| Contender::new(peer, "item", promise).remark("cache put"));
+    let writes = CALLERS.map(|callers| write(sizes, "ram", callers).against(hiqlite));
+    let peers = &[Tabularaft, Mnesia, Hiqlite, HiqliteInMemory];
     Scene {
         title: "Writes, three nodes, ram",
         group: Group::Writes,
         nodes: 3,
         synced: false,
         callers_on: CallersOn::Leader,
-        tables: vec![Table {
-            name: item,
-            copy: "ram",
-            records: sizes.written,
-            fields: &[],
-            peers: &[Tabularaft, Mnesia, Hiqlite],
-        }],
-        workloads: vec![
-            workload("write, 1 caller", "write", sizes.written, 1)
-                .by(Measure::Latency)
-                .against(Contender::new(Tabularaft, item))
-                .against(transaction.aim(1.0))
-                .against(hiqlite),
-            workload("write, 16 callers", "write", sizes.written, 16)
-                .against(Contender::new(Tabularaft, item))
-                .against(transaction)
-                .against(hiqlite.aim(5.0)),
-            workload("write, 64 callers", "write", sizes.written, 64)
-                .against(Contender::new(Tabularaft, item))
-                .against(transaction.aim(10.0))
-                .against(hiqlite.aim(5.0)),
-            modify(1).by(Measure::Latency).against(transaction.aim(1.0)),
-            modify(16).against(transaction),
-            modify(64).against(transaction.aim(10.0)),
-        ],
+        tables: vec![Table { name: "item", copy: "ram", records: sizes.written, fields: &[], peers }],
+        workloads: writes.into_iter().chain(CALLERS.map(|callers| modify("ram", callers))).collect(),
     }
 }
 
 fn disc_writes(sizes: Sizes) -> Scene {
-    let item = "item";
-    let mnesia = Contender::new(Mnesia, item).remark("transaction, disc_copies, never synced");
-    let etcd = Contender::new(Etcd, item).remark("put");
-    let swap = Contender::new(Etcd, item).remark("compare and swap");
-    let cache = Contender::new(Hiqlite, item).remark("cache put");
-    let sql = Contender::new(Hiqlite, "sql_item").remark("SQL upsert");
-    let update = Contender::new(Hiqlite, "sql_item").remark("SQL update");
-    let table = |name, peers| Table { name, copy: "disc", records: sizes.written, fields: &[], peers };
-    let write = |title, callers| {
-        workload(title, "write", sizes.written, callers).against(Contender::new(Tabularaft, item))
-    };
+    let synced = |peer, table, remark| Contender::new(peer, table, Promise::Synced).remark(remark);
+    let puts = [
+        synced(Etcd, "item", "put"),
+        synced(Hiqlite, "item", "cache put"),
+        synced(Hiqlite, "sql_item", "SQL upsert"),
+    ];
+    let updates = [synced(Etcd, "item", "compare and swap"), synced(Hiqlite, "sql_item", "SQL update")];
+    let writes = CALLERS.map(|callers| write(sizes, "disc", callers).against(puts));
+    let table = |name, records, peers| Table { name, copy: "disc", records, fields: &[], peers };
     Scene {
-        title: "Writes, three nodes, disc: synced on a majority before the answer, but for Mnesia",
+        title: "Writes, three nodes, disc",
         group: Group::Writes,
         nodes: 3,
         synced: true,
         callers_on: CallersOn::Leader,
         tables: vec![
-            table(item, &[Tabularaft, Mnesia, Etcd]),
-            Table {
-                name: "sql_item",
-                copy: "disc",
-                records: sizes.written / 10,
-                fields: &[],
-                peers: &[Hiqlite],
-            },
+            table("item", sizes.written, &[Tabularaft, Mnesia, Etcd]),
+            table("sql_item", sizes.written / 10, &[Hiqlite]),
         ],
-        workloads: vec![
-            write("write, 1 caller", 1)
-                .by(Measure::Latency)
-                .against(mnesia)
-                .against(etcd)
-                .against(cache)
-                .against(sql),
-            write("write, 16 callers", 16).against(mnesia).against(etcd).against(cache).against(sql),
-            write("write, 64 callers", 64)
-                .against(mnesia.aim(1.0))
-                .against(etcd.aim(5.0))
-                .against(cache.aim(10.0))
-                .against(sql.aim(10.0)),
-            modify(1).by(Measure::Latency).against(mnesia).against(swap).against(update),
-            modify(16).against(mnesia).against(swap).against(update),
-            modify(64).against(mnesia.aim(1.0)).against(swap.aim(5.0)).against(update.aim(10.0)),
-        ],
+        workloads: writes
+            .into_iter()
+            .chain(CALLERS.map(|callers| modify("disc", callers).against(updates)))
+            .collect(),
     }
 }
 
-/// Read-modify-write of random ones of few records.
-fn modify(callers: usize) -> Workload {
-    let noun = if callers == 1 { "caller" } else { "callers" };
-    workload(format!("read-modify-write, {HOT_KEYS} keys, {callers} {noun}"), "rmw", HOT_KEYS, callers)
-        .against(Contender::new(Tabularaft, "item").form("for-update").remark("transaction, get_for_update"))
-        .against(Contender::new(Tabularaft, "item").form("swap").remark("compare and swap"))
+fn write(sizes: Sizes, copy: &str, callers: usize) -> Workload {
+    of_callers("write", "write", sizes.written, callers)
+        .against(ours("item", copy))
+        .against(theirs("item", copy))
+}
+
+/// Read-modify-write of random ones of few records, with each side's default durability.
+fn modify(copy: &str, callers: usize) -> Workload {
+    let forms = |own: Contender| {
+        [
+            own.form("for-update").remark("transaction, get_for_update"),
+            own.form("swap").remark("compare and swap"),
+        ]
+    };
+    of_callers(&format!("read-modify-write, {HOT_KEYS} keys"), "rmw", HOT_KEYS, callers)
+        .against(ours("item", copy).into_iter().take(1).flat_map(forms))
+        .against(theirs("item", copy).into_iter().take(1))
+}
+
+/// A single caller is compared by its latency.
+fn of_callers(title: &str, verb: &str, records: u64, callers: usize) -> Workload {
+    match callers {
+        1 => workload(format!("{title}, 1 caller"), verb, records, 1).by(Measure::Latency),
+        _ => workload(format!("{title}, {callers} callers"), verb, records, callers),
+    }
 }
 
 pub(super) fn workload(title: impl Into<String>, verb: &str, records: u64, callers: usize) -> Workload {
@@ -190,8 +220,8 @@ pub(super) fn workload(title: impl Into<String>, verb: &str, records: u64, calle
 }
 
 impl Workload {
-    pub(super) fn against(mut self, contender: Contender) -> Self {
-        self.contenders.push(contender);
+    pub(super) fn against(mut self, contenders: impl IntoIterator<Item = Contender>) -> Self {
+        self.contenders.extend(contenders);
         self
     }
 

@@ -40,6 +40,9 @@ struct NodeArgs {
     /// Syncs the log before it answers; else every 200 ms, which is hiqlite's default.
     #[arg(long)]
     synced: bool,
+    /// Keeps the log of the cache in memory alone.
+    #[arg(long)]
+    log_in_memory: bool,
 }
 
 /// The one cache.
@@ -87,6 +90,7 @@ async fn run(args: NodeArgs) -> Result<(), Failure> {
         listen_addr_raft: "127.0.0.1".into(),
         data_dir: args.dir.to_string_lossy().into_owned().into(),
         wal_sync: if args.synced { LogSync::Immediate } else { LogSync::IntervalMillis(200) },
+        cache_storage_disk: !args.log_in_memory,
         secret_raft: SECRET.to_owned(),
         secret_api: SECRET.to_owned(),
         ..NodeConfig::default()

@@ -3,6 +3,7 @@
 use rand::RngExt;
 use tabularaft::{Node, Rejection, Table, TxError, WriteError};
 
+use super::copy_mode::durability;
 use super::records::{BagItem, Item};
 use compare_lines::Failure;
 use compare_lines::Line;
@@ -13,8 +14,8 @@ use compare_lines::content::{key, value};
 pub(super) async fn run(node: &Node, command: &Line) -> Result<Line, Failure> {
     let records = command.number("records")?;
     let figures = match command.verb.as_str() {
-        "write" => {
-            let table = node.table::<Item>()?;
+        "write" | "read-beside-writer" => {
+            let table = node.table::<Item>()?.with_durability(durability(command)?);
             callers::run(command, |_| Ok(Writer { table: table.clone(), records, stamp: 0 })).await
         }
         "rmw" if command.text("form")? == "for-update" => {

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use compare_lines::callers::{self, Caller};
 use compare_lines::{Failure, Line};
 use tabularaft::Node;
-use tabularaft_tests::classics::{self, telecom, tpcb};
 
-use crate::copy_mode::copy_mode;
+use crate::copy_mode::{copy_mode, durability};
+use crate::workloads::{self, telecom, tpcb};
 
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
@@ -58,17 +58,26 @@ pub(super) async fn wait(node: &Node, command: &Line, patience: Duration) -> Res
 /// Runs the callers of this node.
 pub(super) async fn run(node: &Node, command: &Line) -> Result<Line, Failure> {
     // No two runs share a driver's number, so that none overwrites another's history.
-    let first: u64 = command.number("first")?;
+    let (first, durability) = (command.number::<u64>("first")?, durability(command)?);
     let figures = match command.verb.as_str() {
         "tpcb" => {
             let (bank, form) = (bank(command)?, form(command)?);
-            let make = |caller| Ok(Classic::new(node, tpcb::Driver::new(first + caller as u64, bank, form)));
+            let make = |caller| {
+                Ok(Classic::new(
+                    node,
+                    tpcb::Driver::new(first + caller as u64, bank, form).with_durability(durability),
+                ))
+            };
             callers::run(command, make).await?
         }
         _ => {
             let register = register(command)?;
-            let make =
-                |caller| Ok(Classic::new(node, telecom::Generator::new(first + caller as u64, register)));
+            let make = |caller| {
+                Ok(Classic::new(
+                    node,
+                    telecom::Generator::new(first + caller as u64, register).with_durability(durability),
+                ))
+            };
             callers::run(command, make).await?
         }
     };
@@ -116,13 +125,13 @@ struct Classic<C> {
     caller: C,
 }
 
-impl<C: classics::Caller> Classic<C> {
+impl<C: workloads::Caller> Classic<C> {
     fn new(node: &Node, caller: C) -> Self {
         Self { node: node.clone(), caller }
     }
 }
 
-impl<C: classics::Caller> Caller for Classic<C> {
+impl<C: workloads::Caller> Caller for Classic<C> {
     async fn call(&mut self) -> Result<(), Failure> {
         Ok(self.caller.step(&self.node).await?)
     }

@@ -1,7 +1,7 @@
-//! The copy mode that a command names.
+//! The copy mode and the durability that a command names.
 
 use compare_lines::{Failure, Line};
-use tabularaft::CopyMode;
+use tabularaft::{CopyMode, Durability};
 
 pub(super) fn copy_mode(command: &Line) -> Result<CopyMode, Failure> {
     match command.text("copy")? {
@@ -9,4 +9,8 @@ pub(super) fn copy_mode(command: &Line) -> Result<CopyMode, Failure> {
         "disc" => Ok(CopyMode::Disc),
         other => Err(format!("no such copy mode: {other}").into()),
     }
+}
+
+pub(super) fn durability(command: &Line) -> Result<Durability, Failure> {
+    Ok(if command.text("syncs")? == "true" { Durability::Synced } else { Durability::Written })
 }

@@ -6,6 +6,10 @@ mod copy_mode;
 mod reads;
 mod records;
 mod tables;
+// Not through the crate of the tests, which would switch on the hooks of the simulation in the store and in tokio.
+#[path = "../../../../../tests/src/classics/mod.rs"]
+#[expect(dead_code, reason = "the tests check more")]
+mod workloads;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -81,7 +85,10 @@ impl Served for TabularaftNode {
             "check" => return classics::check(&self.node, command),
             "tpcb" | "telecom" => return classics::run(&self.node, command).await,
             "write" | "rmw" | "bag-insert" => return callers::run(&self.node, command).await,
-            "read" | "range" | "bag-read" | "index-read" => return reads::run(&self.node, command),
+            "read-beside-writer" => return reads::beside_writer(&self.node, command).await,
+            "read" | "read-many" | "range" | "bag-read" | "index-read" => {
+                return reads::run(&self.node, command);
+            }
             "stop" => self.node.shutdown().await,
             _ => return Err(unknown(command)),
         }

@@ -1,0 +1,47 @@
+//! Overwrites records of a ram table on one node, for `cargo xtask cost` to count what that takes.
+//!
+//! `write_cost <callers> <writes>`
+
+use serde::{Deserialize, Serialize};
+use tabularaft::{Node, Record, Table, WriteError};
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+const RECORDS: u64 = 2_000;
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "item", copy = "ram")]
+struct Item {
+    #[key]
+    key: String,
+    #[serde(with = "serde_bytes")]
+    value: Vec<u8>,
+}
+
+#[tokio::main(worker_threads = 2)]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let numbers: Vec<u64> = std::env::args().skip(1).map(|text| text.parse()).collect::<Result<_, _>>()?;
+    let [callers, writes] = numbers[..] else { return Err("usage: write_cost <callers> <writes>".into()) };
+    let dir = tempfile::tempdir()?;
+    let node = Node::builder("n1@localhost").data_dir(dir.path()).listen("127.0.0.1:0").start().await?;
+    node.create_table::<Item>().await?;
+    let items = node.table::<Item>()?;
+    write(items.clone(), 0..RECORDS).await?;
+    let each = writes / callers.max(1);
+    let tasks =
+        (0..callers).map(|caller| tokio::spawn(write(items.clone(), caller * each..(caller + 1) * each)));
+    for task in tasks.collect::<Vec<_>>() {
+        task.await??;
+    }
+    node.shutdown().await;
+    Ok(())
+}
+
+async fn write(items: Table<Item>, numbers: std::ops::Range<u64>) -> Result<(), WriteError> {
+    for number in numbers {
+        let key = format!("{:016x}", (number % RECORDS).wrapping_mul(0x9E37_79B9_7F4A_7C15));
+        items.insert(&Item { key, value: vec![7; 100] }).await?;
+    }
+    Ok(())
+}
