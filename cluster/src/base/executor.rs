@@ -42,6 +42,10 @@ impl Executor {
         self.0.as_ref().map(Handle::enter)
     }
 
+    pub(crate) fn is_current(&self) -> bool {
+        self.0.as_ref().is_none_or(|own| Handle::try_current().is_ok_and(|current| current.id() == own.id()))
+    }
+
     pub(crate) fn alive_tasks(&self) -> usize {
         self.handle().metrics().num_alive_tasks()
     }

@@ -3,7 +3,7 @@
 //! A write passes through five tasks. tokio wakes another thread when a task wakes two others, or after three hand-overs in a row,
 //! and that takes longer than the work. A [`chained`] task that is woken during the *turn* of another one is polled next by the
 //! same thread. Woken from anywhere else, it runs in its own tokio task, its *home*, and begins a turn there. So two chained tasks
-//! can still run at the same time, and one that blocks holds up only those that wait in its turn.
+//! can still run at the same time, and one that may block first waits until it is [`alone`].
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -19,6 +19,8 @@ use futures::future::BoxFuture;
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
 
+use crate::base::runtime;
+
 /// After this many polls a turn sends the tasks that still wait to their homes, so that it does not starve other work.
 const POLLS_MAX: usize = 32;
 
@@ -28,11 +30,25 @@ const WOKEN: u8 = 1;
 const RUNNING: u8 = 2;
 
 thread_local! {
-    static QUEUE: RefCell<ThreadQueue> = const { RefCell::new(ThreadQueue { is_on: false, next: VecDeque::new(), later: VecDeque::new() }) };
+    static QUEUE: RefCell<ThreadQueue> = const { RefCell::new(ThreadQueue { turn: None, next: VecDeque::new(), later: VecDeque::new() }) };
+}
+
+/// Where the task runs that is polled now.
+#[derive(Clone, Copy, PartialEq)]
+enum Host {
+    /// A thread that does not belong to the task's runtime.
+    Caller,
+    /// Its home, in which no other has been polled.
+    Home,
+    /// A home in which others were polled.
+    Shared,
+    /// As `Shared`, and it has asked to go on at home.
+    Leaving,
 }
 
 struct ThreadQueue {
-    is_on: bool,
+    /// `None` outside of a turn.
+    turn: Option<Host>,
     next: VecDeque<Arc<Chained>>,
     /// Tasks that were woken while they ran. They run when no other waits.
     later: VecDeque<Arc<Chained>>,
@@ -54,7 +70,7 @@ pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F)
     *task.0.future.lock() = Some((future.boxed(), Arc::clone(&task.0).into()));
     let outcome = poll_fn(|context| {
         task.0.home.register(context.waker());
-        run(|| task.0.poll());
+        turn(Host::Home, || task.0.poll());
         outcome.poll_unpin(context)
     });
     outcome
@@ -63,18 +79,27 @@ pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F)
         .unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-/// Runs `first`, and then the chained tasks that it has woken, in this thread. Their runtime must be the current one.
+/// Runs `first`, and then the chained tasks that it has woken, in this thread. Their runtime must be the current one, and this
+/// thread none of its own.
 pub(crate) fn run<T>(first: impl FnOnce() -> T) -> T {
-    if QUEUE.with_borrow_mut(|queue| std::mem::replace(&mut queue.is_on, true)) {
+    turn(Host::Caller, first)
+}
+
+fn turn<T>(host: Host, first: impl FnOnce() -> T) -> T {
+    if QUEUE.with_borrow(|queue| queue.turn.is_some()) {
         return first();
     }
+    QUEUE.with_borrow_mut(|queue| queue.turn = Some(host));
     let _end = SendsHome;
     let output = first();
+    if host == Host::Home {
+        QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Shared));
+    }
     std::iter::from_fn(waiting).take(POLLS_MAX).for_each(|task| task.poll());
     output
 }
 
-/// Waits until no other task would be held up by what this one does next.
+/// Lets the tasks run first that were woken in this turn.
 pub(crate) async fn after_others() {
     poll_fn(|context| {
         if QUEUE.with_borrow(|queue| queue.next.is_empty()) {
@@ -84,6 +109,19 @@ pub(crate) async fn after_others() {
         Poll::Pending
     })
     .await;
+}
+
+/// Waits until no other task would be held up if this one blocks.
+///
+/// tokio keeps the task that a thread has woken last where no other thread can take it. So this one leaves a shared home: the
+/// waking of its own home moves that task out.
+pub(crate) async fn alone() {
+    after_others().await;
+    if QUEUE.with_borrow(|queue| queue.turn == Some(Host::Shared)) {
+        QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Leaving));
+        runtime::poll_again().await;
+    }
+    std::iter::from_fn(waiting).for_each(|task| task.home.wake());
 }
 
 fn waiting() -> Option<Arc<Chained>> {
@@ -106,6 +144,10 @@ impl Chained {
         drop(running);
         if !self.changes(RUNNING, IDLE) {
             self.state.swap(WOKEN, Ordering::AcqRel);
+            if QUEUE.with_borrow(|queue| queue.turn == Some(Host::Leaving)) {
+                QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Shared));
+                return self.home.wake();
+            }
             QUEUE.with_borrow_mut(|queue| queue.later.push_back(Arc::clone(self)));
         }
     }
@@ -122,7 +164,7 @@ impl Wake for Chained {
             return;
         }
         // Wakers are also called by the destructors of a thread that ends.
-        match QUEUE.try_with(|queue| queue.borrow().is_on) {
+        match QUEUE.try_with(|queue| queue.borrow().turn.is_some()) {
             Ok(true) => QUEUE.with_borrow_mut(|queue| queue.next.push_back(self)),
             _ => self.home.wake(),
         }
@@ -143,7 +185,7 @@ struct SendsHome;
 
 impl Drop for SendsHome {
     fn drop(&mut self) {
-        QUEUE.with_borrow_mut(|queue| queue.is_on = false);
+        QUEUE.with_borrow_mut(|queue| queue.turn = None);
         std::iter::from_fn(waiting).for_each(|task| task.home.wake());
     }
 }
@@ -192,11 +234,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_task_that_yields_in_a_callers_turn_is_sent_home_before_another_blocks() {
+        let ((start, started), (wake, woken)) = (oneshot::channel(), oneshot::channel());
+        let (beat, beats) = std::sync::mpsc::sync_channel(1);
+        Executor::default().spawn(chained(async move {
+            started.await.unwrap();
+            wake.send(()).unwrap();
+            after_others().await;
+            beat.send(()).unwrap();
+        }));
+        let blocking = Executor::default().spawn(chained(async move {
+            woken.await.unwrap();
+            alone().await;
+            beats.recv_timeout(runtime::ms(20_000))
+        }));
+        tokio::task::yield_now().await;
+        runtime::blocking(|| run(|| start.send(()))).await.unwrap().unwrap();
+        blocking.await.unwrap().unwrap();
+    }
+
+    #[tokio::test]
     async fn tasks_that_wake_each_other_without_end_let_the_runtime_continue() {
         let (ask, mut answers) = echo().await;
         let endless = async move { while ask.send(()).await.is_ok() && answers.recv().await.is_some() {} };
         let endless = Executor::default().spawn(tokio::task::unconstrained(chained(endless)));
-        crate::base::runtime::sleep(crate::base::runtime::ms(1)).await;
+        runtime::sleep(runtime::ms(1)).await;
         endless.abort();
         assert!(endless.await.unwrap_err().is_cancelled());
     }

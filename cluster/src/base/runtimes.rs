@@ -71,8 +71,11 @@ impl Runtimes {
         self.threads.is_some()
     }
 
-    /// Runs `wake`, and then the chained tasks that it has woken, in this thread instead of one of the node.
+    /// Runs `wake`, and then the chained tasks that it has woken, in this thread unless it is one of the node.
     pub(crate) fn run_here<T>(&self, wake: impl FnOnce() -> T) -> T {
+        if self.own.is_current() {
+            return wake();
+        }
         let _own = self.own.enter();
         // If the caller's budget ran out, its runtime would have to wake the node's tasks again.
         let turn = tokio::task::unconstrained(async { handover::run(wake) });
@@ -81,7 +84,7 @@ impl Runtimes {
 
     /// For a chained task, before work that may take long: no heartbeat will wait behind it.
     pub(crate) async fn before_long_step(&self) {
-        handover::after_others().await;
+        handover::alone().await;
         // Only one idle thread of tokio waits for sockets and timers. If that is this one, no other takes over until it gets a task.
         if let Some(relief) = self.relief.as_ref().filter(|relief| !relief.swap(true, Ordering::AcqRel)) {
             let (relief, own) = (Arc::clone(relief), self.own.clone());
@@ -225,6 +228,27 @@ mod tests {
                 wake.send(()).unwrap();
                 stepping.before_long_step().await;
                 beats.recv_timeout(Duration::from_secs(20))
+            }));
+            step.await.unwrap().unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn an_ordinary_task_that_was_woken_in_the_turn_continues_during_a_long_step() {
+        let runtimes = Runtimes::start(Some(2)).unwrap();
+        for _ in 0..10 {
+            let ((wake, woken), (begin, begun)) = (oneshot::channel(), oneshot::channel());
+            let (beat, beats) = std::sync::mpsc::sync_channel(1);
+            runtimes.own.spawn(woken.map(move |_| beat.send(())));
+            let stepping = runtimes.clone();
+            let step = runtimes.own.spawn(handover::chained(async move {
+                begun.await.unwrap();
+                stepping.before_long_step().await;
+                beats.recv_timeout(Duration::from_secs(20))
+            }));
+            runtimes.own.spawn(handover::chained(async move {
+                runtime::sleep(runtime::ms(5)).await;
+                (wake.send(()), begin.send(()))
             }));
             step.await.unwrap().unwrap();
         }

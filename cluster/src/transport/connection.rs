@@ -26,6 +26,7 @@ use super::window::Window;
 use super::writer::Side;
 use super::{Closed, ConnectError, Hello, PeerIdentity, RequestError, TransportConfig};
 use crate::base::executor::OwnedTask;
+use crate::base::handover::chained;
 use crate::base::runtime;
 
 /// A connection to one peer on one lane. Clones share it; it is closed when the last one is dropped.
@@ -114,7 +115,7 @@ impl Connection {
             in_order: Waiters::default(),
             in_any_order: Waiters::default(),
         };
-        config.runtimes.own.spawn(writing.instrument(span));
+        config.runtimes.own.spawn(chained(writing.instrument(span)));
         Self { link: Arc::new(link) }
     }
 

@@ -15,6 +15,7 @@ use super::parts::Incoming;
 use super::reader::FrameReader;
 use super::writer::Side;
 use super::{Closed, Peer, Reply, Session, SessionFactory, TransportConfig};
+use crate::base::handover::chained;
 
 /// Serves an admitted dialer until it disconnects or `ordered_to_end` is ready.
 pub(crate) async fn serve(
@@ -30,7 +31,7 @@ pub(crate) async fn serve(
     reader.open_up(gate);
     let outbox = Arc::new(Outbox::new(config, None));
     let writing = writer.run(Arc::clone(&outbox), Side::Server, config.close_timeout);
-    let writer = config.runtimes.own.spawn_owned(writing.in_current_span());
+    let writer = config.runtimes.own.spawn_owned(chained(writing.in_current_span()));
     let mut session = service.open(Peer {
         identity: hello.from,
         cluster_id: hello.cluster_id,

@@ -141,6 +141,7 @@ impl<R: Record> Query<'_, R> {
     /// Without a change the records are deleted. The storage key of a bag's record depends on its content, and one may
     /// become equal to another, so all of a step are deleted before the first is written.
     fn step(&self, tx: &Tx, keys: &[Bytes], change: Option<&Change<'_, R>>) -> Result<u64, TxError> {
+        tx.set_durability(self.table.durability);
         let table = tx.open(self.table)?;
         let (copy, mut found) = (table.copy(), Vec::new());
         let filter = Compiled::new(copy, &self.wanted.filter)?;

@@ -66,7 +66,7 @@ pub struct Table<R> {
     pub(super) timeout: Duration,
     /// What each write requires.
     pub(crate) guards: Vec<Guard>,
-    pub(super) durability: Durability,
+    pub(crate) durability: Durability,
     record: PhantomData<fn() -> R>,
 }
 

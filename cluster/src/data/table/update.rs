@@ -204,10 +204,13 @@ impl<R: Record> Table<R> {
     async fn change_here(&self, key: Bytes, change: Update) -> Result<OpResult, WriteError> {
         let options = TransactionOptions { timeout: Some(self.timeout), attempts_max: Some(u32::MAX) };
         let node = Node { inner: Arc::clone(&self.node) };
-        let changed = node.transaction_with(options, |tx| match tx.open(self)?.change_here(&key, &change) {
-            // An abort is checked by the leader, so a refusal is not based on a stale record.
-            Err(TxError::Refused(rejection)) if !rejection.is_retryable() => tx.abort(rejection),
-            outcome => outcome,
+        let changed = node.transaction_with(options, |tx| {
+            tx.set_durability(self.durability);
+            match tx.open(self)?.change_here(&key, &change) {
+                // An abort is checked by the leader, so a refusal is not based on a stale record.
+                Err(TxError::Refused(rejection)) if !rejection.is_retryable() => tx.abort(rejection),
+                outcome => outcome,
+            }
         });
         changed.await.map(|changed| changed.value).map_err(|error| match error {
             TransactionError::Write(error) => error,

@@ -27,9 +27,9 @@ pub(super) struct TxState {
     /// The last version and the log index of the view.
     pub(super) last_version: u64,
     pub(super) index: LogIndex,
+    pub(super) durability: Durability,
     /// How much one transaction may read and write: it is sent as one request, and becomes part of one entry of the
     /// log.
-    pub(super) durability: Durability,
     records_max: usize,
     bytes_max: usize,
 }

@@ -173,7 +173,8 @@ impl Sequencer {
                 state.locks.expire(state.decider.state(&view));
                 Ok(())
             }
-            () = state.of.unsynced.due(), if room => {
+            // Also without room: the entries in flight may wait for a checkpoint.
+            () = state.of.unsynced.due() => {
                 let open = Open { needs_sync: true, ..state.open(self.store.view()) };
                 self.propose(state, open).await
             }

@@ -22,6 +22,9 @@ pub(crate) const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 const REQUEST_BYTES_MIN: usize = WAITING_BYTES_MAX / WAITING_MAX;
 /// Up to this many callers run the write path in their own threads. More gain more from batches.
 const CALLERS_RUNNING_MAX: usize = 2;
+/// One in this many writes that are finished in the caller's thread yields. The other tasks of that thread then run, and those
+/// that write too see this caller. A yield can wake another thread, which takes too long for each write.
+const YIELD_ONE_IN: u8 = 16;
 
 /// The callers' end of the proposer.
 pub(crate) struct Proposer {
@@ -31,7 +34,12 @@ pub(crate) struct Proposer {
     counters: Arc<Counters>,
     runtimes: Runtimes,
     /// Each caller holds a clone until it has its outcome.
-    callers: Arc<()>,
+    callers: Arc<Callers>,
+}
+
+#[derive(Default)]
+struct Callers {
+    finished_at_once: AtomicU8,
 }
 
 pub(super) struct Submission {
@@ -106,11 +114,11 @@ impl Proposer {
             Submission { request, reply, state: Arc::clone(&state), is_droppable, _room: Some(room) };
         let runs_here =
             self.runtimes.has_threads() && Arc::strong_count(&self.callers) <= CALLERS_RUNNING_MAX;
-        let _caller = Arc::clone(&self.callers);
+        let callers = Arc::clone(&self.callers);
         // The channel has a place for each request that has room.
         let send = || self.submissions.try_send(submission).map_err(|_| WriteError::Stopped);
         if runs_here { self.runtimes.run_here(send) } else { send() }?;
-        Ok(Submitted { outcome, state, deadline, began, counters, _caller })
+        Ok(Submitted { outcome, state, deadline, began, counters, callers })
     }
 }
 
@@ -121,7 +129,7 @@ pub(crate) struct Submitted {
     deadline: Instant,
     began: Instant,
     counters: Arc<Counters>,
-    _caller: Arc<()>,
+    callers: Arc<Callers>,
 }
 
 impl Submitted {
@@ -131,9 +139,10 @@ impl Submitted {
     ///
     /// A dropped future may or may not have written.
     pub(crate) async fn outcome(self) -> Result<Committed, WriteError> {
-        if !self.outcome.is_empty() {
-            // Other tasks of the caller's runtime get their turn as with any write. Those that write too then see this caller.
-            tokio::task::yield_now().await;
+        let yields =
+            || self.callers.finished_at_once.fetch_add(1, Ordering::Relaxed).is_multiple_of(YIELD_ONE_IN);
+        if !self.outcome.is_empty() && yields() {
+            runtime::poll_again().await;
         }
         let outcome = match runtime::until(self.deadline, self.outcome).await {
             Some(Ok(outcome)) => outcome,
