@@ -19,7 +19,7 @@ use crate::snapshot::retained_tables::RetainedTables;
 /// |---|---|---|---|
 /// | `checkpoint_bytes` | bytes | 64 MiB | changes, or log, after which a checkpoint begins; at four times as many waiting changes the store is overloaded |
 /// | `checkpoint_interval` | time | 30 s | after which a checkpoint begins if anything has changed |
-/// | `cache_bytes` | bytes | 64 MiB | cache of the database file; what disc-only tables read from without touching the disk |
+/// | `cache_bytes` | bytes | 32 MiB | cache of the database file; beyond it, disc-only tables read through the kernel's cache |
 /// | `load_buffer_bytes` | bytes | 64 MiB | changes kept for one table while its records arrive; beyond, its copy starts again |
 /// | `history_bytes` | bytes | 16 MiB | changes kept for subscribers, see [`History`](crate::history::History); 0: none |
 pub struct StoreOptions {
@@ -71,7 +71,7 @@ impl StoreOptions {
             threads: Arc::new(OsThreads),
             checkpoint_bytes: 64 * Self::MIB,
             checkpoint_interval: Duration::from_secs(30),
-            cache_bytes: 64 * Self::MIB,
+            cache_bytes: 32 * Self::MIB,
             load_buffer_bytes: 64 * Self::MIB,
             history_bytes: 16 * Self::MIB,
             compacts: false,

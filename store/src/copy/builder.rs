@@ -90,6 +90,15 @@ impl TableBuilder {
         self.id
     }
 
+    /// Before the first chunk: the source has this [`order_seed`](crate::TableView::order_seed). A set takes it over, and is
+    /// then built from one end to the other.
+    #[doc(hidden)]
+    pub fn expect_order(&mut self, seed: u64) {
+        if matches!(self.target, Target::Hashed(_)) && self.progress.records == 0 {
+            self.target = Target::Hashed(HashedBuilder::in_order_of(seed));
+        }
+    }
+
     /// How far the copy has come, and where it resumes.
     pub fn progress(&self) -> &Received {
         &self.progress

@@ -312,6 +312,21 @@ fn a_set_loaded_in_bulk_is_as_large_as_one_that_was_inserted() {
 }
 
 #[test]
+fn a_set_with_the_seed_of_another_is_built_from_its_records_in_any_order() {
+    let (mut source, row) = (HashedMap::with_seed(7), RowRef::new(1, None, &[1; 100]));
+    let (mut in_order, mut scrambled) = (HashedBuilder::in_order_of(7), HashedBuilder::in_order_of(7));
+    for key in (0..20_000).map(scattered) {
+        source.insert(&key, row);
+        scrambled.push(&key, row);
+    }
+    source.iter().for_each(|(key, row)| in_order.push(key, row));
+    for built in [in_order.finish(), scrambled.finish()] {
+        assert!(built.iter().eq(source.iter()) && built.seed() == source.seed());
+        assert_eq!([built.heap_bytes(), built.recount_heap_bytes()], [source.folded().heap_bytes(); 2]);
+    }
+}
+
+#[test]
 fn keys_of_a_mebibyte_with_empty_values_are_stored_once() {
     const KEY_BYTES: usize = 1 << 20;
     for mut table in [MemoryTable::ordered(), MemoryTable::hashed()] {

@@ -363,6 +363,16 @@ impl TableView {
         CopyChunk::take(self.id, cursor, bytes_max, self.records.iter_after(cursor))
     }
 
+    /// What the order of the chunks' records depends on, if this is a set in memory. For
+    /// [`TableBuilder::expect_order`](crate::TableBuilder::expect_order).
+    #[doc(hidden)]
+    pub fn order_seed(&self) -> Option<u64> {
+        match &self.records {
+            Records::Memory(MemoryTable::Hashed(map)) => Some(map.seed()),
+            _ => None,
+        }
+    }
+
     fn readable(&self) -> Result<(), StoreError> {
         match self.state {
             CopyState::Ready => Ok(()),

@@ -24,6 +24,8 @@ pub(crate) enum BulkCall {
     Close { token: u64 },
     /// From the leader: this follower is so far behind that the log no longer has the entries it needs.
     Snapshot { group: u32, offer: Box<SnapshotOffer> },
+    /// The seed of a set's hashes, which gives the order of its records. Older releases answer [`BulkAnswer::Failed`].
+    Seed { token: u64, table: TableId },
 }
 
 /// The answer to a [`BulkCall`].
@@ -46,6 +48,7 @@ pub(crate) enum BulkAnswer {
     /// There is no such view (any more): open another.
     UnknownView,
     Failed(String),
+    Seed(Option<u64>),
 }
 
 impl Plain for BulkCall {}

@@ -109,6 +109,14 @@ impl OpenedCopy {
         let mut progress =
             Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
         on_progress(progress);
+        if table.bytes > CHUNK_BYTES.into() {
+            let seed = BulkCall::Seed { token: self.token, table: table.id };
+            if let BulkAnswer::Seed(Some(seed)) =
+                call(&self.peers, &self.address, &seed, CHUNK_IDLE_TIMEOUT).await?
+            {
+                builder.expect_order(seed);
+            }
+        }
         let mut arrived = Some(self.chunk(table.id, None).await?);
         while let Some((chunk, next)) = arrived {
             progress.bytes += chunk.len() as u64;

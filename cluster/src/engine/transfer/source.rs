@@ -67,6 +67,9 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
             let view = replica.sources.get(token);
             reading(view, table, move |copy| replica.digests.of(copy).map(BulkAnswer::Digest)).await
         }
+        BulkCall::Seed { token, table } => {
+            BulkAnswer::Seed(replica.sources.get(token).and_then(|view| view.table(table)?.order_seed()))
+        }
         BulkCall::Close { token } => {
             replica.sources.close(token);
             BulkAnswer::Closed

@@ -9,6 +9,8 @@ use crate::table::row::RowRef;
 const BATCH_DIVISOR: usize = 3;
 const BATCH_BYTES_MIN: usize = 2 << 20;
 const BATCH_BYTES_MAX: usize = 1 << 30;
+/// Records in the order of the map change only its last pages, so their batch can be small enough for the processor's cache.
+const BATCH_BYTES_IN_ORDER: usize = 128 << 10;
 
 /// Builds a [`HashedMap`] from records in any order, faster than inserting them: it gathers them in batches, and copies each
 /// page once for a batch.
@@ -27,6 +29,7 @@ const BATCH_BYTES_MAX: usize = 1 << 30;
 pub struct HashedBuilder {
     map: HashedMap,
     batch: RecordBatch,
+    is_in_order: bool,
 }
 
 /// Records that are put into a map together.
@@ -52,7 +55,14 @@ impl HashedBuilder {
     }
 
     pub(in crate::maps) fn adding_to(map: HashedMap) -> Self {
-        Self { batch: RecordBatch::for_map(&map), map }
+        Self { batch: RecordBatch::for_map(&map), map, is_in_order: false }
+    }
+
+    /// A builder for the records of a map with this seed, in that map's order. Another order only takes longer.
+    pub(crate) fn in_order_of(seed: u64) -> Self {
+        let map = HashedMap::with_seed(seed);
+        let batch = RecordBatch { bytes_max: BATCH_BYTES_IN_ORDER, ..RecordBatch::for_map(&map) };
+        Self { map, batch, is_in_order: true }
     }
 
     /// Adds a record, in place of one with the same key that was pushed before.
@@ -60,7 +70,9 @@ impl HashedBuilder {
         self.batch.push(key, row);
         if self.batch.is_full() {
             self.batch.empty_into(&mut self.map);
-            self.batch = RecordBatch::for_map(&self.map);
+            if !self.is_in_order {
+                self.batch = RecordBatch::for_map(&self.map);
+            }
         }
     }
 
@@ -98,7 +110,7 @@ impl RecordBatch {
 
     /// Puts the records into the map for which the batch was made.
     pub(crate) fn empty_into(&mut self, map: &mut HashedMap) {
-        let (records, mut entries) = (std::mem::take(&mut self.records), std::mem::take(&mut self.entries));
+        let Self { records, entries, .. } = self;
         let record = |entry: &Entry| records.split_at(entry.end as usize).0.split_at(entry.start as usize).1;
         let key = |entry: &Entry| split_key(record(entry)).0;
         entries.sort_unstable_by_key(|entry| entry.hash);
@@ -116,5 +128,7 @@ impl RecordBatch {
             let (key, row) = read_record(record(entry));
             Write { hash: entry.hash, key, row: Some(row) }
         }));
+        records.clear();
+        entries.clear();
     }
 }

@@ -27,6 +27,10 @@ impl Hashing {
         Self { seed: 0, mask }
     }
 
+    pub(super) fn seed(self) -> u64 {
+        self.seed
+    }
+
     #[inline]
     pub(super) fn hash(self, key: &[u8]) -> u32 {
         (xxh3_64_with_seed(key, self.seed) >> 32) as u32 & self.mask

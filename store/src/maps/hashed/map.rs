@@ -51,6 +51,10 @@ impl HashedMap {
         self.hashing
     }
 
+    pub(crate) fn seed(&self) -> u64 {
+        self.hashing.seed()
+    }
+
     /// A map in which keys collide, since only these bits of their hashes count.
     #[cfg(test)]
     pub(in crate::maps) fn with_hash_mask(mask: u32) -> Self {
