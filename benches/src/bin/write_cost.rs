@@ -23,8 +23,8 @@ struct Item {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let numbers: Vec<u64> = std::env::args().skip(1).map(|text| text.parse()).collect::<Result<_, _>>()?;
     let [callers, writes] = numbers[..] else { return Err("usage: write_cost <callers> <writes>".into()) };
-    let dir = tempfile::tempdir()?;
-    let node = Node::builder("n1@localhost").data_dir(dir.path()).listen("127.0.0.1:0").start().await?;
+    // Under valgrind a write to a file takes so long that the log would leave all of them to its thread.
+    let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
     node.create_table::<Item>().await?;
     let items = node.table::<Item>()?;
     write(items.clone(), 0..RECORDS).await?;

@@ -73,7 +73,7 @@ impl Runtimes {
 
     /// Runs `wake`, and then the chained tasks that it has woken, in this thread unless it is one of the node.
     pub(crate) fn run_here<T>(&self, wake: impl FnOnce() -> T) -> T {
-        if self.own.is_current() {
+        if !self.has_threads() || self.own.is_current() {
             return wake();
         }
         let _own = self.own.enter();

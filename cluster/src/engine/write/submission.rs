@@ -1,9 +1,10 @@
 //! How a caller hands a request to the proposer, and waits for its outcome.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::rejection::Rejection;
@@ -20,7 +21,7 @@ pub(super) const WAITING_MAX: usize = 16_384;
 pub(crate) const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// What a small request counts for, so that neither of the limits is exceeded.
 const REQUEST_BYTES_MIN: usize = WAITING_BYTES_MAX / WAITING_MAX;
-/// Up to this many callers run the write path in their own threads. More gain more from batches.
+/// Up to this many callers run the write path at once. More gain more from batches: each first lets the others submit.
 const CALLERS_RUNNING_MAX: usize = 2;
 /// One in this many writes that are finished in the caller's thread yields. The other tasks of that thread then run, and those
 /// that write too see this caller. A yield can wake another thread, which takes too long for each write.
@@ -28,18 +29,52 @@ const YIELD_ONE_IN: u8 = 16;
 
 /// The callers' end of the proposer.
 pub(crate) struct Proposer {
-    submissions: mpsc::Sender<Submission>,
     /// One permit for each byte that may wait; callers beyond it wait in the order in which they came.
     room: Arc<Semaphore>,
-    counters: Arc<Counters>,
-    runtimes: Runtimes,
     /// Each caller holds a clone until it has its outcome.
     callers: Arc<Callers>,
 }
 
-#[derive(Default)]
 struct Callers {
+    /// It has a place for each request that has room.
+    submissions: mpsc::Sender<Submission>,
+    gathered: Mutex<Vec<Submission>>,
+    /// How often the gathered requests were sent. It changes under their lock.
+    sendings: AtomicU64,
     finished_at_once: AtomicU8,
+    counters: Arc<Counters>,
+    runtimes: Runtimes,
+}
+
+impl Callers {
+    /// Sends the gathered requests to the proposer, and then this one.
+    fn send(&self, last: Option<Submission>) {
+        let mut gathered = self.gathered.lock();
+        self.sendings.fetch_add(1, Ordering::Relaxed);
+        // If the proposer has ended, the callers learn it from the dropped replies.
+        gathered.drain(..).chain(last).for_each(|submission| drop(self.submissions.try_send(submission)));
+    }
+}
+
+/// A caller's claim on the proposer. Its request is sent when this is dropped at the latest, so no caller depends on another.
+struct Caller {
+    callers: Arc<Callers>,
+    /// The number of sendings when its request was gathered.
+    gathered_at: Option<u64>,
+}
+
+impl Caller {
+    fn is_gathered(&self) -> bool {
+        self.gathered_at == Some(self.callers.sendings.load(Ordering::Relaxed))
+    }
+}
+
+impl Drop for Caller {
+    fn drop(&mut self) {
+        if self.is_gathered() {
+            self.callers.send(None);
+        }
+    }
 }
 
 pub(super) struct Submission {
@@ -82,7 +117,10 @@ impl Proposer {
     pub(super) fn channel(counters: Arc<Counters>, runtimes: Runtimes) -> (Self, mpsc::Receiver<Submission>) {
         let (submissions, incoming) = mpsc::channel(WAITING_MAX);
         let room = Arc::new(Semaphore::new(WAITING_BYTES_MAX));
-        (Self { submissions, room, counters, runtimes, callers: Arc::default() }, incoming)
+        let (gathered, sendings, finished_at_once) = Default::default();
+        let callers =
+            Arc::new(Callers { submissions, gathered, sendings, finished_at_once, counters, runtimes });
+        (Self { room, callers }, incoming)
     }
 
     /// How much of [`WAITING_BYTES_MAX`] is taken.
@@ -99,11 +137,11 @@ impl Proposer {
         is_droppable: bool,
         deadline: Instant,
     ) -> Result<Submitted, WriteError> {
-        let (counters, began) = (Arc::clone(&self.counters), runtime::now());
-        let overloaded = || count(&self.counters, WriteError::Overloaded { waiting: WAITING_MAX });
+        let (counters, began) = (&self.callers.counters, runtime::now());
+        let overloaded = || count(counters, WriteError::Overloaded { waiting: WAITING_MAX });
         let (bytes, limit) = (request.bytes() as u64, REQUEST_BYTES_MAX as u64);
         if bytes > limit {
-            return Err(count(&counters, Rejection::RequestTooLarge { bytes, limit }.into()));
+            return Err(count(counters, Rejection::RequestTooLarge { bytes, limit }.into()));
         }
         let bytes = request.room_bytes().clamp(REQUEST_BYTES_MIN, WAITING_BYTES_MAX) as u32;
         let room = runtime::until(deadline, Arc::clone(&self.room).acquire_many_owned(bytes)).await;
@@ -112,13 +150,22 @@ impl Proposer {
         let state = Arc::new(SendState::default());
         let submission =
             Submission { request, reply, state: Arc::clone(&state), is_droppable, _room: Some(room) };
-        let runs_here =
-            self.runtimes.has_threads() && Arc::strong_count(&self.callers) <= CALLERS_RUNNING_MAX;
-        let callers = Arc::clone(&self.callers);
-        // The channel has a place for each request that has room.
-        let send = || self.submissions.try_send(submission).map_err(|_| WriteError::Stopped);
-        if runs_here { self.runtimes.run_here(send) } else { send() }?;
-        Ok(Submitted { outcome, state, deadline, began, counters, callers })
+        if self.callers.submissions.is_closed() {
+            return Err(WriteError::Stopped);
+        }
+        let is_one_of_few = Arc::strong_count(&self.callers) <= CALLERS_RUNNING_MAX;
+        let mut caller = Caller { callers: Arc::clone(&self.callers), gathered_at: None };
+        let Callers { runtimes, gathered, sendings, .. } = &*self.callers;
+        if !runtimes.has_threads() {
+            self.callers.send(Some(submission));
+        } else if is_one_of_few {
+            runtimes.run_here(|| self.callers.send(Some(submission)));
+        } else {
+            let mut gathered = gathered.lock();
+            gathered.push(submission);
+            caller.gathered_at = Some(sendings.load(Ordering::Relaxed));
+        }
+        Ok(Submitted { outcome, state, deadline, began, caller })
     }
 }
 
@@ -128,8 +175,7 @@ pub(crate) struct Submitted {
     state: Arc<SendState>,
     deadline: Instant,
     began: Instant,
-    counters: Arc<Counters>,
-    callers: Arc<Callers>,
+    caller: Caller,
 }
 
 impl Submitted {
@@ -139,10 +185,13 @@ impl Submitted {
     ///
     /// A dropped future may or may not have written.
     pub(crate) async fn outcome(self) -> Result<Committed, WriteError> {
-        let yields =
-            || self.callers.finished_at_once.fetch_add(1, Ordering::Relaxed).is_multiple_of(YIELD_ONE_IN);
-        if !self.outcome.is_empty() && yields() {
+        let Callers { runtimes, finished_at_once, counters, .. } = &*self.caller.callers;
+        let yields = || finished_at_once.fetch_add(1, Ordering::Relaxed).is_multiple_of(YIELD_ONE_IN);
+        if self.caller.is_gathered() || !self.outcome.is_empty() && yields() {
             runtime::poll_again().await;
+        }
+        if self.caller.is_gathered() {
+            runtimes.run_here(|| self.caller.callers.send(None));
         }
         let outcome = match runtime::until(self.deadline, self.outcome).await {
             Some(Ok(outcome)) => outcome,
@@ -152,9 +201,9 @@ impl Submitted {
             Some(Err(_)) => Err(WriteError::Stopped),
             None => Err(WriteError::NoLeader),
         };
-        let committed = outcome.map_err(|error| count(&self.counters, error))?;
-        self.counters.writes_committed.add(1);
-        self.counters.write_times.note(runtime::now() - self.began);
+        let committed = outcome.map_err(|error| count(counters, error))?;
+        counters.writes_committed.add(1);
+        counters.write_times.note(runtime::now() - self.began);
         Ok(committed)
     }
 }
@@ -174,4 +223,30 @@ fn count(counters: &Counters, error: WriteError) -> WriteError {
 
 pub(super) fn unknown(why: &str) -> WriteError {
     WriteError::Unknown { why: why.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+    use crate::engine::write::Op;
+
+    #[tokio::test]
+    async fn further_callers_are_gathered_until_one_of_them_is_polled_again_or_dropped() {
+        let (proposer, incoming) = Proposer::channel(Arc::default(), Runtimes::start(Some(1)).unwrap());
+        let submit = async || {
+            let deadline = runtime::after(runtime::ms(60_000));
+            proposer.submit(Request::one(Op::Nothing), false, deadline).await.unwrap()
+        };
+        let _few = (submit().await, submit().await);
+        let (_never_polled, mut outcome) = (submit().await, Box::pin(submit().await.outcome()));
+        assert!(outcome.as_mut().now_or_never().is_none() && incoming.len() == 2);
+        assert!(outcome.as_mut().now_or_never().is_none() && incoming.len() == 4);
+        let later = submit().await;
+        drop(outcome);
+        assert_eq!(incoming.len(), 4);
+        drop(later);
+        assert_eq!(incoming.len(), 5);
+    }
 }

@@ -1,6 +1,7 @@
 //! `cargo xtask cost`: the instructions and task polls of a write to a ram table on one node, counted by callgrind.
 //!
-//! Two runs of different length are subtracted, which leaves out the start and the stop. The kernel's work is not counted.
+//! Two runs of different length are subtracted, which leaves out the start and the stop. The kernel's work and the log file are not
+//! counted. Periodic tasks are, and they weigh more on a slower machine.
 
 mod profile;
 

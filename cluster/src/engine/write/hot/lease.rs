@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::contention::{Bypass, Contention};
 use super::queue::{Contents, Groups, Step};
 use crate::base::runtime;
+use crate::base::runtimes::Runtimes;
 use crate::engine::write::{LockAnswer, LockClient, LockId, RecordKey};
 
 /// Calls to the leader that may wait; each group has at most two.
@@ -24,6 +25,7 @@ pub(crate) struct HotRecords {
     groups: Mutex<Groups<oneshot::Sender<Lease>>>,
     contention: Arc<Contention>,
     calls: mpsc::Sender<LockCall>,
+    runtimes: Runtimes,
 }
 
 /// A call to the leader.
@@ -45,9 +47,13 @@ pub(crate) struct Lease {
 
 impl HotRecords {
     /// The handle, and the task that its owner runs.
-    pub(crate) fn new(client: LockClient) -> (Arc<Self>, impl Future<Output = ()> + Send) {
+    pub(crate) fn new(
+        client: LockClient,
+        runtimes: Runtimes,
+    ) -> (Arc<Self>, impl Future<Output = ()> + Send) {
         let (calls, waiting) = mpsc::channel(REQUESTS_MAX);
-        let records = Arc::new(Self { groups: Mutex::default(), contention: Arc::default(), calls });
+        let records =
+            Arc::new(Self { groups: Mutex::default(), contention: Arc::default(), calls, runtimes });
         let closing = Closing(Arc::clone(&records));
         (records, run_calls(closing, client, waiting))
     }
@@ -70,7 +76,9 @@ impl HotRecords {
     ) -> Option<Lease> {
         let (wake, lease) = oneshot::channel();
         let step = self.groups.lock().join(keys, wake);
-        self.run_steps(step.into_iter().collect());
+        if let Some(step) = step {
+            self.runtimes.run_here(|| self.run_steps(vec![step]));
+        }
         runtime::until(deadline, lease).await?.ok()
     }
 
