@@ -42,7 +42,7 @@ enum Host {
     Home,
     /// A home in which others were polled.
     Shared,
-    /// As `Shared`, and it has asked to go on at home.
+    /// As `Shared`, and it has asked to continue at home.
     Leaving,
 }
 
@@ -70,7 +70,7 @@ pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F)
     *task.0.future.lock() = Some((future.boxed(), Arc::clone(&task.0).into()));
     let outcome = poll_fn(|context| {
         task.0.home.register(context.waker());
-        turn(Host::Home, || task.0.poll());
+        run_as(Host::Home, || task.0.poll());
         outcome.poll_unpin(context)
     });
     outcome
@@ -82,10 +82,10 @@ pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F)
 /// Runs `first`, and then the chained tasks that it has woken, in this thread. Their runtime must be the current one, and this
 /// thread none of its own.
 pub(crate) fn run<T>(first: impl FnOnce() -> T) -> T {
-    turn(Host::Caller, first)
+    run_as(Host::Caller, first)
 }
 
-fn turn<T>(host: Host, first: impl FnOnce() -> T) -> T {
+fn run_as<T>(host: Host, first: impl FnOnce() -> T) -> T {
     if QUEUE.with_borrow(|queue| queue.turn.is_some()) {
         return first();
     }
