@@ -92,8 +92,8 @@ fn round_of(world: &mut World, random: &mut Random) -> Result<u64, String> {
     }
     (0..nodes).for_each(|host| world.start(host, None));
     if !world.wait(60_000, |world| agreed_count(world).is_some()) {
-        let counts: Vec<_> =
-            world.nodes().map(|(host, node)| (host, node.is_ready(), counts_of(node))).collect();
+        let state = |node: &Node| (node.is_ready(), counts_of(node));
+        let counts: Vec<_> = world.machines().iter().map(|machine| machine.with_node(state)).collect();
         return Err(format!("after {without_power} of {nodes} lost power, the nodes have {counts:?}"));
     }
     let (left, seen) = (agreed_count(world).unwrap_or(0), seen.lock());
@@ -135,7 +135,7 @@ fn agreed_count(world: &World) -> Option<u64> {
     let agrees = |node: &Node| {
         node.is_ready() && node.applied() == leader.applied() && counts_of(node) == Some([count; 2])
     };
-    (world.nodes().filter(|(_, node)| agrees(node)).count() == world.machines().len()).then_some(count)
+    world.machines().iter().all(|machine| machine.with_node(agrees) == Some(true)).then_some(count)
 }
 
 struct Caller {
