@@ -2,9 +2,12 @@
 
 use std::convert::Infallible;
 use std::future::Future;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::time::Duration;
 
-use futures::future::{Either, Ready, ready};
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::{BoxFuture, Either, Ready, ready};
 use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 use tracing::instrument::WithSubscriber as _;
@@ -15,9 +18,18 @@ use crate::base::{handover, runtime};
 #[derive(Debug)]
 pub(crate) struct RaftRuntime(TokioRuntime);
 
+/// Why a task has no output.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum JoinError {
+    #[error("the task has panicked")]
+    Panicked,
+    #[error("the task's runtime has stopped")]
+    Dropped,
+}
+
 impl AsyncRuntime for RaftRuntime {
-    type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
-    type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
+    type JoinError = JoinError;
+    type JoinHandle<T: OptionalSend + 'static> = BoxFuture<'static, Result<T, JoinError>>;
     type Sleep = Either<<TokioRuntime as AsyncRuntime>::Sleep, Ready<()>>;
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
     type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
@@ -33,9 +45,20 @@ impl AsyncRuntime for RaftRuntime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
+        // openraft panics if the first caller that waits for its stopped core is cancelled. So the handle is ready in the poll that
+        // ends the future, while tokio's handle of a chained task is ready only later.
+        let (done, outcome) = oneshot::channel();
+        let future = AssertUnwindSafe(future).catch_unwind().map(|outcome| match outcome {
+            Ok(output) => drop(done.send(Ok(output))),
+            Err(panic) => {
+                drop(done.send(Err(JoinError::Panicked)));
+                resume_unwind(panic)
+            }
+        });
         // openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
         // openraft's tasks log to the subscriber of the task that starts them.
-        TokioRuntime::spawn(handover::chained(future.with_current_subscriber()))
+        TokioRuntime::spawn(handover::chained(future.with_current_subscriber()));
+        outcome.map(|outcome| outcome.unwrap_or(Err(JoinError::Dropped))).boxed()
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {
@@ -65,7 +88,7 @@ impl AsyncRuntime for RaftRuntime {
     }
 
     fn is_panic(join_error: &Self::JoinError) -> bool {
-        TokioRuntime::is_panic(join_error)
+        matches!(join_error, JoinError::Panicked)
     }
 
     fn thread_rng() -> RaftRng {
@@ -123,5 +146,16 @@ mod tests {
     #[test]
     fn the_runtime_keeps_the_contract_of_openraft() {
         openraft::rt::testing::Suite::<RaftRuntime>::test_all();
+    }
+
+    #[tokio::test]
+    async fn a_task_that_has_ended_in_another_task_is_joined_without_waiting() {
+        let ((end, ended), (fail, failed)) = (oneshot::channel(), oneshot::channel::<()>());
+        let (task, faulty) =
+            (RaftRuntime::spawn(ended), RaftRuntime::spawn(failed.map(|_| panic!("on purpose"))));
+        tokio::task::yield_now().await;
+        handover::run(|| (end.send(7), drop(fail))).0.unwrap();
+        assert_eq!(task.now_or_never().unwrap().unwrap(), Ok(7));
+        assert!(RaftRuntime::is_panic(&faulty.now_or_never().unwrap().unwrap_err()));
     }
 }
