@@ -34,10 +34,17 @@ pub struct RecordRef<'a, R> {
     record: PhantomData<fn() -> R>,
 }
 
-/// A field type whose value can be borrowed from a stored record.
-pub trait Lend {
+/// A field type whose value can be borrowed from a stored record: `String`, `Vec<u8>`, or an `Option` of one.
+pub trait Lend: sealed::Sealed {
     /// The borrowed value.
     type Ref<'a>: Deserialize<'a>;
+}
+
+mod sealed {
+    pub trait Sealed {}
+    impl Sealed for String {}
+    impl Sealed for Vec<u8> {}
+    impl<T: Sealed> Sealed for Option<T> {}
 }
 
 impl Lend for String {

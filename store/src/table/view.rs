@@ -195,6 +195,7 @@ impl TableView {
 
     /// The keys, for lookups one after the other. Their records are loaded into the processor's cache some at a time, which
     /// takes about half as long as waiting for each.
+    #[doc(hidden)]
     pub fn staged<'k, K: AsRef<[u8]>>(&self, keys: &'k [K]) -> impl Iterator<Item = &'k [u8]> {
         keys.chunks(STAGED_KEYS).flat_map(|keys| {
             let keys = keys.iter().map(K::as_ref);
@@ -226,27 +227,13 @@ impl TableView {
         key: &[u8],
         mut read: impl FnMut(RowRef<'_>) -> Result<R, E>,
     ) -> Result<Vec<R>, E> {
-        let mut all = Vec::new();
-        self.each_of_key(key, |row| read(row).map(|read| all.push(read)))?;
-        Ok(all)
-    }
-
-    /// Calls `read` with each row under an encoded key; rows in memory are not copied.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get), or the first error of `read`.
-    pub fn each_of_key<E: From<StoreError>>(
-        &self,
-        key: &[u8],
-        mut read: impl FnMut(RowRef<'_>) -> Result<(), E>,
-    ) -> Result<(), E> {
         self.readable()?;
         match &self.records {
             Records::Memory(MemoryTable::Ordered(records)) if self.def.kind == TableKind::Bag => {
-                records.with_prefix(key).try_for_each(|(_, row)| read(row))
+                records.with_prefix(key).map(|(_, row)| read(row)).collect()
             }
-            Records::Memory(records) => records.get(key).map_or(Ok(()), read),
-            Records::Disk(_) => self.get_all(key)?.iter().try_for_each(|record| read(record.row())),
+            Records::Memory(records) => records.get(key).into_iter().map(read).collect(),
+            Records::Disk(_) => self.get_all(key)?.iter().map(|record| read(record.row())).collect(),
         }
     }
 
