@@ -11,13 +11,15 @@ use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::task::{Context, Poll, Wake, Waker};
+use std::task::{Context, Wake, Waker};
 
-use futures::FutureExt;
 use futures::channel::oneshot;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, pending};
+use futures::stream::FuturesUnordered;
 use futures::task::AtomicWaker;
+use futures::{FutureExt, StreamExt};
 use parking_lot::Mutex;
+use tokio::sync::mpsc;
 
 use crate::base::runtime;
 
@@ -30,7 +32,9 @@ const WOKEN: u8 = 1;
 const RUNNING: u8 = 2;
 
 thread_local! {
-    static QUEUE: RefCell<ThreadQueue> = const { RefCell::new(ThreadQueue { turn: None, next: VecDeque::new(), later: VecDeque::new() }) };
+    static QUEUE: RefCell<ThreadQueue> = const {
+        RefCell::new(ThreadQueue { turn: None, resume: Resume::Later, next: VecDeque::new(), later: VecDeque::new(), last: VecDeque::new() })
+    };
 }
 
 /// Where the task runs that is polled now.
@@ -42,16 +46,25 @@ enum Host {
     Home,
     /// A home in which others were polled.
     Shared,
-    /// As `Shared`, and it has asked to continue at home.
-    Leaving,
+}
+
+/// Where the task that is polled now continues if it is woken meanwhile.
+#[derive(Clone, Copy)]
+enum Resume {
+    Later,
+    Last,
+    AtHome,
 }
 
 struct ThreadQueue {
     /// `None` outside of a turn.
     turn: Option<Host>,
+    resume: Resume,
     next: VecDeque<Arc<Chained>>,
-    /// Tasks that were woken while they ran. They run when no other waits.
+    /// Tasks that were woken while they ran. They run after `next`.
     later: VecDeque<Arc<Chained>>,
+    /// Tasks that are about to block. They run after `later`.
+    last: VecDeque<Arc<Chained>>,
 }
 
 struct Chained {
@@ -101,31 +114,53 @@ fn run_as<T>(host: Host, first: impl FnOnce() -> T) -> T {
 
 /// Lets the tasks run first that were woken in this turn.
 pub(crate) async fn after_others() {
-    poll_fn(|context| {
-        if QUEUE.with_borrow(|queue| queue.next.is_empty()) {
-            return Poll::Ready(());
-        }
-        context.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
+    while QUEUE.with_borrow(|queue| !queue.next.is_empty()) {
+        runtime::poll_again().await;
+    }
 }
 
-/// Waits until no other task would be held up if this one blocks.
+/// Waits until no task would be held up if this one blocks, except those that wait here too.
 ///
 /// tokio keeps the task that a thread has woken last where no other thread can take it. So this one leaves a shared home: the
 /// waking of its own home moves that task out.
 pub(crate) async fn alone() {
-    after_others().await;
-    if QUEUE.with_borrow(|queue| queue.turn == Some(Host::Shared)) {
-        QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Leaving));
+    let elsewhere = |queue: &mut ThreadQueue| {
+        queue.resume = match queue.turn {
+            _ if !queue.next.is_empty() || !queue.later.is_empty() => Resume::Last,
+            Some(Host::Shared) => Resume::AtHome,
+            _ => return false,
+        };
+        true
+    };
+    while QUEUE.with_borrow_mut(elsewhere) {
         runtime::poll_again().await;
     }
-    std::iter::from_fn(waiting).for_each(|task| task.home.wake());
+}
+
+/// Runs a future for each item, all in this task, until the channel is closed. Spawning them would wake another thread.
+pub(crate) async fn for_each_concurrent<T, F: Future<Output = ()>>(
+    mut items: mpsc::Receiver<T>,
+    start: impl Fn(T) -> F,
+) {
+    // The set wakes its task again after it has polled all its futures. One that is never woken prevents that.
+    let mut running = FuturesUnordered::from_iter([pending().left_future()]);
+    loop {
+        tokio::select! {
+            // Both arms are cancel-safe: stream next and a channel receive.
+            biased;
+            _ = running.next() => {}
+            item = items.recv() => match item {
+                Some(item) => running.push(start(item).right_future()),
+                None => return,
+            },
+        }
+    }
 }
 
 fn waiting() -> Option<Arc<Chained>> {
-    QUEUE.with_borrow_mut(|queue| queue.next.pop_front().or_else(|| queue.later.pop_front()))
+    QUEUE.with_borrow_mut(|queue| {
+        [&mut queue.next, &mut queue.later, &mut queue.last].into_iter().find_map(VecDeque::pop_front)
+    })
 }
 
 impl Chained {
@@ -137,18 +172,20 @@ impl Chained {
         }
         let mut running = self.future.lock();
         let Some((future, waker)) = running.as_mut() else { return };
-        if future.poll_unpin(&mut Context::from_waker(waker)).is_ready() {
+        let polled = future.poll_unpin(&mut Context::from_waker(waker));
+        let resume = QUEUE.with_borrow_mut(|queue| std::mem::replace(&mut queue.resume, Resume::Later));
+        if polled.is_ready() {
             *running = None;
             return;
         }
         drop(running);
         if !self.changes(RUNNING, IDLE) {
             self.state.swap(WOKEN, Ordering::AcqRel);
-            if QUEUE.with_borrow(|queue| queue.turn == Some(Host::Leaving)) {
-                QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Shared));
-                return self.home.wake();
+            match resume {
+                Resume::Later => QUEUE.with_borrow_mut(|queue| queue.later.push_back(Arc::clone(self))),
+                Resume::Last => QUEUE.with_borrow_mut(|queue| queue.last.push_back(Arc::clone(self))),
+                Resume::AtHome => self.home.wake(),
             }
-            QUEUE.with_borrow_mut(|queue| queue.later.push_back(Arc::clone(self)));
         }
     }
 
@@ -194,8 +231,6 @@ impl Drop for SendsHome {
 mod tests {
     use std::thread::{self, ThreadId};
 
-    use tokio::sync::mpsc;
-
     use super::*;
     use crate::base::executor::Executor;
 
@@ -234,7 +269,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_task_that_yields_in_a_callers_turn_is_sent_home_before_another_blocks() {
+    async fn a_task_that_yields_in_a_callers_turn_continues_before_another_blocks() {
         let ((start, started), (wake, woken)) = (oneshot::channel(), oneshot::channel());
         let (beat, beats) = std::sync::mpsc::sync_channel(1);
         Executor::default().spawn(chained(async move {
@@ -254,6 +289,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn tasks_that_are_about_to_block_stay_in_a_callers_turn() {
+        let steps = [oneshot::channel::<()>(), oneshot::channel()].map(|(start, started)| {
+            let step = started.then(|_| alone()).map(|()| thread::current().id());
+            (start, Executor::default().spawn(chained(step)))
+        });
+        let (starts, steps): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
+        tokio::task::yield_now().await;
+        let caller = runtime::blocking(|| (run(|| drop(starts)), thread::current().id()).1).await.unwrap();
+        assert_eq!(futures::future::try_join_all(steps).await.unwrap(), [caller; 2]);
+    }
+
+    #[tokio::test]
     async fn tasks_that_wake_each_other_without_end_let_the_runtime_continue() {
         let (ask, mut answers) = echo().await;
         let endless = async move { while ask.send(()).await.is_ok() && answers.recv().await.is_some() {} };
@@ -261,6 +308,22 @@ mod tests {
         runtime::sleep(runtime::ms(1)).await;
         endless.abort();
         assert!(endless.await.unwrap_err().is_cancelled());
+    }
+
+    #[tokio::test]
+    async fn concurrent_futures_do_not_wait_for_each_other_nor_wake_their_task_while_they_wait() {
+        let ((items, received), polls) = (mpsc::channel(2), Arc::new(AtomicU8::new(0)));
+        let mut running = Box::pin(for_each_concurrent(received, |item: BoxFuture<'static, ()>| item));
+        let counted = Arc::clone(&polls);
+        Executor::default().spawn(chained(poll_fn(move |context| {
+            counted.fetch_add(1, Ordering::Relaxed);
+            running.poll_unpin(context)
+        })));
+        tokio::task::yield_now().await;
+        let (before, (done, is_done)) = (polls.load(Ordering::Relaxed), oneshot::channel());
+        run(|| items.try_send(pending().boxed())).unwrap();
+        run(|| items.try_send(async { done.send(()).unwrap() }.boxed())).unwrap();
+        assert_eq!((is_done.now_or_never(), polls.load(Ordering::Relaxed) - before), (Some(Ok(())), 2));
     }
 
     #[tokio::test]

@@ -10,7 +10,6 @@ use tabularaft_schema::{NodeId, NodeName, TableId, TableName};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
 
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
@@ -33,7 +32,7 @@ use crate::engine::transfer::view_leases::ViewLeases;
 use crate::engine::write::hot::HotRecords;
 use crate::engine::write::{
     Committed, EFFECTS_BYTES_MAX, Guard, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
-    Submitted, Work, is_local, write_local,
+    Submitted, Unconfirmed, Work, is_local, write_local,
 };
 
 /// Batches that may wait for the sequencer.
@@ -230,6 +229,7 @@ impl Replica {
         }
         let (read_index, answering) =
             ReadIndex::new(raft.clone(), self.leader(), self.applied.clone(), self.config.election_ms);
+        let (unconfirmed, confirming) = Unconfirmed::channel(raft.clone());
         let sequencer = Sequencer {
             raft: raft.clone(),
             store: Arc::clone(&self.store),
@@ -241,12 +241,13 @@ impl Replica {
                 is_local: false,
             },
             is_out_of_space: Arc::clone(&self.is_out_of_space),
-            proofs: JoinSet::new(),
+            unconfirmed,
             runtimes: self.peers.runtimes().clone(),
         };
         let _ = self.raft.set((raft, read_index));
         self.tasks.spawn("raft", watching);
         self.tasks.spawn("read index", answering);
+        self.tasks.spawn("confirmations", chained(confirming));
         self.tasks.spawn("sequencer", chained(sequencer.run()));
         Ok(true)
     }

@@ -51,6 +51,7 @@ pub(crate) use pending_effects::Rules;
 pub(crate) use proposer::ProposerParts;
 pub(crate) use rejection::not_applicable;
 pub use rejection::{DuplicateValue, Rejection, TableLimit};
+pub(crate) use replies::Unconfirmed;
 pub(crate) use request::{Committed, Op, Request, Rewritten, conditional_deletions};
 pub(crate) use sequencer::{Sequencer, Work};
 pub(crate) use size::{EFFECTS_BYTES_MAX, MIGRATED_BYTES_MAX};

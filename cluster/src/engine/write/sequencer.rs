@@ -9,7 +9,6 @@ use std::task::Poll;
 
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::JoinSet;
 
 use super::decide::Decider;
 use super::durability::Unsynced;
@@ -17,7 +16,7 @@ use super::hot::row_lock_service::{LockAnswer, LockService};
 use super::hot::row_lock_table::{LockId, RecordKey};
 use super::in_flight::{InFlight, Next};
 use super::pending_effects::Rules;
-use super::replies::{EntryIndex, PendingOutcome, PendingReply};
+use super::replies::{EntryIndex, PendingOutcome, PendingReply, Unconfirmed};
 use super::request::{Committed, Request};
 use super::send_attempts::Attempts;
 use super::size::ENTRY_BYTES;
@@ -47,8 +46,7 @@ pub(crate) struct Sequencer {
     pub(crate) work: mpsc::Receiver<Work>,
     pub(crate) rules: Rules,
     pub(crate) is_out_of_space: Arc<AtomicBool>,
-    /// Tasks that confirm that this node led, each with the replies that depend on it.
-    pub(crate) proofs: JoinSet<()>,
+    pub(crate) unconfirmed: mpsc::Sender<Unconfirmed>,
     pub(crate) runtimes: Runtimes,
 }
 
@@ -346,10 +344,7 @@ impl Sequencer {
         Ok(())
     }
 
-    /// Replies without an entry, such as rejections, need two things: all that was in flight is applied, and this
-    /// node is confirmed as the leader of this term after it decided. An entry in flight does not confirm that: it
-    /// may have been committed before another leader was elected, and the decision made after.
-    fn answer_without_entry(&mut self, state: &mut Session<'_>, replies: Vec<PendingReply>) {
+    fn answer_without_entry(&self, state: &mut Session<'_>, replies: Vec<PendingReply>) {
         if replies.is_empty() {
             return;
         }
@@ -358,15 +353,8 @@ impl Sequencer {
             Some(last) => last.followers.push(applied),
             None => drop(applied.send(())),
         }
-        let (raft, term) = (self.raft.clone(), state.of.term);
-        while self.proofs.try_join_next().is_some() {}
-        self.runtimes.own.spawn_in(&mut self.proofs, async move {
-            let led = raft.read_index().await.is_ok_and(|at| at.term == term);
-            let is_true = led && is_applied.await.is_ok();
-            if is_true {
-                replies.into_iter().for_each(PendingReply::send);
-            }
-        });
+        // If they are dropped, their batches are sent again.
+        drop(self.unconfirmed.try_send(Unconfirmed { term: state.of.term, is_applied, replies }));
     }
 
     fn finish(state: &mut Session<'_>, next: Next<Proposed>) -> Result<(), SessionOver> {

@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::contention::{Bypass, Contention};
 use super::queue::{Contents, Groups, Step};
-use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
+use crate::base::{handover, runtime};
 use crate::engine::write::{LockAnswer, LockClient, LockId, RecordKey};
 
 /// Calls to the leader that may wait; each group has at most two.
@@ -126,20 +124,22 @@ impl Lease {
 
     /// Ends the lease after its request was submitted. The next member runs on the records that this one leaves.
     pub(crate) fn pass_on(mut self, left: Contents) {
-        self.end(Some(left));
+        let steps = self.end(Some(left));
+        self.records.runtimes.run_here(|| self.records.run_steps(steps));
     }
 
-    fn end(&mut self, left: Option<Contents>) {
-        if !std::mem::replace(&mut self.is_over, true) {
-            let steps = self.records.groups.lock().ended(self.group, left);
-            self.records.run_steps(steps);
+    fn end(&mut self, left: Option<Contents>) -> Vec<Step<oneshot::Sender<Lease>>> {
+        match std::mem::replace(&mut self.is_over, true) {
+            true => Vec::new(),
+            false => self.records.groups.lock().ended(self.group, left),
         }
     }
 }
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.end(None);
+        let steps = self.end(None);
+        self.records.run_steps(steps);
     }
 }
 
@@ -153,20 +153,8 @@ impl Drop for Closing {
     }
 }
 
-async fn run_calls(closing: Closing, client: LockClient, mut waiting: mpsc::Receiver<LockCall>) {
-    let hot = &closing.0;
-    let mut running = FuturesUnordered::new();
-    loop {
-        tokio::select! {
-            // Both arms are cancel-safe: a channel receive and stream next.
-            biased;
-            call = waiting.recv() => match call {
-                Some(call) => running.push(run(hot, &client, call)),
-                None => return,
-            },
-            Some(()) = running.next(), if !running.is_empty() => {}
-        }
-    }
+async fn run_calls(closing: Closing, client: LockClient, waiting: mpsc::Receiver<LockCall>) {
+    handover::for_each_concurrent(waiting, |call| run(&closing.0, &client, call)).await;
 }
 
 async fn run(hot: &Arc<HotRecords>, client: &LockClient, call: LockCall) {
