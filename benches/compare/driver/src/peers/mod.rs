@@ -121,8 +121,7 @@ impl Cluster {
 fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
     let listeners: Result<Vec<_>, _> =
         (0..count).map(|_| std::net::TcpListener::bind("127.0.0.1:0")).collect();
-    let ports = listeners?.iter().map(|listener| Ok(listener.local_addr()?.port())).collect();
-    ports
+    listeners?.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }
 
 /// A node program, which was built beside this one.
