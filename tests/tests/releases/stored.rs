@@ -4,8 +4,9 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
-use tabularaft::Node;
+use serde::{Deserialize, Serialize};
 use tabularaft::singletons::{MissedRuns, Schedule};
+use tabularaft::{FieldShape, Node, Record};
 use tabularaft_tests::PATIENCE;
 use tabularaft_tests::fleet::{FleetNode, OwnedChild, poll};
 use tabularaft_tests::releases::{archive, archive_to_write, archives, pack, program, unpacked};
@@ -29,6 +30,67 @@ fn backups_and_dumps_are_restored_whole() {
         samples.check_loaded("restore", &samples.path("all.backup"));
         samples.check_loaded("load --all", &samples.path("all.ndjson"));
     }
+}
+
+#[derive(FieldShape, Serialize, Deserialize, Debug, PartialEq)]
+struct FormerHome {
+    city: String,
+}
+
+#[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+#[record(table = "person", kind = "ordered-set")]
+struct FormerPerson {
+    #[key]
+    id: u64,
+    nick: String,
+    likes: u16,
+    client: String,
+    home: FormerHome,
+}
+
+#[derive(FieldShape, Serialize, Deserialize, Debug, PartialEq)]
+struct Home {
+    city: String,
+    zip: Option<u32>,
+}
+
+#[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+#[record(table = "person", kind = "ordered-set", version = 2)]
+struct Person {
+    #[key]
+    id: u64,
+    #[serde(alias = "nick")]
+    name: String,
+    likes: u32,
+    home: Home,
+    #[index]
+    team: Option<u64>,
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expanded_table_is_read_by_both_record_versions() {
+    let folder = unpacked(&archive("d14ff28", "stored"));
+    let builder = Node::builder("n1@localhost").listen("127.0.0.1:0").data_dir(folder.path().join("typed"));
+    let node = builder.start().await.unwrap();
+    let former = node.table::<FormerPerson>().unwrap();
+    let present = node.table::<Person>().unwrap();
+    for id in 0..200_u64 {
+        let home = FormerHome { city: "Zug".into() };
+        let person =
+            FormerPerson { id, nick: format!("n{id}"), likes: id as u16, client: "web".into(), home };
+        assert_eq!(former.get(id).unwrap(), Some(person));
+        let is_rewritten = id.is_multiple_of(2);
+        let home = Home { city: "Zug".into(), zip: is_rewritten.then_some(6300) };
+        let person = Person {
+            id,
+            name: format!("n{id}"),
+            likes: id as u32,
+            home,
+            team: is_rewritten.then_some(id % 5),
+        };
+        assert_eq!(present.get(id).unwrap(), Some(person));
+    }
+    node.shutdown().await;
 }
 
 /// The number in the last line of the application's output that begins with this word.

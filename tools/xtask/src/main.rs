@@ -23,7 +23,7 @@ usage: cargo xtask COMMAND
   tidy    the house rules alone: fast enough for an editor's save hook. --folders: prints which
           folder of the libraries imports from which
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
-  compat  [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
+  compat  [--short] [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   cost    instructions and task polls per write, alone and in batches; needs valgrind
   fix     formats, and applies what the lints suggest
@@ -35,7 +35,7 @@ usage: cargo xtask COMMAND
   services TRIAL: names, calls, locks and singletons on real node processes; lists its trials without one
   broker  [--release]: the MQTT broker's scenarios at full size, and with clients in C, Python and JavaScript; with figures
           chaos [--minutes M] [--seed N]: three brokers killed, paused, cut off, drained under load; all checked
-  sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--history FILE] [--trace] [--log FILTER]
+  sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--no-operator] [--keep-going] [--history FILE] [--trace] [--log FILTER]
 ";
 
 fn main() -> ExitCode {

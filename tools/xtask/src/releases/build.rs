@@ -53,9 +53,6 @@ impl Build {
         let messages = step::output(cargo.arg("--message-format=json-render-diagnostics"))?;
         let artifacts: Vec<Value> =
             messages.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-        let mut metadata = step::cargo(&["metadata", "--no-deps", "--format-version=1"]);
-        let metadata: Value =
-            serde_json::from_str(&step::output(metadata.current_dir(root))?).unwrap_or_default();
         Ok(Self {
             libraries: artifacts.iter().filter_map(Library::of).collect(),
             programs: artifacts
@@ -63,8 +60,13 @@ impl Build {
                 .filter_map(|made| made.get("executable")?.as_str())
                 .map(PathBuf::from)
                 .collect(),
-            packages: items(&metadata, "/packages").cloned().collect(),
+            packages: packages(root)?,
         })
+    }
+
+    /// The workspace at `root`, of which nothing is built.
+    pub(super) fn unbuilt(root: &Path) -> Result<Self, String> {
+        Ok(Self { libraries: Vec::new(), programs: Vec::new(), packages: packages(root)? })
     }
 
     pub(super) fn program(&self, name: &str) -> Result<&Path, String> {
@@ -171,6 +173,12 @@ impl Library {
             file: file.to_owned(),
         })
     }
+}
+
+fn packages(root: &Path) -> Result<Vec<Value>, String> {
+    let mut cargo = step::cargo(&["metadata", "--no-deps", "--format-version=1"]);
+    let metadata: Value = serde_json::from_str(&step::output(cargo.current_dir(root))?).unwrap_or_default();
+    Ok(items(&metadata, "/packages").cloned().collect())
 }
 
 fn library_of(package: &Value) -> &Value {

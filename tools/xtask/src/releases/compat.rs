@@ -11,20 +11,26 @@ use crate::{step, tidy};
 const PARTS: [&str; 6] = ["fixtures", "builds", "api", "programs", "commands", "stored"];
 
 /// Runs the named parts, or all. A part that fails does not stop the others.
+///
+/// `--short` does not grow with each release: it builds only the newest one, and those whose data no other program can
+/// migrate. It still runs the programs and opens the data of all.
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
+    let is_short = words.contains(&"--short");
+    let words: Vec<&str> = words.iter().copied().filter(|word| *word != "--short").collect();
     if let Some(word) = words.iter().find(|word| !PARTS.contains(word)) {
         return Err(format!("compat has no part {word}, but {}", PARTS.join(", ")));
     }
     let releases = list::read(&step::root())?;
+    let newest = releases.last().ok_or("there is no release")?;
+    let is_built = |release: &Release| !is_short || release == newest || release.needs_migration;
     let mut failed = Vec::new();
     for part in PARTS.into_iter().filter(|part| words.is_empty() || words.contains(part)) {
         let started = Instant::now();
         let outcome = match part {
             "fixtures" => tidy::check_fixtures(),
-            "builds" => {
-                releases.iter().try_for_each(|release| history::build(release, Profile::Quick).map(drop))
-            }
-            _ => releases.iter().try_for_each(|release| check(part, release)),
+            _ => releases.iter().try_for_each(|release| {
+                if is_built(release) { check(part, release) } else { check_unbuilt(part, release, newest) }
+            }),
         };
         if !step::report(part, started, outcome) {
             failed.push(part);
@@ -37,7 +43,11 @@ fn check(part: &str, release: &Release) -> Result<(), String> {
     if release.needs_migration && matches!(part, "api" | "commands") {
         return Ok(());
     }
-    let (old, today) = (history::build(release, Profile::Quick)?, Build::of_today()?);
+    let old = history::build(release, Profile::Quick)?;
+    if part == "builds" {
+        return Ok(());
+    }
+    let today = Build::of_today()?;
     match part {
         "api" => api::check(release, &old, &today),
         "programs" => programs::check(release, &old, &today),
@@ -45,4 +55,14 @@ fn check(part: &str, release: &Release) -> Result<(), String> {
         _ if release.needs_migration => trials::run(release, &old, &today, &["migration::"]),
         _ => trials::run(release, &old, &today, &["stored::"]),
     }
+}
+
+/// The API and the commands of the newest release include this one's, and its part `stored` opens all archives.
+fn check_unbuilt(part: &str, release: &Release, newest: &Release) -> Result<(), String> {
+    if part != "programs" {
+        return Ok(());
+    }
+    let old =
+        Build::unbuilt(&history::source(release)?)?.completed_by(&history::build(newest, Profile::Quick)?);
+    programs::check(release, &old, &Build::of_today()?)
 }

@@ -12,14 +12,17 @@ use crate::step;
 /// A program that uses locks, jobs and services through the API of the first release.
 const APPLICATION: &str = "tests/fixtures/releases/application.rs";
 
-/// Rolling upgrades between each release and today's tree. The short form measures no failover.
+/// Rolling upgrades between each release and today's tree. The short form takes only the newest release, and
+/// measures no failover.
 pub(crate) fn upgrade(words: &[&str]) -> Result<(), String> {
     let (profile, filters): (_, &[&str]) = match words {
         [] => (Profile::AsTests, &["rolling::", "failover::", "--test-threads=1"]),
         ["--short"] => (Profile::Quick, &["rolling::", "--test-threads=2"]),
         _ => return Err("usage: cargo xtask upgrade [--short]".to_owned()),
     };
-    for release in list::read(&step::root())?.iter().filter(|release| !release.needs_migration) {
+    let releases = list::read(&step::root())?;
+    let count = if profile == Profile::Quick { 1 } else { releases.len() };
+    for release in releases.iter().rev().take(count).filter(|release| !release.needs_migration) {
         let mut tests = command(release, &history::build(release, profile)?, &Build::of_today()?)?;
         step::run(
             tests.args(filters).envs((profile == Profile::AsTests).then_some(("UPGRADE_IS_MEASURED", "1"))),
