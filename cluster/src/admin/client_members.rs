@@ -38,7 +38,7 @@ impl AdminClient {
                 let (name, version) = (status.node.clone(), Some(status.version.clone()));
                 let own = NodeDetails { version, feature_level_max: level, ..NodeDetails::unknown(name) };
                 let feature_level = level.filter(|_| !status.nodes.is_empty());
-                Ok((status, StatusDetails { feature_level, nodes: vec![own] }))
+                Ok((status, StatusDetails { feature_level, nodes: vec![own], ..StatusDetails::default() }))
             }
             Err(error) => Err(error),
         }

@@ -9,7 +9,8 @@ use tabularaft_store::LabelOverride;
 /// A request for the method of [`Node`](crate::Node) with the same name.
 ///
 /// Persistent: add, never change or reuse.
-#[non_exhaustive]
+// The simulation's operator matches every variant, so that it misses no new one.
+#[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlRequest {
     /// Forms a cluster now.

@@ -19,7 +19,8 @@ pub const LISTING_ITEMS_MAX: u32 = 10_000;
 /// [`CoordinationReply`] of the same name.
 ///
 /// Persistent: add, never change or reuse.
-#[non_exhaustive]
+// The simulation's operator matches every variant, so that it misses no new one.
+#[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CoordinationRequest {
     /// The providers of some names.

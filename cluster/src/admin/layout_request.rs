@@ -12,7 +12,8 @@ use super::table_ref::TableRef;
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
+// The simulation's operator matches every variant, so that it misses no new one.
+#[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 pub enum LayoutRequest {
     /// The layout of a table.
     Layout(TableName),

@@ -57,7 +57,8 @@ pub const BATCH_RECORDS_MAX: usize = 10_000;
 /// What an administrator asks of a node.
 ///
 /// Persistent: add, never change or reuse.
-#[non_exhaustive]
+// The simulation's operator matches every variant, so that it misses no new one.
+#[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum AdminRequest {
     /// The status of the cluster. Answered with [`AdminReply::Status`] even when the node is not ready.

@@ -23,13 +23,16 @@ use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::membership::changes::{Candidate, why_no_vote};
-use crate::membership::roster::status_details::StatusDetails;
-use crate::membership::roster::{details, settings_drift};
-use crate::node::readiness;
+use crate::membership::roster::details::{self, Reported};
+use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
+use crate::membership::roster::{placement, settings_drift};
+use crate::node::health::{self, quorum};
+use crate::node::readiness::{self, VoterCount};
 use crate::node::shared::NodeShared;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
+const TABLE_WARNINGS_MAX: usize = 5;
 
 /// How a member answered the request to describe itself.
 enum MemberReport {
@@ -49,33 +52,62 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<(ClusterStatus, St
         return Ok((without_cluster(node), StatusDetails::default()));
     }
     let replica = replica(node)?;
-    let (status, members) =
-        futures::join!(of_member(node, &replica), details::of_all(node, &replica, DESCRIBE_MS));
-    let warnings = [warnings(node), settings_drift::warnings(node, &members)].concat();
-    let feature_level = Some(replica.store.view().system().feature_level().into());
-    let details =
-        StatusDetails { feature_level, nodes: members.into_iter().map(|member| member.details).collect() };
-    let status = ClusterStatus { warnings: [warnings, status.warnings].concat(), ..status };
-    Ok((with_hung_disks(status, &details), details))
+    let (descriptions, reports, presence, needs) = futures::join!(
+        describe_all(&replica),
+        details::of_all(node, &replica, DESCRIBE_MS),
+        readiness::presence(&replica),
+        missing_needs(node)
+    );
+    let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
+    let view = replica.store.view();
+    let on_few_disks = placement::on_few_disks(&view, &reports);
+    status.warnings = [
+        warnings(node),
+        table_warnings(&reports, &on_few_disks),
+        settings_drift::warnings(node, &reports),
+        needs,
+    ]
+    .concat();
+    let details = StatusDetails {
+        feature_level: Some(view.system().feature_level().into()),
+        nodes: reports.into_iter().map(|member| member.details).collect(),
+        on_few_disks,
+    };
+    Ok((status, details))
 }
 
-/// A voter whose disk hangs has failed, although it answers.
-fn with_hung_disks(mut status: ClusterStatus, details: &StatusDetails) -> ClusterStatus {
-    for node in &mut status.nodes {
-        let Some(ms) = details.node(&node.name).and_then(|node| node.fsync_pending_ms) else { continue };
-        let waited = duration_text(Duration::from_millis(ms));
-        node.note =
-            Some(format!("an fsync of its log has been pending for {waited}; it acknowledges no write"));
-        if node.role == NodeRole::Voter && node.applied.is_some() {
-            status.may_fail = status.may_fail.and_then(|more| more.checked_sub(1));
-        }
+/// The tables that wait for a member, and the first of those that are on few disks.
+fn table_warnings(reports: &[Reported], on_few_disks: &BTreeMap<TableName, String>) -> Vec<String> {
+    let waiting: BTreeSet<&String> = reports.iter().flat_map(|member| &member.waiting).collect();
+    let more = on_few_disks.len().saturating_sub(TABLE_WARNINGS_MAX);
+    let rest = (more > 0).then(|| format!("{more} more tables are on too few disks; `--json` lists all"));
+    waiting.into_iter().chain(on_few_disks.values().take(TABLE_WARNINGS_MAX)).cloned().chain(rest).collect()
+}
+
+/// What is wrong with a member that answers.
+fn health_note(details: &NodeDetails) -> Option<String> {
+    let text = |ms| duration_text(Duration::from_millis(ms));
+    if let Some(waited) = details.fsync_pending_ms.map(text) {
+        return Some(format!("an fsync of its log has been pending for {waited}; it acknowledges no write"));
     }
-    status
+    let problem = details.problem.as_ref().map(|why| format!("it is not ready: {why}"));
+    let slow =
+        details.slow_fsync_ms.map(|ms| format!("its disk is slow: an fsync of its log took {}", text(ms)));
+    problem.into_iter().chain(slow).reduce(both)
 }
 
-async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterStatus {
-    let (descriptions, presence, needs) =
-        futures::join!(describe_all(replica), readiness::presence(replica), missing_needs(node));
+fn both(first: String, second: String) -> String {
+    format!("{first}; {second}")
+}
+
+async fn of_member(
+    node: &NodeShared,
+    replica: &Replica,
+    descriptions: &Descriptions,
+    reports: &[Reported],
+    presence: VoterCount,
+) -> ClusterStatus {
+    let verdict = health::of(node);
     let view = replica.store.view();
     let system = view.system();
     let status = replica.raft().map(crate::engine::raft::RaftHandle::status);
@@ -84,10 +116,13 @@ async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterSta
         descriptions.values().filter_map(MemberReport::applied).max().map_or(known, |most| known.max(most));
     let leader = replica.hearing().leader(replica.node()).and_then(|id| system.members.get(&id));
     let tables = readiness::not_loaded(replica, &[]);
-    let no_leader = readiness::reason(node, replica).await;
+
     // Without a leader this node does not know what the other nodes have committed.
-    let committed_for_lag = no_leader.is_none().then_some(committed);
-    let why = no_leader.or_else(|| (!tables.is_empty()).then(|| "tables are still being loaded".to_owned()));
+    let committed_for_lag = (verdict.quorum.is_none() && verdict.member.is_none()).then_some(committed);
+    let why = match verdict.why_not_ready() {
+        Some(_) => Some(readiness::reason(&verdict, replica).await),
+        None => None,
+    };
     let not_ready = why.map(|why| NotReadyStatus {
         why,
         need: presence.need as u32,
@@ -99,17 +134,25 @@ async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterSta
         Some(raft) => raft.membership().voters,
         None => crate::engine::raft::voters_of(&view).into_keys().collect(),
     };
+    let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
         let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
         let note = note(replica, *id, member, report.description().is_some(), &voters);
+        let note =
+            reported(member).and_then(|it| health_note(&it.details)).into_iter().chain(note).reduce(both);
         NodeStatus { note, ..node_status(*id, member, role, report, committed_for_lag) }
     });
     let mut nodes: Vec<NodeStatus> = nodes.collect();
-    let there = voters
-        .iter()
-        .filter(|id| descriptions.get(id).is_some_and(|report| report.description().is_some()))
-        .count();
+    let is_fit = |id| {
+        let description = descriptions.get(&id).and_then(MemberReport::description);
+        let both = system.members.get(&id).and_then(reported).zip(description);
+        both.is_some_and(|(its, description)| its.is_fit(description))
+    };
+    let matrix = replica.matrix.borrow().clone();
+    // A leader counts as heard for `election_ms` after its majority has ended.
+    let answering = voters.iter().filter_map(|id| descriptions.get(id)?.description()).count();
+    let has_quorum = verdict.quorum.is_none() && answering > voters.len() / 2;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     ClusterStatus {
         cluster: node.config.cluster_name.clone(),
@@ -124,9 +167,9 @@ async fn of_member(node: &Arc<NodeShared>, replica: &Arc<Replica>) -> ClusterSta
         not_ready,
         nodes,
         removed: removed_names(system),
-        may_fail: there.checked_sub(voters.len() / 2 + 1).map(|more| more as u32),
+        may_fail: quorum::failures_tolerated(&replica.electorate(), &matrix, has_quorum, is_fit),
         recoveries: recoveries(system),
-        warnings: needs,
+        warnings: Vec::new(),
     }
 }
 
@@ -147,9 +190,7 @@ fn warnings(node: &NodeShared) -> Vec<String> {
     let left = has_left
         .then(|| "this node has left its cluster, and serves alone without that cluster's data".to_owned());
     let failed = node.runtimes().failed.borrow().clone().into_iter().map(|task| {
-        format!(
-            "the task `{task}` of this node has panicked; restart the node, and report the panic from its log"
-        )
+        format!("the task `{task}` of this node has panicked or ended; restart the node, and report its log")
     });
     down.into_iter()
         .chain(prepared)
@@ -207,6 +248,9 @@ fn note(
     }
     if member.draining && answers {
         return Some("it is drained; `store-admin node undrain` on that node ends the drain".to_owned());
+    }
+    if let Some(why) = placement::why_incomplete(&replica.store.view(), node).filter(|_| member.may_vote) {
+        return Some(why);
     }
     if votes {
         return None;

@@ -8,7 +8,8 @@ use super::auth::caller::TokenRole;
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+// The simulation's operator matches every variant, so that it misses no new one.
+#[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 pub enum TokenRequest {
     /// A token is made.
     Create {

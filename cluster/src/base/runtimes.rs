@@ -33,7 +33,7 @@ pub(crate) struct Runtimes {
     pub(crate) own: Executor,
     /// The runtime on which the node was started. It runs handlers, singletons and hooks, and the connections of calls.
     pub(crate) application: Executor,
-    /// The names of the lasting tasks that have panicked, in order.
+    /// The names of the lasting tasks that have panicked or ended too early, in order.
     pub(crate) failed: watch::Sender<Vec<&'static str>>,
     /// `None`: both runtimes are the same.
     threads: Option<Arc<oneshot::Sender<()>>>,
@@ -101,6 +101,11 @@ impl Runtimes {
         self.application.alive_tasks() + if self.has_threads() { self.own.alive_tasks() } else { 0 }
     }
 
+    /// Fails the health check `process` for the rest of the node's life.
+    pub(crate) fn report_failure(&self, task: &'static str) {
+        report_failure(&self.failed, task);
+    }
+
     /// A task that the node relies on, whose panic is reported.
     pub(crate) fn lasting(
         &self,
@@ -110,15 +115,21 @@ impl Runtimes {
         let failed = self.failed.clone();
         let reported = async move {
             if AssertUnwindSafe(task).catch_unwind().await.is_err() {
-                tracing::error!(task = name, "a task of this node has panicked; restart the node");
-                failed.send_if_modified(|failed| {
-                    let is_news = !failed.contains(&name);
-                    failed.extend(is_news.then_some(name));
-                    is_news
-                });
+                report_failure(&failed, name);
             }
         };
         reported.instrument(tracing::debug_span!("task", name))
+    }
+}
+
+fn report_failure(failed: &watch::Sender<Vec<&'static str>>, task: &'static str) {
+    let is_news = failed.send_if_modified(|failed| {
+        let is_news = !failed.contains(&task);
+        failed.extend(is_news.then_some(task));
+        is_news
+    });
+    if is_news {
+        tracing::error!(task, "a task of this node has panicked or ended; restart the node");
     }
 }
 

@@ -17,6 +17,8 @@ pub enum NodeFault {
     Starved,
     /// It loses a record of each chunk of a copy that it sends.
     LosesRecords,
+    /// Its sequencer ends before its next proposal, as if it had panicked.
+    SequencerEnds,
 }
 
 /// A bug reintroduced on purpose, to check that a test finds it.
@@ -72,6 +74,16 @@ pub enum Mutation {
     WrittenNeverSynced,
     /// A set in memory drops the version of a record that a view still needs.
     VersionReclaimedEarly,
+    /// A learner that lacks a table may get a vote.
+    VoteWithoutTables,
+    /// A table starts again empty although an absent member has it on disk.
+    DisksNotAwaited,
+    /// Nothing acts on the end of Raft or of the sequencer, or on a failed read of the log.
+    DeadEngineUnnoticed,
+    /// Votes and heartbeats wait for the disk, and are given up after a third of the election timeout.
+    SlowDisksGivenUp,
+    /// A purge of the log waits for the slowest member.
+    LogPinned,
 }
 
 struct Simulation {
@@ -127,9 +139,11 @@ mod control {
     }
 
     /// Reintroduces a bug in the nodes of this thread's simulation.
-    pub fn mutate(mutation: Mutation) {
-        running(|simulation| simulation.mutation = Some(mutation));
-        RECLAIMS_EARLY.set(mutation == Mutation::VersionReclaimedEarly);
+    /// `None` takes it out again.
+    pub fn mutate(mutation: impl Into<Option<Mutation>>) {
+        let mutation = mutation.into();
+        running(|simulation| simulation.mutation = mutation);
+        RECLAIMS_EARLY.set(mutation == Some(Mutation::VersionReclaimedEarly));
     }
 
     /// Reintroduces a bug in all nodes of this process, which need no simulation for it.
@@ -188,6 +202,11 @@ pub(crate) fn chunk_to_send(node: u64, chunk: CopyChunk) -> CopyChunk {
     }
     let _ = node;
     chunk
+}
+
+/// Whether the node has this fault, which happens once.
+pub(crate) fn take_fault(fault: NodeFault, node: u64) -> bool {
+    running(|simulation| simulation.faults.remove(&(fault, node))).unwrap_or(false)
 }
 
 fn has_fault(fault: NodeFault, node: u64) -> bool {

@@ -4,6 +4,7 @@
 pub(crate) mod any_record;
 mod ballast;
 pub(crate) mod handle;
+pub(crate) mod health;
 pub(crate) mod journal;
 pub(crate) mod lifecycle;
 pub(crate) mod readiness;

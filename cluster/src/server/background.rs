@@ -21,7 +21,7 @@ use crate::engine::replica::owner_cleanup::OwnerCleanup;
 use crate::engine::replica::reconcile::run;
 use crate::engine::replica::ttl::Expiry;
 use crate::engine::replica::view_ages::ViewAges;
-use crate::engine::replica::{Replica, failover};
+use crate::engine::replica::{Replica, failover, supervisor};
 use crate::membership::changes::address_exchange::AddressExchange;
 use crate::membership::changes::admissions::Admissions;
 use crate::membership::changes::deleted_records::DeletedRecords;
@@ -35,6 +35,7 @@ use crate::membership::roster::autopilot::Autopilot;
 use crate::membership::roster::full_volumes::FullVolumes;
 use crate::membership::roster::hung_disk::HungDisk;
 use crate::membership::roster::own_status::OwnStatus;
+use crate::membership::roster::placement::Placement;
 use crate::membership::roster::settings_drift;
 use crate::membership::roster::upgrade::LevelOnDisk;
 use crate::node::shared::NodeShared;
@@ -44,7 +45,8 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 30] = [
+const TASKS: [(&str, When, Run); 32] = [
+    ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
@@ -57,6 +59,7 @@ const TASKS: [(&str, When, Run); 30] = [
     ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
     ("owned records", When::Leading, |_, replica| run(OwnerCleanup::default(), replica)),
     ("member changes", When::Leading, |_, replica| run(MemberChanges, replica)),
+    ("placement", When::Leading, |node, replica| run(Placement::new(node), replica)),
     ("index completion", When::Leading, |_, replica| run(IndexCompletion::default(), replica)),
     ("migrations", When::Leading, |_, replica| run(Migrations, replica)),
     ("admissions", When::Raft, |node, replica| run(Admissions::new(node), replica)),

@@ -28,6 +28,7 @@ use crate::membership::formation::autocluster;
 use crate::membership::formation::autocluster::AppReady;
 use crate::node::handle::Node;
 use crate::node::lifecycle::LifecycleHub;
+use crate::node::readiness;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
@@ -248,6 +249,9 @@ impl NodeBuilder {
     /// Starts the node. A new node founds a cluster of one, unless it is to join another. A restarted node
     /// continues with its data, whether its peers are reachable or not: a start never waits for a majority.
     ///
+    /// On the only member of a cluster every table is then readable and current. On other nodes a disc table may lack
+    /// the newest writes, and a ram table is still loading, until [`Node::wait_for_tables`] returns.
+    ///
     /// With a discovery, or `form = never`, the start of a new node returns immediately, and the node has no
     /// tables until it is in a cluster: see [`Node::when_up`].
     ///
@@ -389,6 +393,7 @@ impl NodeBuilder {
                 let replica = start_replica(inner, None).await?;
                 if !removed {
                     self.refuse_voter_that_must_not_vote(&replica)?;
+                    readiness::settle_alone(inner, &replica).await;
                 }
                 let wanted = boot_tables::wanted(inner)?;
                 boot_tables::check_tables(inner, &wanted).await?;

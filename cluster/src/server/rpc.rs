@@ -106,7 +106,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         },
         Call::JoinCheck(request) => changes::check_joiner(node, &replica, &request).await,
         Call::FindCluster(theirs) => crate::membership::formation::probe::answer(node, &theirs),
-        Call::Probe(matrix) => crate::membership::failure_detector::prober::answer(&replica, matrix),
+        Call::Probe(matrix) => crate::membership::failure_detector::prober::answer(node, &replica, matrix),
         Call::BeginLeave(of) => as_leader(changes::begin_leave(&replica, of, node.is_stopping()).await),
         Call::TransferLeader { term, to } => {
             crate::membership::roster::leadership::answer(&replica, term, to).await

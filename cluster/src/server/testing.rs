@@ -8,6 +8,8 @@ use tabularaft_store::os::files::FileSystem;
 use tabularaft_store::os::threads::Threads;
 use tabularaft_store::{MemberChange, Store, View, batch_needs_sync, feature_level};
 
+use crate::admin::AdminError;
+use crate::admin::protocol::{AdminReply, AdminRequest};
 use crate::engine::error::MembershipError;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -141,6 +143,15 @@ impl Node {
         let allowed = replica.store.view().system().require_level(level, "the trial feature");
         allowed.map_err(|why| MembershipError::Refused(why.to_string()))?;
         replica.change_members(vec![MemberChange::RaiseLevel { level, understood_by: Vec::new() }]).await
+    }
+
+    /// Answers an administrative request as the node's port does, without a connection.
+    ///
+    /// # Cancel safety
+    ///
+    /// A change may be carried out all the same.
+    pub async fn administer(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
+        AdminReply::decode(&crate::admin::serve(&self.inner, self.listen_address(), &request.encode()).await)
     }
 
     /// Everything that this node holds at this moment; `None` while it restarts.

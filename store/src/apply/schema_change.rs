@@ -177,6 +177,8 @@ impl State {
             self.note_changed(table.id);
             return Ok(None);
         }
+        // The log alone cannot restore a table that began in memory.
+        self.wake_checkpoint_after_publish |= !state.mode.is_on_disk();
         let ticket = state.set_mode(mode, self.file.is_some(), ticket);
         self.note_changed(table.id);
         self.unsaved.anything = true;

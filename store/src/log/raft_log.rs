@@ -182,7 +182,8 @@ impl RaftLog {
     /// if there is any. Recent ones come from memory, older ones from the files, verified.
     ///
     /// # Errors
-    /// [`LogError::Corrupt`] names the file and the offset of an entry that is not what was written.
+    /// [`LogError::Corrupt`] names the file and the offset of an entry that is not what was written. A failed
+    /// read stops the log, as a failed write does.
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, LogError> {
         let state = self.lock();
         if let Some(cause) = &state.failure {
@@ -193,7 +194,7 @@ impl RaftLog {
         let all_cached = found.iter().all(|entry| entry.payload.is_some());
         let segments = if all_cached { Default::default() } else { state.segments.clone() };
         drop(state);
-        reader::load(found, &segments)
+        reader::load(found, &segments).inspect_err(|error| self.owner.shared.fail(error.clone()))
     }
 
     /// The position of the entry at an index, or of the purge if that is its index. Never reads the disk.

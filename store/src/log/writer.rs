@@ -360,7 +360,16 @@ impl Worker for WriterThread {
         let group = match taken {
             Taken::Group(group) => group,
             Taken::Nothing => return Step::Idle,
-            Taken::Abandoned => return Step::Ended,
+            Taken::Abandoned => {
+                // After a failed read nothing else answers the operations that wait.
+                let failure = self.shared.lock().failure.clone();
+                if let Some(cause) = failure {
+                    for operation in self.shared.take_all() {
+                        run_callback(operation, Err(LogError::Poisoned { cause: Arc::clone(&cause) }));
+                    }
+                }
+                return Step::Ended;
+            }
         };
         let closing = group.operations.iter().any(|operation| matches!(operation.change, Change::Close));
         let written = self.writer.lock().write_taken(group);

@@ -2,10 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::text::duration_text;
-use crate::engine::replica::Replica;
 use crate::node::handle::Node;
-use crate::node::readiness;
+use crate::node::health;
 use crate::node::shared::NodeShared;
 
 /// The named checks of one node. Their texts name no table, so they may be shown without authentication.
@@ -32,7 +30,8 @@ impl Health {
         self.checks.iter().all(|check| check.name != "process" || check.problem.is_none())
     }
 
-    /// Whether all checks pass: the node is [ready](Node::is_ready), its disk works, and it neither drains nor is down.
+    /// Whether all checks pass: the node is [ready](Node::is_ready), and it is not drained, down, or alone
+    /// after a leave although it has a discovery.
     pub fn is_ready(&self) -> bool {
         self.checks.iter().all(|check| check.problem.is_none())
     }
@@ -48,46 +47,15 @@ impl Node {
 }
 
 pub(super) fn of(node: &NodeShared) -> Health {
-    let replica = node.replica();
-    let absent =
-        || if node.is_unformed() { "this node is in no cluster yet" } else { "this node is restarting" };
-    let of_replica = |check: &dyn Fn(&Replica) -> Option<String>| {
-        replica.as_deref().map_or_else(|| Some(absent().to_owned()), check)
-    };
-    let behind = || "this node has not caught up with the log yet".to_owned();
+    let verdict = health::of(node);
     let checks = [
-        ("process", process(node)),
-        ("tables", of_replica(&loading)),
-        ("member", of_replica(&|replica| readiness::stopped_by(node, replica))),
-        ("disk", replica.as_deref().and_then(disk)),
-        ("quorum", of_replica(&readiness::why_unled)),
-        ("caught-up", of_replica(&|replica| (!readiness::has_caught_up(replica)).then(behind))),
-        ("serving", serving(node)),
+        ("process", verdict.process),
+        ("tables", verdict.tables),
+        ("member", verdict.member),
+        ("disk", verdict.disk),
+        ("quorum", verdict.quorum),
+        ("caught-up", verdict.caught_up),
+        ("serving", verdict.serving),
     ];
     Health { checks: checks.map(|(name, problem)| HealthCheck { name: name.to_owned(), problem }).into() }
-}
-
-/// A failed disk is no reason for a restart: the node recovers by itself, and keeps its ram tables.
-fn process(node: &NodeShared) -> Option<String> {
-    let panicked =
-        node.runtimes().failed.borrow().first().map(|task| format!("the task `{task}` has panicked"));
-    panicked.or_else(|| node.stopped.borrow().is_some().then(|| "this node has stopped".to_owned()))
-}
-
-fn loading(replica: &Replica) -> Option<String> {
-    let count = readiness::not_loaded(replica, &[]).len();
-    (count > 0).then(|| format!("tables that are still being loaded: {count}"))
-}
-
-fn disk(replica: &Replica) -> Option<String> {
-    let hung = |waited| format!("an fsync of the log has been pending for {}", duration_text(waited));
-    replica.disk_failure().map(|failure| failure.why).or_else(|| replica.disk_hung_for().map(hung))
-}
-
-fn serving(node: &NodeShared) -> Option<String> {
-    if node.is_stopping() {
-        return Some("this node is stopping".to_owned());
-    }
-    let down = node.lifecycle.why_down().map(|why| format!("the services of this node are down: {why}"));
-    down.or_else(|| node.lifecycle.is_draining().then(|| "this node is drained".to_owned()))
 }

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName, Record, TableName};
 use tabularaft_store::{Member, MemberStatus, TableView, View};
 
-use super::health;
 use crate::base::counters::{Counters, Histogram};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
@@ -15,7 +14,7 @@ use crate::engine::system::records::{LockRecord, ServiceRecord};
 use crate::engine::write::WAITING_BYTES_MAX;
 use crate::membership::roster::details;
 use crate::node::handle::Node;
-use crate::node::readiness;
+use crate::node::health::{self, Verdict, quorum};
 use crate::node::shared::NodeShared;
 
 /// Each table costs a scraper some series, so only this many have their own.
@@ -170,7 +169,7 @@ pub(super) fn of(node: &NodeShared) -> Metrics {
         node: node.name.to_string(),
         cluster: node.config.cluster_name.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        ready: health::of(node).is_ready(),
+        ready: super::health::of(node).is_ready(),
         draining: node.lifecycle.is_draining(),
         leader_changes: counters.leader_changes.get(),
         writes: writes(counters),
@@ -205,13 +204,14 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> Metrics {
     let (view, status) = (replica.store.view(), replica.raft().map(|raft| raft.status()));
     let applied_index = view.applied_index().0;
     let committed_index = status.as_ref().map_or(0, |status| status.committed).max(applied_index);
-    let has_quorum = readiness::why_unled(replica).is_none();
+    let verdict = health::of(node);
+    let has_quorum = verdict.quorum.is_none();
     let count = |table| {
         view.schema().table(table).and_then(|table| view.table(table.id)).map_or(0, |copy| copy.len())
     };
     Metrics {
         has_quorum,
-        failures_tolerated: has_quorum.then(|| failures_tolerated(node, replica, &view)),
+        failures_tolerated: failures_tolerated(node, replica, &verdict).filter(|_| has_quorum),
         is_leader: replica.leads_a_majority(),
         term: status.map_or(0, |status| status.term),
         committed_index,
@@ -237,13 +237,19 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> Metrics {
     }
 }
 
-fn failures_tolerated(node: &NodeShared, replica: &Replica, view: &View) -> u64 {
-    let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
+/// As in the status, but from what the members have said with their last probes.
+fn failures_tolerated(node: &NodeShared, replica: &Replica, own: &Verdict) -> Option<u64> {
+    let view = replica.store.view();
     let unreachable = node.membership.reachability.unreachable();
-    let runs =
-        |id: &NodeId| view.system().members.get(id).is_some_and(|member| member.status != MemberStatus::Down);
-    let present = voters.iter().filter(|id| runs(id) && !unreachable.contains(id)).count();
-    present.saturating_sub(voters.len() / 2 + 1) as u64
+    let matrix = replica.matrix.borrow().clone();
+    let is_fit = |id: NodeId| {
+        if id == replica.node() {
+            return own.why_unfit().is_none();
+        }
+        let runs = view.system().members.get(&id).is_some_and(|member| member.status != MemberStatus::Down);
+        runs && !unreachable.contains(&id) && !matrix.is_unfit(id)
+    };
+    quorum::failures_tolerated(&replica.electorate(), &matrix, own.quorum.is_none(), is_fit).map(u64::from)
 }
 
 fn peers(node: &NodeShared, replica: &Replica, view: &View, committed: u64) -> Vec<PeerMetrics> {

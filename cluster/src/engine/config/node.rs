@@ -203,6 +203,11 @@ impl NodeConfig {
         default_ms.saturating_mul(self.election_ms.max(ELECTION_MS_DEFAULT)) / ELECTION_MS_DEFAULT
     }
 
+    /// A disk that takes less time for a sync is only slow.
+    pub(crate) fn hung_after(&self) -> Duration {
+        Duration::from_millis(self.election_ms.saturating_mul(2).max(5_000))
+    }
+
     /// A segment is reserved at once and deleted as a whole, so it is a fraction of what the log holds.
     pub(crate) fn segment_bytes(&self) -> u64 {
         (self.checkpoint_bytes.max(self.log_keep_bytes) / 8).clamp(1 << 20, 64 << 20)

@@ -9,13 +9,18 @@ use openraft::errors::{ClientWriteError, RaftError as OpenraftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
 use openraft::{ChangeMembers, Instant, Raft};
+use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Position};
 
+use super::commit_lag::CommitLag;
+use super::disk_times::DiskTimes;
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
+use super::intake::Intake;
 use super::restored_log::RestoredLogCheck;
 use super::state_machine::StateMachine;
+use super::streams::Streams;
 use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, position};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
@@ -28,6 +33,8 @@ const CHANGE_MS: u64 = 10_000;
 const NEWEST_ENTRY_MS: u64 = 1_000;
 /// How long metrics may be behind.
 const METRICS_MS: u64 = 1_000;
+/// How long a purge waits for a follower that still receives the entries.
+const PURGE_WAIT_MS: u64 = 1_000;
 
 /// Why Raft did not carry out a request.
 #[derive(Debug, thiserror::Error)]
@@ -60,6 +67,13 @@ pub(crate) struct RaftHandle {
     pub(super) divergence: Arc<DivergenceCheck>,
     pub(super) restored_log: Arc<RestoredLogCheck>,
     pub(super) majority: MajorityWatch,
+    pub(super) intake: Arc<Intake>,
+    pub(super) streams: Arc<Streams>,
+    pub(super) lag: Arc<Mutex<CommitLag>>,
+    pub(crate) times: Arc<DiskTimes>,
+    /// Held from the check until the apply, both by a change of voters and by the deletion of a copy. So no learner
+    /// loses a table while it gets a vote.
+    pub(crate) placement: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A proposed entry whose outcome is pending.
@@ -277,7 +291,19 @@ impl RaftHandle {
         self.raft.trigger().snapshot().await.map_err(failed)?;
         let covers = |metrics: &Metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= index);
         self.raft.wait(Some(runtime::ms(5_000))).metrics(covers, "a snapshot").await.map_err(failed)?;
-        self.raft.trigger().purge_log(index).await.map_err(failed)
+        self.raft.trigger().purge_log(index).await.map_err(failed)?;
+        // openraft postpones the purge for as long as any stream needs the entries. Such a follower gets a snapshot.
+        let is_purged = |metrics: &Metrics| metrics.purged.is_some_and(|purged| purged.index >= index);
+        let purged = self.raft.wait(Some(runtime::ms(PURGE_WAIT_MS))).metrics(is_purged, "the purge").await;
+        if purged.is_err() && !simulation::has(Mutation::LogPinned) {
+            self.streams.end(|follower| self.acknowledged_by(follower).is_none_or(|at| at.index < index));
+        }
+        Ok(())
+    }
+
+    /// Whether this follower lacks entries that were committed `write_timeout_ms` ago, or during a longer absence.
+    pub(crate) fn is_behind(&self, applied: Option<Position>) -> bool {
+        self.lag.lock().is_behind(runtime::now(), applied)
     }
 
     pub(crate) fn membership(&self) -> MembershipView {

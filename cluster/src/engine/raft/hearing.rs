@@ -158,6 +158,10 @@ impl HeardLeaders {
     pub(super) fn note(&self, vote: &Vote, at: Instant, majority_answers: bool) {
         let leader = HeardLeader { node: vote.leader_id.voted_for, term: vote.leader_id.term, at };
         let mut heard = self.0.lock();
+        // An append that has waited for the disk is answered after later heartbeats.
+        if heard.last.is_some_and(|last| last.at > at) {
+            return;
+        }
         heard.last = Some(leader);
         if majority_answers {
             heard.with_majority = Some(leader);

@@ -10,9 +10,11 @@ use openraft::{OptionalSend, RaftLogReader};
 use tabularaft_store::log::{Durability, LogError, RaftLog};
 use tokio::sync::oneshot;
 
+use super::disk_times::DiskTimes;
 use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
 use super::{codec, wire};
 use crate::base::counters::Counters;
+use crate::base::executor::Executor;
 use crate::base::simulation::{self, Mutation};
 use crate::base::{handover, runtime};
 
@@ -29,11 +31,26 @@ pub(crate) struct LogStore {
     /// Where the last read for replication has ended. Each follower has its own reader.
     read_until: u64,
     counters: Arc<Counters>,
+    pub(super) times: Arc<DiskTimes>,
+    /// Has the node's clock, for callbacks on the log's thread.
+    pub(super) executor: Executor,
 }
 
 impl LogStore {
     pub(crate) fn new(log: RaftLog, counters: Arc<Counters>) -> Self {
-        Self { log, read_until: 0, counters }
+        Self { log, read_until: 0, counters, times: Arc::default(), executor: Executor::default() }
+    }
+
+    /// Returns what to call when the sync that begins now has ended.
+    fn time_sync(&self) -> impl FnOnce() + use<> {
+        let Self { counters, times, executor, .. } = self.clone();
+        let began = runtime::now();
+        move || {
+            let _clock = executor.enter();
+            let took = runtime::now().saturating_duration_since(began);
+            counters.sync_times.note(took);
+            times.note_sync(took);
+        }
     }
 
     fn range(&self, range: impl RangeBounds<u64>) -> std::ops::Range<u64> {
@@ -135,7 +152,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         if simulation::has(Mutation::VoteNotSaved) {
             return Ok(());
         }
-        written(|done| self.log.save_vote(bytes, done)).await
+        // Raft's core sends no heartbeat while it waits here. That a saved vote has won need not survive a crash.
+        if saved_vote(&self.log)?.is_some_and(|saved| saved.leader_id == vote.leader_id) {
+            return self.log.save_vote(bytes, Box::new(drop)).map_err(io::Error::other);
+        }
+        let began = runtime::now();
+        self.times.begin_vote();
+        let saved = written(|done| self.log.save_vote(bytes, done)).await;
+        self.times.end_vote(runtime::now() - began);
+        saved
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -163,10 +188,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             entries.iter_mut().for_each(|(_, durability)| *durability = Durability::Written);
         }
         let is_synced = entries.iter().any(|(_, durability)| *durability == Durability::Synced);
-        let timed = is_synced.then(|| (Arc::clone(&self.counters), runtime::now()));
+        let note_sync = is_synced.then(|| self.time_sync());
         let done = move |result: Result<(), LogError>| {
-            if let Some((counters, began)) = timed {
-                counters.sync_times.note(runtime::now().saturating_duration_since(began));
+            if let Some(note_sync) = note_sync {
+                note_sync();
             }
             callback.io_completed(result.map_err(io::Error::other));
         };
@@ -181,7 +206,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
-        written(|done| self.log.purge(position(&upto), done)).await
+        // Waiting for its sync would hold back heartbeats. Later entries are written after it, and fail if it fails.
+        self.log.purge(position(&upto), Box::new(drop)).map_err(io::Error::other)
     }
 }
 

@@ -2,12 +2,15 @@
 
 mod applied;
 mod codec;
+mod commit_lag;
 #[cfg(feature = "test-hooks")]
 mod decoders;
+mod disk_times;
 mod divergence;
 mod force_single_voter;
 mod handle;
 mod hearing;
+mod intake;
 mod leadership;
 mod log_filter;
 mod log_store;
@@ -25,6 +28,8 @@ mod state_machine;
 mod step_down;
 #[cfg(test)]
 mod storage_suite;
+mod streams;
+mod timeout;
 mod types;
 mod watch;
 mod wire;
@@ -37,7 +42,7 @@ pub(crate) use handle::{Proposal, ProposalOutcome, RaftError, RaftHandle};
 pub(crate) use hearing::Hearing;
 pub(crate) use leadership::Leadership;
 pub(crate) use log_store::{sync_every_entry, vote_only_after};
-pub(crate) use offline_apply::{StoredVoters, replay, voters_of};
+pub(crate) use offline_apply::{StoredVoters, last_changes, replay, voters_of};
 pub(crate) use server::RaftSession;
 pub(crate) use snapshot::Offering;
 pub(crate) use snapshot_offer::{SnapshotAnswer, SnapshotOffer};

@@ -3,6 +3,7 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -12,17 +13,21 @@ use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
 use super::codec;
+use super::disk_times::DiskTimes;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
 use super::pipeline;
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
+use super::streams::Streams;
+use super::timeout;
 use super::types::{LogId, Peer, TypeConfig, Vote};
+use crate::base::simulation::{self, Mutation};
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::message::GROUP;
 use crate::transport::{Connection, Lane, Order};
@@ -32,10 +37,13 @@ type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 /// How long to wait for the answer to an append while nothing moves on the connection; a broken connection is
 /// noticed earlier. The append as a whole has no timeout: a large one takes as long as its bytes need, and sending
 /// it again would take as long again.
-const APPEND_IDLE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+const APPEND_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a replication stream waits before it tries again to reach its follower.
-const RECONNECT_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
+const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
+
+/// How long a voter may take to sync its vote and answer.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Creates a link per peer and purpose.
 #[derive(Clone)]
@@ -43,6 +51,8 @@ pub(crate) struct Network {
     pub(super) peers: Arc<Peers>,
     pub(super) offering: Offering,
     pub(super) majority: MajorityWatch,
+    pub(super) streams: Arc<Streams>,
+    pub(super) times: Arc<DiskTimes>,
 }
 
 /// Sends to one peer.
@@ -63,7 +73,16 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Link {
-        Link { appends: Lane::Heartbeats, ..self.new_client(target, node).await }
+        Link { network: self.clone(), target, address: node.address.clone(), appends: Lane::Heartbeats }
+    }
+}
+
+impl Drop for Link {
+    /// openraft does not notice the panic of a task that sends to a peer, and each of these tasks owns a link.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.network.peers.runtimes().report_failure("raft");
+        }
     }
 }
 
@@ -95,14 +114,14 @@ impl Link {
         Ok(connection)
     }
 
-    async fn call(&self, message: &RaftMessage, option: &RPCOption) -> Rpc<RaftAnswer> {
+    async fn call(&self, message: &RaftMessage, limit: Duration) -> Rpc<RaftAnswer> {
         let bytes = encode(message)?;
         let exchange = async {
             let connection = self.connection(Lane::Heartbeats).await?;
             let sent = connection.start(bytes, Order::Any).await.map_err(|error| unreachable(&error))?;
             sent.await.map_err(|error| unreachable(&error))
         };
-        let answer = crate::base::runtime::within(option.hard_ttl(), exchange).await;
+        let answer = crate::base::runtime::within(limit, exchange).await;
         decode(&answer.ok_or_else(|| unreachable_because("no answer in time"))??)
     }
 }
@@ -117,7 +136,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
         let (previous, last) = span(&rpc);
         let report = self.network.majority.report_for(self.target);
-        let answer = self.call(&RaftMessage::Append { request: rpc.into(), report }, &option).await?;
+        let answer =
+            self.call(&RaftMessage::Append { request: rpc.into(), report }, option.hard_ttl()).await?;
         append_response(answer, previous, last)
     }
 
@@ -142,7 +162,19 @@ impl RaftNetworkV2<TypeConfig> for Link {
             let (majority, target) = (self.network.majority.clone(), self.target);
             let send =
                 move |request| append(connection.clone(), request, majority.report_for(target)).boxed();
-            Ok(pipeline::answers(input, send, self.appends == Lane::Raft).boxed())
+            let answers = pipeline::answers(input, send, self.appends == Lane::Raft);
+            let streams = &self.network.streams;
+            if self.appends == Lane::Raft {
+                let ended = || Err(unreachable_because("the stream was ended"));
+                return Ok(streams.open(target, answers, ended).boxed());
+            }
+            // The follower has lost entries. openraft would still count an answer that it gave before.
+            let answers = answers.inspect(move |answer| {
+                if matches!(answer, Ok(Err(StreamAppendError::Conflict(_)))) {
+                    streams.end(|follower| follower == target);
+                }
+            });
+            Ok(answers.boxed())
         })
     }
 
@@ -151,7 +183,12 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        match self.call(&RaftMessage::Vote(rpc.into()), &option).await? {
+        let limit = if simulation::has(Mutation::SlowDisksGivenUp) {
+            option.hard_ttl()
+        } else {
+            option.hard_ttl().max(VOTE_TIMEOUT)
+        };
+        match timeout::exempt(self.call(&RaftMessage::Vote(rpc.into()), limit)).await? {
             RaftAnswer::Vote(answer) => Ok(answer.into()),
             _ => Err(unexpected()),
         }
@@ -162,7 +199,10 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        match self.call(&RaftMessage::PreVote(rpc.into()), &option).await? {
+        if self.network.times.is_electing() {
+            return Err(unreachable_because("an election is under way"));
+        }
+        match self.call(&RaftMessage::PreVote(rpc.into()), option.hard_ttl()).await? {
             RaftAnswer::Vote(answer) => Ok(answer.into()),
             _ => Err(unexpected()),
         }
@@ -196,7 +236,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<TransferLeaderResponse<TypeConfig>> {
-        match self.call(&RaftMessage::TransferLeader(request.into()), &option).await? {
+        match self.call(&RaftMessage::TransferLeader(request.into()), option.hard_ttl()).await? {
             RaftAnswer::TransferLeader(answer) => Ok(answer.map_err(Into::into)),
             _ => Err(unexpected()),
         }

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use openraft::EntryPayload;
-use tabularaft_schema::NodeId;
-use tabularaft_store::Store;
+use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::log::RaftLog;
+use tabularaft_store::{Batch, Effect, LogIndex, Position, Store};
 
 use super::codec;
 use super::state_machine::{applied_state, apply_entry};
@@ -78,4 +78,31 @@ pub(crate) fn voters_of(view: &tabularaft_store::View) -> BTreeMap<NodeId, Strin
     let state = applied_state(view)
         .inspect_err(|error| tracing::error!(%error, "the stored membership cannot be read"));
     state.iter().flat_map(|(_, stored)| voter_sets(stored.membership())).flatten().collect()
+}
+
+/// For each table, the first index from which on this log shows no change of its records up to the given index.
+pub(crate) fn last_changes(
+    log: &RaftLog,
+    upto: &BTreeMap<TableId, LogIndex>,
+) -> io::Result<BTreeMap<TableId, LogIndex>> {
+    let end = upto.values().max().map_or(0, |last| last.0 + 1);
+    let purged = || log.bounds().purged.map(Position::log_index).unwrap_or_default();
+    let mut changed = BTreeMap::new();
+    let mut next = purged().0 + 1;
+    while next < end {
+        let read = log.read(next..end, READ_BYTES_MAX).map_err(io::Error::other)?;
+        let Some(last) = read.last() else { return Ok(upto.clone()) };
+        next = last.position.index + 1;
+        for entry in read {
+            let at = entry.position.log_index();
+            let EntryPayload::Normal(payload) = codec::from_log(entry)?.payload else { continue };
+            let batch = Batch::decode(&payload.0).map_err(io::Error::other)?;
+            let tables = batch.effects.iter().filter_map(Effect::table);
+            changed.extend(tables.filter(|table| upto.get(table) >= Some(&at)).map(|table| (table, at)));
+        }
+    }
+    // Asked again at the end: entries that were purged meanwhile may not have been read.
+    let unknown_upto = purged();
+    let since = |table| changed.get(table).copied().unwrap_or_default().max(unknown_upto);
+    Ok(upto.iter().map(|(table, upto)| (*table, since(table).min(*upto))).collect())
 }

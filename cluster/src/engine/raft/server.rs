@@ -9,12 +9,12 @@ use super::codec;
 use super::handle::RaftHandle;
 use super::hearing::LeaderReport;
 use super::message::{RaftAnswer, RaftMessage, TransferRefusal};
-use super::types::TypeConfig;
+use super::types::{TypeConfig, position};
 use crate::base::executor::Executor;
 use crate::base::{handover, runtime};
 use crate::engine::rpc::message::GROUP;
 use crate::transport::fault_log::PeerFaults;
-use crate::transport::{Reply, Session};
+use crate::transport::{Lane, Reply, Session};
 
 /// Messages of one peer that may wait for openraft.
 const WAITING_MAX: usize = 1_024;
@@ -32,11 +32,12 @@ impl RaftSession {
     /// `raft` returns the current handle, which changes when the node begins another incarnation.
     pub(crate) fn open(
         executor: &Executor,
+        lane: Lane,
         faults: PeerFaults,
         raft: impl Fn() -> Option<RaftHandle> + Send + 'static,
     ) -> Self {
         let (messages, waiting) = mpsc::channel(WAITING_MAX);
-        executor.spawn(handover::chained(serve(raft, waiting, faults.clone())));
+        executor.spawn(handover::chained(serve(lane, raft, waiting, faults.clone())));
         Self { messages, faults }
     }
 }
@@ -51,6 +52,7 @@ impl Session for RaftSession {
 }
 
 async fn serve(
+    lane: Lane,
     raft: impl Fn() -> Option<RaftHandle>,
     mut waiting: mpsc::Receiver<(Bytes, Reply)>,
     faults: PeerFaults,
@@ -64,7 +66,7 @@ async fn serve(
             message = waiting.recv(), if answering.len() < ANSWERING_MAX => {
                 let Some((payload, reply)) = message else { return };
                 let mut answer: BoxFuture<'static, ()> = match (raft(), decode(&payload, &faults)) {
-                    (Some(handle), Some(message)) => Box::pin(answer(handle, message, reply)),
+                    (Some(handle), Some(message)) => Box::pin(answer(handle, lane, message, reply)),
                     (None, Some(_)) => Box::pin(async move { reply.send_encoded(&RaftAnswer::Stopped) }),
                     (_, None) => continue,
                 };
@@ -92,10 +94,10 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
     }
 }
 
-async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
+async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Reply) {
     let raft = &handle.raft;
     let answer = match message {
-        RaftMessage::Append { request, report } => append(&handle, request.into(), report).await,
+        RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
         RaftMessage::Vote(request) => {
@@ -115,6 +117,7 @@ async fn answer(handle: RaftHandle, message: RaftMessage, reply: Reply) {
 /// `None` if this node takes no entries: its Raft has stopped, or its log cannot be trusted.
 async fn append(
     handle: &RaftHandle,
+    lane: Lane,
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
 ) -> Option<RaftAnswer> {
@@ -123,9 +126,19 @@ async fn append(
         return None;
     }
     handle.divergence.note_leader(&request.vote);
-    let (vote, at) = (request.vote, runtime::now());
-    let result = handle.raft.append_entries(request).await.ok()?;
+    let vote = request.vote;
+    let committed = request.leader_commit;
+    let at = runtime::now();
+    let result = if lane == Lane::Heartbeats && request.entries.is_empty() {
+        handle.intake.heartbeat(request).await?
+    } else {
+        handle.intake.append(request).await?
+    };
     if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
+        // The lag first: a node that hears a leader, and knows of no lag, is ready.
+        if let Some(committed) = &committed {
+            handle.lag.lock().note(at, position(committed));
+        }
         handle.heard.note(&vote, at, report.majority_answers);
     }
     Some(RaftAnswer::Append(result.into()))

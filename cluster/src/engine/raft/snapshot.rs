@@ -2,6 +2,7 @@
 //! content.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::errors::{NetworkError, StreamingError, Unreachable};
 use openraft::raft::SnapshotResponse;
@@ -12,12 +13,16 @@ use super::handle::RaftHandle;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::types::{TypeConfig, Vote, log_id, position};
+use crate::base::runtime;
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::message::{self, GROUP};
 use crate::engine::transfer::view_leases::ViewLeases;
-use crate::engine::transfer::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy};
+use crate::engine::transfer::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy, copies_on_disk};
 use crate::transport::fault_log::Report;
 use crate::transport::{Lane, Order};
+
+/// A follower may refuse snapshots for long, and each offer carries the whole schema.
+const REFUSAL_PAUSE: Duration = Duration::from_millis(500);
 
 /// Where followers copy from.
 #[derive(Clone)]
@@ -62,7 +67,10 @@ pub(super) async fn offer(
     match exchange.await {
         Ok(BulkAnswer::Snapshot(answer)) => match *answer {
             SnapshotAnswer::Answered(vote) => Ok(SnapshotResponse::new(vote.into())),
-            SnapshotAnswer::Failed(why) => Err(failed(&why)),
+            SnapshotAnswer::Failed(why) => {
+                runtime::sleep(REFUSAL_PAUSE).await;
+                Err(failed(&why))
+            }
         },
         Ok(other) => Err(failed(&format!("it answered {other:?}"))),
         Err(error) => Err(StreamingError::Unreachable(Unreachable::new(&error))),
@@ -141,13 +149,13 @@ impl RaftHandle {
         let peers = Arc::clone(peers);
         let SnapshotOffer { address, token, meta, tables, .. } = offer;
         let copy = OpenedCopy { peers, address, token, at, meta, tables };
-        let staging = copy.fetch_store(store, &|_, _| {}).await.map_err(|error| error.to_string())?;
+        let on_disk = copies_on_disk(&store.view());
+        let staging =
+            copy.fetch_store(store, &on_disk, &|_, _| {}).await.map_err(|error| error.to_string())?;
         let snapshot = Snapshot {
             meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
             snapshot: SnapshotData::Received(Box::new(staging)),
         };
-        let response =
-            self.raft.install_full_snapshot(vote, snapshot).await.map_err(|error| error.to_string())?;
-        Ok(response.vote)
+        self.intake.snapshot(vote, snapshot).await.map_err(|error| error.to_string())
     }
 }

@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use openraft::{Config, Raft, SnapshotPolicy};
+use parking_lot::Mutex;
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
 use tracing::instrument::WithSubscriber as _;
 
 use super::applied::AppliedSignals;
+use super::commit_lag::CommitLag;
 use super::divergence::DivergenceCheck;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
+use super::intake::Intake;
 use super::leadership::{self, Leadership};
 use super::log_filter;
 use super::log_store::{LogStore, saved_vote};
@@ -19,6 +22,8 @@ use super::network::Network;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
 use super::state_machine::StateMachine;
+use super::streams::Streams;
+use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::rpc::client::Peers;
 
@@ -52,20 +57,49 @@ pub(crate) async fn start(
     let restored_log =
         RestoredLogCheck::new(parts.complete_until, voted.map_or(0, |vote| vote.leader_id.term));
     let counters = Arc::clone(parts.peers.counters());
+    let mut log_store = LogStore::new(parts.log.clone(), Arc::clone(&counters));
+    log_store.executor = parts.peers.runtimes().own.clone();
+    let times = Arc::clone(&log_store.times);
+    let streams = Arc::new(Streams::default());
+    let network = Network {
+        peers: Arc::clone(&parts.peers),
+        offering: parts.offering,
+        majority: majority.clone(),
+        streams: Arc::clone(&streams),
+        times: Arc::clone(&times),
+    };
     let starting = Raft::new(
         parts.node,
         Arc::new(config),
-        Network { peers: Arc::clone(&parts.peers), offering: parts.offering, majority: majority.clone() },
-        LogStore::new(parts.log.clone(), Arc::clone(&counters)),
-        StateMachine::new(parts.store, parts.log, parts.applied, counters, parts.peers.runtimes().clone()),
+        network,
+        log_store,
+        StateMachine::new(
+            parts.store,
+            parts.log.clone(),
+            parts.applied,
+            counters,
+            parts.peers.runtimes().clone(),
+        ),
     );
     let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
     let metrics = raft.metrics();
     majority.begin(metrics.clone());
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
-    let (divergence, restored_log) = (Arc::new(divergence), Arc::new(restored_log));
-    let heard = HeardLeaders::default();
-    Ok((RaftHandle { raft, metrics, heard, divergence, restored_log, majority }, watch))
+    let lag_window = runtime::ms(parts.config.write_timeout_ms.max(parts.config.election_ms));
+    let handle = RaftHandle {
+        intake: Arc::new(Intake::new(raft.clone(), parts.log, parts.config.hung_after())),
+        raft,
+        metrics,
+        heard: HeardLeaders::default(),
+        lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),
+        divergence: Arc::new(divergence),
+        restored_log: Arc::new(restored_log),
+        majority,
+        streams,
+        times,
+        placement: Arc::default(),
+    };
+    Ok((handle, watch))
 }
 
 fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openraft::ConfigError> {

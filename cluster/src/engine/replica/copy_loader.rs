@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use tabularaft_schema::{CopyMode, NodeId, TableDef, TableId};
+use tabularaft_schema::{CopyMode, NodeId, Table, TableId};
 use tabularaft_store::{CopyState, LogIndex, MemberStatus};
 
 use super::Replica;
+use super::copy_sources::{Source, why_waiting};
 use super::reconcile::{Next, Reconcile};
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
-use crate::engine::raft::Hearing;
-use crate::engine::rpc::message::{Answer, Call, Description};
+use crate::engine::raft::{Hearing, RaftHandle, last_changes};
+
 use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
 use crate::engine::write::{Op, Request};
 use crate::transport::fault_log::Report;
@@ -22,21 +24,31 @@ use crate::transport::fault_log::Report;
 const POLL_MS: u64 = 50;
 /// All members are asked at once. While none has the wanted tables, the interval doubles, up to this.
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
-const ANSWER_MS: u64 = 1_000;
+/// For how many tables the status says whom they wait for.
+const EXPLAINED_MAX: usize = 10;
 
 /// A copy that has to be loaded.
-#[derive(Clone)]
 struct Wanted {
-    id: TableId,
-    def: Arc<TableDef>,
+    table: Arc<Table>,
     mode: CopyMode,
+    /// This node has the table's changes after this index.
     floor: LogIndex,
+}
+
+impl Wanted {
+    /// What is known about a copy holds only as long as this stays the same.
+    fn key(&self) -> (TableId, LogIndex) {
+        (self.table.id, self.floor)
+    }
 }
 
 #[derive(Default)]
 pub(crate) struct CopyLoader {
-    /// Since when this node, as the leader, has found no live copy of a table.
-    lost_since: BTreeMap<TableId, Instant>,
+    /// Since when this node, as the leader, has found no live copy of a table, and what it had applied then.
+    lost_since: BTreeMap<TableId, (Instant, LogIndex)>,
+    /// A copy of this index or later will do, because the table has not changed from there to its floor. So a member
+    /// can give its disc copy although it has been away for longer than the log is kept.
+    unchanged_since: BTreeMap<(TableId, LogIndex), LogIndex>,
     asking: Asking,
 }
 
@@ -45,18 +57,98 @@ impl Reconcile for CopyLoader {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let wanted = wanted(replica);
-        self.lost_since.retain(|id, _| wanted.iter().any(|wanted| wanted.id == *id));
-        if wanted.is_empty() || !knows_leader(replica) {
-            self.asking = Asking::default();
-            return if wanted.is_empty() { Next::OnChange } else { Next::Soon };
+        if wanted.is_empty() {
+            *self = Self::default();
+            replica.loading.waiting.lock().clear();
+            return Next::OnChange;
         }
-        if self.asking.is_due(runtime::now(), wanted.iter().map(|wanted| wanted.id).collect()) {
-            let (described, all_answered) = descriptions(replica).await;
-            for table in wanted {
-                load(replica, &table, &described, all_answered, &mut self.lost_since).await;
+        self.lost_since
+            .retain(|id, _| replica.is_leading() && wanted.iter().any(|wanted| wanted.table.id == *id));
+        if !knows_leader(replica) {
+            self.asking = Asking::default();
+            return Next::Soon;
+        }
+        if self.asking.is_due(runtime::now(), wanted.iter().map(|wanted| wanted.table.id).collect()) {
+            let sources = Source::ask_all(replica).await;
+            self.explain(replica, &wanted, &sources).await;
+            for wanted in &wanted {
+                self.load(replica, wanted, &sources).await;
             }
         }
         Next::Soon
+    }
+}
+
+impl CopyLoader {
+    /// Reports the tables that wait for a member's disk, and looks up their last changes while the log has them.
+    async fn explain(&mut self, replica: &Replica, wanted: &[Wanted], sources: &[Source]) {
+        let mut reasons = Vec::new();
+        let mut floors = BTreeMap::new();
+        for wanted in wanted {
+            let Some(why) = why_waiting(&wanted.table, sources, wanted.floor) else { continue };
+            reasons.push(why);
+            if !self.unchanged_since.contains_key(&wanted.key()) {
+                floors.insert(wanted.table.id, wanted.floor);
+            }
+        }
+        reasons.truncate(EXPLAINED_MAX);
+        *replica.loading.waiting.lock() = reasons;
+        if floors.is_empty() {
+            return;
+        }
+        let log = replica.log.clone();
+        // A failed read is reported by the task that watches the disk.
+        let Ok(Ok(changes)) = runtime::blocking(move || last_changes(&log, &floors)).await else { return };
+        let found = wanted.iter().filter_map(|wanted| Some((wanted.key(), *changes.get(&wanted.table.id)?)));
+        self.unchanged_since.extend(found);
+    }
+
+    async fn load(&mut self, replica: &Arc<Replica>, wanted: &Wanted, sources: &[Source]) {
+        let table = &wanted.table;
+        let mut holders: Vec<&Source> = sources.iter().filter(|source| source.has_loaded(table.id)).collect();
+        if holders.is_empty() && replica.is_leading() {
+            return self.restart_if_lost(replica, table, sources).await;
+        }
+        self.lost_since.remove(&table.id);
+        let needed = self.unchanged_since.get(&wanted.key()).copied().unwrap_or(wanted.floor);
+        let preferred = replica.loading.preferred(table.id);
+        let is_preferred = |source: &Source| Some(&source.member.name) == preferred.as_ref();
+        holders.retain(|source| source.applied() >= Some(needed) || is_preferred(source));
+        holders.sort_by_key(|source| !is_preferred(source));
+        for Source { member, .. } in holders {
+            let Err(error) = copy(replica, wanted, &member.address, needed).await else { return };
+            if let Some(Report { times, .. }) = replica.peers.faults.note(&member.address, "copy not loaded")
+            {
+                tracing::warn!(
+                    table = %table.def.name, peer = %member.name, address = member.address, times, %error,
+                    "a copy was not loaded, it is tried again"
+                );
+            }
+        }
+    }
+
+    /// Called when no member that answers has the table's records. Those that may have them in memory get some time to
+    /// appear, and those that may have them on disk any time. Then the table restarts empty, on all nodes at one index.
+    async fn restart_if_lost(&mut self, replica: &Replica, table: &Table, sources: &[Source]) {
+        let now = runtime::now();
+        let (since, index) =
+            *self.lost_since.entry(table.id).or_insert((now, replica.store.view().applied_index()));
+        // A member that is behind may get the records from its log.
+        let may_be_on_disk = |source: &Source| source.keeps_on_disk(table) && source.applied() < Some(index);
+        if sources.iter().any(may_be_on_disk) && !simulation::has(Mutation::DisksNotAwaited) {
+            return;
+        }
+        let is_in_grace = now - since < runtime::ms(replica.config.ram_grace_ms);
+        let mut silent =
+            sources.iter().filter(|source| source.description.is_none()).map(|source| source.member.id);
+        if silent.any(|id| follows(replica, id) || (is_in_grace && !has_stopped(replica, id))) {
+            return;
+        }
+        tracing::warn!(table = %table.def.name, "no live copy of this ram table is left, it starts again empty");
+        let request = Request::one(Op::Restart { table: table.id });
+        if let Err(error) = replica.write_as_leader(request).await {
+            tracing::debug!(%error, "the table was not restarted");
+        }
     }
 }
 
@@ -89,7 +181,7 @@ impl Asking {
 /// Before there is a leader nothing is certain: the node that is elected may have the copy. The leader recorded on
 /// this node's disk may have been replaced, so only recent contact counts.
 fn knows_leader(replica: &Replica) -> bool {
-    replica.is_leading() || matches!(replica.hearing(), Hearing::Majority(_))
+    replica.raft().is_some_and(RaftHandle::leads) || matches!(replica.hearing(), Hearing::Majority(_))
 }
 
 /// The copies to load, those with the highest load order first.
@@ -97,33 +189,22 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
     let view = replica.store.view();
     let loading = view.tables().filter_map(|copy| match copy.state() {
         // A floor ahead of what is applied: the records are here already, and the log has yet to reach them.
-        CopyState::Loading { floor, .. } if floor <= view.applied_index() => {
-            Some(Wanted { id: copy.id(), def: Arc::clone(copy.def()), mode: copy.mode(), floor })
-        }
+        CopyState::Loading { floor, .. } if floor <= view.applied_index() => Some(Wanted {
+            table: Arc::clone(view.schema().table_by_id(copy.id())?),
+            mode: copy.mode(),
+            floor,
+        }),
         _ => None,
     });
     let mut wanted: Vec<Wanted> = loading.collect();
-    wanted.sort_by_key(|table| (Reverse(table.def.options.load_order), table.id));
+    wanted.sort_by_key(|Wanted { table, .. }| (Reverse(table.def.options.load_order), table.id));
     wanted
 }
 
-/// What the other members report that they hold, with their addresses; and whether all of them answered
-/// that have not [stopped](has_stopped).
-async fn descriptions(replica: &Replica) -> (Vec<(String, Description)>, bool) {
-    let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
-    let asked = others.map(|member| async move {
-        match replica
-            .peers
-            .call_within(&member.address, &Call::Describe, replica.config.patience_ms(ANSWER_MS))
-            .await
-        {
-            Ok(Answer::Describe(description)) => Ok((member.address, *description)),
-            _ => Err(member.id),
-        }
-    });
-    let answers: Vec<_> = futures::future::join_all(asked).await;
-    let all = answers.iter().filter_map(|answer| answer.as_ref().err()).all(|id| has_stopped(replica, *id));
-    (answers.into_iter().flatten().collect(), all)
+/// Whether this member answers the leader's heartbeats. It is alive then, however long its description takes.
+fn follows(replica: &Replica, id: NodeId) -> bool {
+    let contact = replica.raft().and_then(|raft| *raft.last_contacts().get(&id)?);
+    contact.is_some_and(|at| runtime::now() < at + runtime::ms(replica.config.election_ms))
 }
 
 /// Whether the log says that this member stops, and it has not answered this leader. It gets no grace period.
@@ -139,49 +220,24 @@ fn has_stopped(replica: &Replica, id: NodeId) -> bool {
     stops && replica.raft().is_some_and(|raft| raft.acknowledged_by(id).is_none())
 }
 
-async fn load(
+async fn copy(
     replica: &Arc<Replica>,
-    table: &Wanted,
-    described: &[(String, Description)],
-    all_answered: bool,
-    lost_since: &mut BTreeMap<TableId, Instant>,
-) {
-    let ready = |description: &Description| {
-        description.tables.iter().any(|held| held.id == table.id && !held.loading)
-    };
-    let mut sources: Vec<_> = described.iter().filter(|(_, description)| ready(description)).collect();
-    let preferred = replica.loading.preferred(table.id);
-    sources.sort_by_key(|(_, description)| Some(&description.name) != preferred.as_ref());
-    if sources.is_empty() && replica.is_leading() {
-        restart_if_lost(replica, table, all_answered, lost_since).await;
-        return;
-    }
-    lost_since.remove(&table.id);
-    for (address, _) in sources {
-        match copy(replica, table, address).await {
-            Ok(()) => return,
-            Err(error) => {
-                if let Some(Report { times, .. }) = replica.peers.faults.note(address, "copy not loaded") {
-                    let (table, peer) = (&table.def.name, replica.peers.name_at(address));
-                    tracing::warn!(%table, peer, address, times, %error, "a copy was not loaded, it is tried again");
-                }
-            }
-        }
-    }
-}
-
-async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(), CopyError> {
+    wanted: &Wanted,
+    address: &str,
+    needed: LogIndex,
+) -> Result<(), CopyError> {
+    let table = &wanted.table;
     let term = replica.term();
-    let source = OpenedCopy::open(Arc::clone(&replica.peers), address, table.floor, term).await?;
+    let source = OpenedCopy::open(Arc::clone(&replica.peers), address, needed, term).await?;
     let loaded = match source.offers(table.id) {
         Some(offered) => {
-            let builder = replica.store.table_builder(table.id, Arc::clone(&table.def), table.mode);
+            let builder = replica.store.table_builder(table.id, Arc::clone(&table.def), wanted.mode);
             let on_progress = |progress| replica.loading.set_progress(table.id, progress);
             source.fetch(offered, builder, &on_progress).await.map(Some)
         }
         None => Ok(None),
     };
-    let at = source.at;
+    let at = source.at.max(wanted.floor);
     source.close().await;
     replica.loading.ended(table.id);
     let Some(loaded) = loaded? else { return Ok(()) };
@@ -195,26 +251,6 @@ async fn copy(replica: &Arc<Replica>, table: &Wanted, address: &str) -> Result<(
     installed.await?;
     tracing::info!(table = %table.def.name, %at, "copy loaded");
     Ok(())
-}
-
-/// Called when no member that answers has the table's content. The others may have it, so they get some time to
-/// appear; then the leader declares the content lost, and the table restarts empty, on all nodes at one log index.
-async fn restart_if_lost(
-    replica: &Arc<Replica>,
-    table: &Wanted,
-    all_answered: bool,
-    lost_since: &mut BTreeMap<TableId, Instant>,
-) {
-    let since = *lost_since.entry(table.id).or_insert_with(runtime::now);
-    let waited = runtime::now().saturating_duration_since(since);
-    if !all_answered && waited < runtime::ms(replica.config.ram_grace_ms) {
-        return;
-    }
-    tracing::warn!(table = %table.def.name, "no live copy of this ram table is left, it starts again empty");
-    let request = Request::one(Op::Restart { table: table.id });
-    if let Err(error) = replica.write_as_leader(request).await {
-        tracing::debug!(%error, "the table was not restarted");
-    }
 }
 
 #[cfg(test)]

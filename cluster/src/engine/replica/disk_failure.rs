@@ -5,10 +5,8 @@ use std::time::Duration;
 
 use super::Replica;
 use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
 use crate::engine::error::WriteError;
-
-/// A disk that takes less time is only busy.
-const HUNG_AFTER_MS_MIN: u64 = 5_000;
 
 /// What has stopped this node from writing.
 #[derive(Debug, Clone)]
@@ -22,6 +20,9 @@ impl Replica {
     /// Whether log or store have failed in this incarnation.
     pub(crate) fn disk_failure(&self) -> Option<DiskFailure> {
         if let Some(failure) = self.log.failure() {
+            if simulation::has(Mutation::DeadEngineUnnoticed) && failure.to_string().contains("read") {
+                return None;
+            }
             let may_have_forgotten = failure.may_have_forgotten();
             return Some(DiskFailure { why: format!("the log failed: {failure}"), may_have_forgotten });
         }
@@ -40,8 +41,12 @@ impl Replica {
 
     /// The same, if that counts as hung.
     pub(crate) fn disk_hung_for(&self) -> Option<Duration> {
-        let limit = runtime::ms(self.config.election_ms.saturating_mul(2).max(HUNG_AFTER_MS_MIN));
-        self.sync_pending_for().filter(|waited| *waited >= limit)
+        self.sync_pending_for().filter(|waited| *waited >= self.config.hung_after())
+    }
+
+    /// How long the last sync of the log took, if that is a quarter of the election timeout or more.
+    pub(crate) fn slow_sync(&self) -> Option<Duration> {
+        self.raft()?.times.last_sync().filter(|took| *took >= runtime::ms(self.config.election_ms / 4))
     }
 
     pub(super) fn check_disk(&self) -> Result<(), WriteError> {

@@ -109,6 +109,9 @@ async fn elect(replica: &Weak<Replica>, raft: &RaftHandle, gone: u64) {
             // votes.
             continue;
         }
+        if raft.times.is_electing() {
+            continue;
+        }
         if !can_win(replica, &voters, gone).await {
             tracing::debug!(leader = gone, "others do not find the leader gone, or have more of the log");
         } else if !is_without_leader(replica, gone) {
@@ -149,11 +152,13 @@ async fn would_elect(replica: &Replica, voter: NodeId, leader: NodeId) -> bool {
     }
 }
 
-/// Whether the process of this member is known to be gone; answers within `REDIAL`.
+/// Whether the process of this member is known to be gone, and no election to replace it is under way. Answers
+/// within `REDIAL`.
 pub(crate) async fn is_gone(replica: &Arc<Replica>, node: NodeId) -> bool {
     let Some(address) = replica.peers.address_of(node) else { return false };
     let weak = Arc::downgrade(replica);
-    runtime::within(REDIAL, gone(&weak, node, &address)).await.is_some()
+    let is_gone = runtime::within(REDIAL, gone(&weak, node, &address)).await.is_some();
+    is_gone && !replica.raft().is_some_and(|raft| raft.times.is_electing())
 }
 
 /// Whether no other node has replaced the leader that is gone.

@@ -1,7 +1,7 @@
 //! The replica: its parts, how they start and stop, and how a write enters them.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -95,6 +95,8 @@ pub(crate) struct Replica {
     /// What [`Replica::start_raft`] starts Raft with; taken once.
     idle: Mutex<Option<Idle>>,
     pub(crate) tasks: Tasks,
+    /// Set before Raft is stopped on purpose.
+    pub(super) is_pausing: AtomicBool,
     /// Held by the leader while it changes the members: nodes join and leave one at a time.
     pub(crate) membership: tokio::sync::Mutex<()>,
     pub(crate) crash_state: CrashState,
@@ -169,6 +171,7 @@ impl Replica {
                 work: waiting,
             })),
             tasks,
+            is_pausing: AtomicBool::new(false),
             membership: tokio::sync::Mutex::new(()),
             crash_state: CrashState::default(),
             matrix: watch::Sender::default(),
@@ -406,8 +409,7 @@ impl Replica {
         }
     }
 
-    /// Stops everything but the store and the log, which another replica may take over.
-    pub(crate) async fn pause(&self) {
+    pub(super) async fn stop_raft(&self) {
         if let Some(raft) = self.raft() {
             // A leader hands over to the voter with the most up-to-date log, so that no node has to detect its absence.
             if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading())
@@ -417,6 +419,12 @@ impl Replica {
             raft.stop().await;
             self.wait_for_last_apply().await;
         }
+    }
+
+    /// Stops everything but the store and the log, which another replica may take over.
+    pub(crate) async fn pause(&self) {
+        self.is_pausing.store(true, Ordering::Release);
+        self.stop_raft().await;
         if runtime::within(STOP_TIMEOUT, self.tasks.end()).await.is_none() {
             tracing::warn!("tasks of the replica did not end in time");
         }

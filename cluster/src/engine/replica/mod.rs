@@ -4,6 +4,7 @@
 mod cluster_time;
 pub(crate) mod commit_index;
 pub(crate) mod copy_loader;
+pub(crate) mod copy_sources;
 pub(crate) mod crash_state;
 pub(crate) mod description;
 pub(crate) mod disk_failure;
@@ -19,6 +20,7 @@ mod progress;
 pub(crate) mod read_index;
 pub(crate) mod readable;
 pub(crate) mod reconcile;
+pub(crate) mod supervisor;
 pub(crate) mod ttl;
 pub(crate) mod view_ages;
 

@@ -7,6 +7,7 @@ use crate::engine::write::{Op, Request};
 use futures::future::BoxFuture;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, LogIndex, Member, MemberChange, MemberStatus, View};
 
 const RETRY_MS: u64 = 200;
@@ -27,6 +28,12 @@ impl Replica {
     /// This incarnation in the log, once it is announced.
     pub(crate) fn own_member<'v>(&self, view: &'v View) -> Option<&'v Member> {
         view.system().members.get(&self.node()).filter(|member| member.start == self.incarnation.start)
+    }
+
+    /// The name of a member, for a message.
+    pub(crate) fn name_of(&self, id: NodeId) -> String {
+        let view = self.store.view();
+        view.system().members.get(&id).map_or_else(|| format!("node {id}"), |member| member.name.to_string())
     }
 
     pub(crate) fn own_status(&self) -> Option<MemberStatus> {

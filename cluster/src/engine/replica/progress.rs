@@ -11,6 +11,8 @@ use crate::base::progress::Progress;
 #[derive(Default)]
 pub(crate) struct Loading {
     tables: Mutex<HashMap<TableId, Entry>>,
+    /// For the first tables that wait for a member: which one, and the way out.
+    pub(crate) waiting: Mutex<Vec<String>>,
 }
 
 #[derive(Default)]

@@ -39,6 +39,7 @@ pub(crate) struct Peers {
 }
 
 /// A member, with the newest address that this node knows of.
+#[derive(Clone)]
 pub(crate) struct KnownMember {
     pub(crate) id: NodeId,
     pub(crate) name: NodeName,

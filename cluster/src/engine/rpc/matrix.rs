@@ -18,7 +18,8 @@ pub(crate) const SUBJECTS: usize = 9;
 pub(crate) struct ObserverReport {
     /// The observer's start, and a count of its changes in that incarnation.
     version: (u64, u64),
-    /// Whether each subject answers.
+    /// Whether each subject answers. An observer that is not fit lists itself as answering, which means nothing to
+    /// releases up to 0.1.1.
     pub(crate) links: BTreeMap<NodeId, bool>,
 }
 
@@ -29,8 +30,43 @@ pub(crate) struct Matrix {
 }
 
 impl Matrix {
-    /// Sets this node's report. Returns whether it has changed.
-    pub(crate) fn report(&mut self, own: Incarnation, links: BTreeMap<NodeId, bool>) -> bool {
+    /// Sets this node's links. Returns whether they have changed.
+    pub(crate) fn report(&mut self, own: Incarnation, mut links: BTreeMap<NodeId, bool>) -> bool {
+        if self.is_unfit(own.node) {
+            links.insert(own.node, true);
+        }
+        self.replace(own, links)
+    }
+
+    /// Sets whether the quorum can count on this node. Returns whether that has changed.
+    pub(crate) fn report_fitness(&mut self, own: Incarnation, is_fit: bool) -> bool {
+        if self.is_unfit(own.node) != is_fit {
+            return false;
+        }
+        let mut links = self.reports.get(&own.node).map(|report| report.links.clone()).unwrap_or_default();
+        if is_fit {
+            links.remove(&own.node);
+        } else {
+            links.insert(own.node, true);
+        }
+        self.replace(own, links)
+    }
+
+    /// Whether the node has reported that the quorum cannot count on it.
+    pub(crate) fn is_unfit(&self, node: NodeId) -> bool {
+        self.link(node, node).is_some()
+    }
+
+    /// Whether one of the two does not answer the probes of the other.
+    pub(crate) fn is_cut(&self, one: NodeId, other: NodeId) -> bool {
+        self.link(one, other) == Some(false) || self.link(other, one) == Some(false)
+    }
+
+    fn link(&self, observer: NodeId, subject: NodeId) -> Option<bool> {
+        self.reports.get(&observer)?.links.get(&subject).copied()
+    }
+
+    fn replace(&mut self, own: Incarnation, links: BTreeMap<NodeId, bool>) -> bool {
         let before = self.reports.get(&own.node);
         if before.is_some_and(|before| before.links == links) {
             return false;

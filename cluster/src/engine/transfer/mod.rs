@@ -13,5 +13,5 @@ pub(crate) mod view_leases;
 pub(crate) use digests::Digests;
 pub(crate) use message::{BulkAnswer, BulkCall};
 pub(crate) use offered_table::OfferedTable;
-pub(crate) use receiver::{CopyError, OpenedCopy, blocking};
+pub(crate) use receiver::{CopyError, OpenedCopy, blocking, copies_on_disk};
 pub(crate) use source::BulkSession;

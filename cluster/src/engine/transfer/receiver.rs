@@ -1,12 +1,13 @@
 //! The receiving side of a copy.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{
-    LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable,
+    LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable, View,
 };
 
 use super::message::{BulkAnswer, BulkCall};
@@ -36,6 +37,8 @@ pub(crate) enum CopyError {
     ViewGone { address: String },
     #[error("the source {address} failed: {why}")]
     Failed { address: String, why: String },
+    #[error("{address} has not loaded table {table}, so this node keeps its own copy on disk")]
+    WouldLoseCopy { address: String, table: TableName },
     #[error(transparent)]
     Store(#[from] tabularaft_store::StoreError),
 }
@@ -134,13 +137,23 @@ impl OpenedCopy {
     }
 
     /// Copies every table that this node is to hold. Tables that the source has not loaded are loaded later.
+    /// It fails if one of those is among `on_disk`: the copy that it would replace may be the last one.
     pub(crate) async fn fetch_store(
         &self,
         store: &Arc<Store>,
+        on_disk: &BTreeSet<TableId>,
         on_progress: &(dyn Fn(&TableName, Progress) + Send + Sync),
     ) -> Result<Staging, CopyError> {
         let (opened, meta) = (Arc::clone(store), self.meta.clone());
         let mut staging = blocking(move || opened.begin_install(&meta)).await?;
+        for held in staging.tables() {
+            if held.mode.is_on_disk() && on_disk.contains(&held.id) && self.offers(held.id).is_none() {
+                return Err(CopyError::WouldLoseCopy {
+                    address: self.address.clone(),
+                    table: held.def.name.clone(),
+                });
+            }
+        }
         for held in staging.tables() {
             let Some(offered) = self.offers(held.id) else { continue };
             let on_progress = |progress| on_progress(&held.def.name, progress);
@@ -190,6 +203,11 @@ impl OpenedCopy {
         let closing = once(&self.peers, &self.address, &call, timeout);
         let _ = runtime::within(timeout, closing).await;
     }
+}
+
+/// The tables whose records this node has on its disk.
+pub(crate) fn copies_on_disk(view: &View) -> BTreeSet<TableId> {
+    view.tables().filter(|copy| copy.is_ready() && copy.mode().is_on_disk()).map(|copy| copy.id()).collect()
 }
 
 /// Calls the source until it answers, or has been unreachable for too long. A source whose process is gone has

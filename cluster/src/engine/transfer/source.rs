@@ -90,9 +90,7 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
                 .to_owned(),
         );
     }
-    let mut applied = replica.applied.clone();
-    let reached = applied.wait_for(|applied| *applied >= at_least.0);
-    if !matches!(runtime::within(runtime::ms(APPLY_WAIT_MS), reached).await, Some(Ok(_))) {
+    if !replica.wait_until(runtime::ms(APPLY_WAIT_MS), |view| view.applied_index() >= at_least).await {
         return BulkAnswer::Failed(format!("this node has not applied index {at_least} yet"));
     }
     let view = replica.store.view();

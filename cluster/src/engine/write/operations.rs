@@ -180,6 +180,7 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
     let effect = Effect::Schema(change.clone());
     check_level(pending, &effect, "an index over several fields or a nested one")?;
     check_index_change(view, change)?;
+    super::copy_rules::check(view, change)?;
     match change {
         SchemaChange::Transform { table, .. } => return reshape(pending, table, effect, Some(0)),
         SchemaChange::ForgetFormerShapes { table } if !names_present_version(pending, table) => {

@@ -10,6 +10,7 @@ use std::task::Poll;
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::copy_rules;
 use super::decide::Decider;
 use super::durability::Unsynced;
 use super::hot::row_lock_service::{LockAnswer, LockService};
@@ -22,7 +23,7 @@ use super::send_attempts::Attempts;
 use super::size::ENTRY_BYTES;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
-use crate::base::simulation::{self, Mutation};
+use crate::base::simulation::{self, Mutation, NodeFault};
 use crate::engine::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
 use crate::engine::rpc::message::{RequestOutcome, Sending, WriteBatch};
 
@@ -108,7 +109,7 @@ impl Sequencer {
             if let Leadership::Leading { term } = leadership {
                 self.lead(term).await;
                 // The sender of `leadership` may be gone while its last value still says that this node leads.
-                if self.leadership.is_closed() {
+                if self.leadership.is_closed() || self.work.is_closed() {
                     return;
                 }
                 continue;
@@ -221,6 +222,7 @@ impl Sequencer {
             } else if open.bytes >= ENTRY_BYTES {
                 self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
             }
+            let _placement = copy_rules::lock_placement(&self.raft, &request).await;
             let (exclusive, releases) = (request.is_exclusive(), request.releases);
             outcomes.push(self.decide(state, open, id, completed_below, request));
             if let Some(lock) = releases {
@@ -337,6 +339,10 @@ impl Sequencer {
             state.of.unsynced.end();
         }
         simulation::wait_for_processor(self.raft.node()).await;
+        if simulation::take_fault(NodeFault::SequencerEnds, self.raft.node()) {
+            self.work.close();
+            return Err(SessionOver);
+        }
         let proposal = self.raft.propose(bytes).await.map_err(|_| SessionOver)?;
         let Open { entry, index, replies, .. } = open;
         state.follows = number;

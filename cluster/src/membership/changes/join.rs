@@ -1,17 +1,18 @@
 //! The joiner's side of the reboot cycle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tabularaft_schema::{CopyMode, NodeId, TableName};
+use tabularaft_schema::{CopyMode, NodeId, TableId, TableName};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
 use super::export_tables::{self, LocalData};
 use super::former_state::Former;
 use super::join_request::{Welcome, check};
+use super::last_copy;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::boot_tables;
@@ -48,6 +49,8 @@ struct Joining {
     reason: Reason,
     /// Whether local records must be exported first.
     exports: bool,
+    /// The tables of this cluster that the node has on disk, if it rejoins.
+    on_disk: BTreeSet<TableId>,
 }
 
 impl Joining {
@@ -96,7 +99,12 @@ pub(crate) fn join_cluster<'a>(
             return Err(JoinError::WouldDiscardData { tables: holdings });
         }
         let exports = local_data == LocalData::Export && !holdings.is_empty();
-        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports };
+        let on_disk = if reason == Reason::Rejoin {
+            last_copy::check_rejoin(node, peer).await?
+        } else {
+            BTreeSet::new()
+        };
+        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports, on_disk };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let joined = run_join(&node, joining).await;
@@ -343,7 +351,7 @@ async fn copied(
         let on_progress = |table: &TableName, progress| {
             node.lifecycle.emit(Lifecycle::Copying { table: table.clone(), progress });
         };
-        let staging = copy.fetch_store(&replica.store, &on_progress).await;
+        let staging = copy.fetch_store(&replica.store, &joining.on_disk, &on_progress).await;
         copy.close().await;
         staging.map_err(|error| failed(&error))
     };

@@ -9,6 +9,7 @@
 //! From the prepare hooks on, a change runs in a task of the node: dropping the caller's future does not stop it
 //! half-way. After any failure the node runs again, with its former or its new data; see `former_state`.
 
+mod able;
 pub(crate) mod address_exchange;
 pub(crate) mod admissions;
 pub(crate) mod admit;
@@ -26,6 +27,7 @@ pub(crate) mod incarnation_check;
 pub(crate) mod join;
 pub(crate) mod join_checks;
 mod join_request;
+mod last_copy;
 pub(crate) mod leader_answer;
 mod leave;
 pub(crate) mod not_member;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
 
+use super::last_copy;
 use super::leader_answer::{leading, write_in_term};
 use super::presence::is_alive_after_retries;
 use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
@@ -70,6 +71,9 @@ pub(crate) async fn remove(
     }
     let name = member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
     let stays = |error: RaftError| error.context(format!("{name} stays a member"));
+    if !options.force && reason != RemovalReason::JoinFailed {
+        last_copy::check_going(replica, node).await.map_err(stays)?;
+    }
     fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
     dismiss(replica, raft, node, member.map(|member| member.address)).await.map_err(stays)?;
     Ok(Answer::Done)

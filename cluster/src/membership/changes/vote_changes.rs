@@ -7,14 +7,16 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
+use super::able::{able, is_announced, is_eligible};
+use super::last_copy;
 use super::leader_answer::{leading, not_leader, write};
-use super::presence::presence_of;
 use super::voters::{Candidate, steps, wanted};
 use crate::base::runtime;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
 use crate::engine::write::Op;
+use crate::membership::roster::placement;
 
 /// How long a leader waits to apply the announcement of a node that asks for a vote.
 const ANNOUNCEMENT_MS: u64 = 1_000;
@@ -37,7 +39,8 @@ pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), R
 /// Whether the voters are those that should vote if all members answer. If so, only a change of members matters.
 pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
     let membership = raft.membership();
-    let all_able = |node: NodeId| replica.store.view().system().members.get(&node).is_some_and(is_announced);
+    let all_able =
+        |node: NodeId| membership.voters.contains(&node) || is_eligible(&replica.store.view(), node);
     let at_best = wanted(&candidates(replica, raft, None, all_able), replica.config.voters_max as usize);
     at_best == membership.voters && !membership.is_changing
 }
@@ -130,6 +133,7 @@ pub(crate) async fn begin_leave(
     }
     let _one_at_a_time = replica.membership.lock().await;
     let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
+    last_copy::check_going(replica, of.node).await.map_err(|error| error.context(stays()))?;
     take_vote(replica, raft, of.node, false).await.map_err(|error| error.context(stays()))?;
     // An incarnation that is down, or not announced yet, leaves without this status.
     if let Err(error) =
@@ -151,7 +155,9 @@ pub(crate) async fn replace_voter(
     let (system, group) = (Arc::clone(replica.store.view().system()), raft.membership());
     let is_willing = |member: &Member| member.may_vote && member.status.is_active() && !member.draining;
     let mut learners = &group.learners & stable;
-    learners.retain(|node| system.members.get(node).is_some_and(is_willing));
+    learners.retain(|node| {
+        system.members.get(node).is_some_and(is_willing) && is_eligible(&replica.store.view(), *node)
+    });
     let zone = |node| system.members.get(&node).and_then(Member::zone);
     let replaced =
         |learners: &_| super::voters::with_replacement(&group.voters, replica.node(), absent, learners, zone);
@@ -176,6 +182,9 @@ pub(crate) async fn set_may_vote(
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.store.view().system().members.contains_key(&node) {
         return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
+    }
+    if may_vote {
+        check_tables(replica, node)?;
     }
     // The vote is taken before the setting is written, so that an impossible change is refused and not recorded.
     if !may_vote {
@@ -230,12 +239,21 @@ async fn propose(
     if from == voters {
         return Ok(());
     }
+    // A learner may have given up a copy since it was chosen.
+    let _placement = raft.placement.lock().await;
+    for node in voters.difference(&from) {
+        check_tables(replica, *node)?;
+    }
     for to in possible_steps(replica, &from, &voters, able)? {
         agreed(replica, raft, raft.set_voters(to.clone()).await, able)?;
         tracing::info!(?from, ?to, "the voters have changed");
         crate::base::simulation::mark!("change of voters");
     }
     Ok(())
+}
+
+fn check_tables(replica: &Replica, node: NodeId) -> Result<(), RaftError> {
+    placement::why_incomplete(&replica.store.view(), node).map_or(Ok(()), |why| Err(RaftError::Failed(why)))
 }
 
 fn possible_steps(
@@ -307,51 +325,4 @@ fn candidates(
         leads: *node == replica.node(),
     };
     stay.filter(|(node, _)| membership.has(**node)).map(candidate).collect()
-}
-
-/// A joiner is a member for good once it has announced itself: before that it may return to its former state, and
-/// its vote would be lost.
-fn is_announced(member: &Member) -> bool {
-    member.start > 0
-        || crate::base::simulation::has(crate::base::simulation::Mutation::PromotedBeforeAnnounced)
-}
-
-/// The members that answer.
-#[derive(Default)]
-struct Able {
-    /// The voters that stay, and the learners that are fit to vote.
-    fit: BTreeSet<NodeId>,
-    /// The voters that are about to stop.
-    stopping: BTreeSet<NodeId>,
-}
-
-impl Able {
-    /// Those that a change of voters can count on. Voters that stop together count on each other: each runs until its
-    /// vote is taken, and if they counted each other as missing, all would keep their votes.
-    fn agreeing(&self, is_for_stop: bool) -> BTreeSet<NodeId> {
-        if is_for_stop { &self.fit | &self.stopping } else { self.fit.clone() }
-    }
-}
-
-async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
-    let (system, membership) = (Arc::clone(replica.store.view().system()), raft.membership());
-    let asked = system.members.iter().filter(|(node, member)| {
-        let is_learner = membership.learners.contains(node);
-        membership.voters.contains(node) || (is_learner && member.may_vote && is_announced(member))
-    });
-    let asked = asked.map(|(node, member)| async {
-        let votes = membership.voters.contains(node);
-        let stops = *node != replica.node()
-            && presence_of(replica, *node, &member.address)
-                .await
-                .filter(|its| !its.crash_recovering)?
-                .stopping;
-        (votes || (!stops && raft.has_newest_log(*node, &replica.config).await)).then_some((*node, stops))
-    });
-    let mut able = Able::default();
-    for (node, stops) in futures::future::join_all(asked).await.into_iter().flatten() {
-        let set = if stops { &mut able.stopping } else { &mut able.fit };
-        set.insert(node);
-    }
-    able
 }

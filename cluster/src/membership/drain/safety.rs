@@ -13,6 +13,7 @@ use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes::presence::presence_of;
 use crate::membership::roster::details::{self, Reported, drain_order};
+use crate::node::health::quorum;
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 1_000;
@@ -47,9 +48,21 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
             .collect();
         let asked: Vec<_> =
             others.iter().map(|(id, member)| why_unfit(&replica, **id, member, index, own_order)).collect();
-        let unfit: Vec<String> = futures::future::join_all(asked).await.into_iter().flatten().collect();
+        let mut fit = Vec::new();
+        let mut unfit = Vec::new();
+        for ((id, _), why) in others.iter().zip(futures::future::join_all(asked).await) {
+            match why {
+                Some(why) => unfit.push(why),
+                None => fit.push(**id),
+            }
+        }
+        let connected = quorum::connected(&fit, &replica.matrix.borrow());
+        for id in fit.into_iter().filter(|id| !connected.contains(id)) {
+            unfit.push(format!("{} does not reach all other voters", replica.name_of(id)));
+        }
         let voters_then = if gives_up_vote { others.len() } else { voters.len() };
-        let (have, need) = (others.len() - unfit.len(), voters_then / 2 + 1);
+        let have = connected.len();
+        let need = voters_then / 2 + 1;
         if have < need {
             let why = match others.len() < need {
                 true => "add nodes, make this node a learner with `store-admin cluster demote`, or stop all \
@@ -112,13 +125,14 @@ async fn why_unfit(
         Some(_) => match once_synced(replica, id, member, index).await {
             Err(()) => "waits for an fsync",
             Ok(its) if member.draining && its.drained_at.is_none_or(|at| (at, id) < own_order) => "drains",
-            Ok(_) => match replica
+            Ok(its) => match replica
                 .peers
                 .call_within(&member.address, &Call::Describe, replica.config.patience_ms(ANSWER_MS))
                 .await
             {
-                Ok(Answer::Describe(held)) if held.tables.iter().all(|table| !table.loading) => return None,
-                _ => "loads tables",
+                Ok(Answer::Describe(held)) if its.is_fit(&held) => return None,
+                Ok(Answer::Describe(held)) if held.tables.iter().any(|table| table.loading) => "loads tables",
+                _ => "is not ready",
             },
         },
     };

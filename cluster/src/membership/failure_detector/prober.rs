@@ -17,6 +17,7 @@ use crate::engine::replica::Replica;
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::matrix::{self, Matrix, SUBJECTS};
 use crate::engine::rpc::message::{Answer, Call, decode};
+use crate::node::health;
 use crate::node::shared::NodeShared;
 use crate::transport::{Lane, Order};
 
@@ -38,9 +39,13 @@ struct Prober {
     system: Arc<SystemState>,
 }
 
-/// Answers a probe.
-pub(crate) fn answer(replica: &Replica, theirs: Matrix) -> Answer {
+/// Answers a probe. The answer says whether this node is fit, so the members know that without asking.
+pub(crate) fn answer(node: &NodeShared, replica: &Replica, theirs: Matrix) -> Answer {
     merge(replica, theirs);
+    // Only voters count, and each report of a learner would be news for all members.
+    let votes = replica.electorate().sets.iter().any(|voters| voters.contains_key(&replica.node()));
+    let is_fit = !votes || health::of(node).why_unfit().is_none();
+    replica.matrix.send_if_modified(|matrix| matrix.report_fitness(replica.incarnation, is_fit));
     Answer::Probe(replica.matrix.borrow().clone())
 }
 

@@ -97,7 +97,8 @@ impl ReachabilityHub {
         }
         let reports = matrix.reports.iter().filter(|(observer, _)| !ids.contains(observer));
         let named = reports.filter_map(|(observer, report)| {
-            let links = report.links.iter().filter_map(|(subject, answers)| Some((name(subject)?, *answers)));
+            let links = report.links.iter().filter(|(subject, _)| *subject != observer);
+            let links = links.filter_map(|(subject, answers)| Some((name(subject)?, *answers)));
             Some((name(observer)?, links.collect()))
         });
         state.observers = named.collect();

@@ -10,8 +10,9 @@ use crate::base::progress::Progress;
 use crate::engine::replica::Replica;
 use crate::engine::replica::log_purge::is_nearly_full;
 use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::membership::roster::status_details::NodeDetails;
+use crate::node::health;
 use crate::node::shared::NodeShared;
 use tabularaft_schema::TableName;
 
@@ -37,9 +38,26 @@ pub(crate) struct Reported {
     pub(crate) is_nearly_full: bool,
     /// Its time of day.
     pub(crate) unix_ms: Option<u64>,
+    #[serde(default)]
+    pub(crate) is_diskless: bool,
+    /// Whether it acknowledges no entry, because its disk or its Raft has failed.
+    #[serde(default)]
+    pub(crate) is_out_of_raft: bool,
+    /// The members that its tables wait for, with the way out.
+    #[serde(default)]
+    pub(crate) waiting: Vec<String>,
 }
 
 impl Reported {
+    /// Whether the quorum can count on this member. Releases up to 0.1.1 send no verdict, so the rest of their
+    /// report and their description decide.
+    pub(crate) fn is_fit(&self, description: &Description) -> bool {
+        self.details.version.is_some()
+            && self.details.problem.is_none()
+            && self.details.fsync_pending_ms.is_none()
+            && description.tables.iter().all(|table| !table.loading)
+    }
+
     fn only(details: NodeDetails) -> Self {
         Self {
             details,
@@ -49,17 +67,23 @@ impl Reported {
             first_pending: None,
             is_nearly_full: false,
             unix_ms: None,
+            is_diskless: false,
+            is_out_of_raft: false,
+            waiting: Vec::new(),
         }
     }
 }
 
 fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
+    let verdict = health::of(node);
     let details = NodeDetails {
         name: node.name.clone(),
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         feature_level_max: Some(node.transport.feature_level.into()),
         oldest_view: replica.and_then(|replica| replica.held_views.oldest(&replica.store)),
         fsync_pending_ms: replica.and_then(Replica::disk_hung_for).map(|waited| waited.as_millis() as u64),
+        slow_fsync_ms: replica.and_then(Replica::slow_sync).map(|took| took.as_millis() as u64),
+        problem: verdict.why_unfit().map(str::to_owned),
         tasks: Some(node.runtimes().alive_tasks() as u64),
         disk_free_bytes: replica.and_then(|replica| replica.store.free_bytes()),
         secrets: Some(node.transport.secret.fingerprints()),
@@ -73,6 +97,9 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
         is_nearly_full: replica.is_some_and(is_nearly_full),
         unix_ms: Some(crate::base::runtime::unix_ms()),
+        is_diskless: node.storage.is_diskless(),
+        is_out_of_raft: verdict.why_out_of_raft().is_some(),
+        waiting: replica.map(|replica| replica.loading.waiting.lock().clone()).unwrap_or_default(),
     }
 }
 

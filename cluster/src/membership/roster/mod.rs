@@ -7,6 +7,7 @@ pub(crate) mod full_volumes;
 pub(crate) mod hung_disk;
 pub(crate) mod leadership;
 pub(crate) mod own_status;
+pub(crate) mod placement;
 pub(crate) mod settings_drift;
 pub(crate) mod status_details;
 pub(crate) mod subscription;

@@ -20,6 +20,8 @@ pub struct StatusDetails {
     pub feature_level: Option<u32>,
     /// The members. A node of release 0.1.0 reports only itself.
     pub nodes: Vec<NodeDetails>,
+    /// The disc tables that are on the disks of no majority of the voters, each with what it does not survive.
+    pub on_few_disks: BTreeMap<TableName, String>,
 }
 
 /// More about one member. A field is `None` if the member has not answered.
@@ -36,6 +38,10 @@ pub struct NodeDetails {
     pub oldest_view: Option<HeldView>,
     /// For how long an fsync of its log has not returned, if its disk counts as hung.
     pub fsync_pending_ms: Option<u64>,
+    /// How long its log has last waited for an fsync, if its disk counts as slow.
+    pub slow_fsync_ms: Option<u64>,
+    /// Why the cluster cannot count on it although it answers: it is not ready, or it is stopping.
+    pub problem: Option<String>,
     /// How many tasks are alive on its runtimes, those of the application included.
     pub tasks: Option<u64>,
     /// How many more bytes the volume of its data directory takes.
@@ -62,6 +68,8 @@ impl NodeDetails {
             feature_level_max: None,
             oldest_view: None,
             fsync_pending_ms: None,
+            slow_fsync_ms: None,
+            problem: None,
             tasks: None,
             disk_free_bytes: None,
             secrets: None,

@@ -78,8 +78,12 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
         node.tables.iter().any(|copy| copy.state != CopyState::Ready)
             || details.node(&node.name).is_some_and(|node| !node.copying.is_empty())
     };
-    let (all, running) =
-        (status.nodes.len(), status.nodes.iter().filter(|node| node.state == NodeState::Running).count());
+    let has_problem = |node: &NodeStatus| details.node(&node.name).is_some_and(|its| its.problem.is_some());
+    // A node that copies a table serves its others, and is named below.
+    let is_ailing = |node: &NodeStatus| has_problem(node) && !is_copying(node);
+    let all = status.nodes.len();
+    let running =
+        status.nodes.iter().filter(|node| node.state == NodeState::Running && !is_ailing(node)).count();
     let serve = match (running, all) {
         (1, 1) => "The only member serves".to_owned(),
         _ if running == all => format!("All {all} members serve"),
@@ -98,7 +102,9 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
         more => format!("{more} voters may fail"),
     };
     let is_absent = |node: &NodeStatus| !matches!(node.state, NodeState::Running | NodeState::Joining);
-    let level = match status.nodes.iter().any(is_absent) || !status.warnings.is_empty() {
+    let level = match status.nodes.iter().any(|node| is_absent(node) || is_ailing(node))
+        || !status.warnings.is_empty()
+    {
         true => "warn",
         false if copying.is_empty() => "good",
         false => "busy",

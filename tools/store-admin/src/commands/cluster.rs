@@ -3,6 +3,7 @@
 use tabularaft::RemoveOptions;
 use tabularaft::admin::gateway::status_json;
 
+use super::copy_table::warn_of_few_disks;
 use crate::args::{ClusterCommand, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
@@ -96,6 +97,7 @@ async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {
         client.join(&args.peer, args.on_local_data.into(), progress).await
     })
     .await?;
+    warn_of_few_disks(&client, None).await;
     for path in &exported {
         output::print(&format!("exported {path}\n"))?;
     }
@@ -122,6 +124,7 @@ async fn remove(global: &GlobalArgs, args: &RemoveArgs) -> Outcome {
     let options = RemoveOptions { live: args.live, force: args.force };
     let removed =
         with_bar(&title, global, async |progress| client.remove(&args.name, options, progress).await).await?;
+    warn_of_few_disks(&client, None).await;
     match removed {
         true => output::print(&format!("removed {}\n", args.name)),
         false => output::print(&format!(
@@ -135,6 +138,7 @@ async fn let_vote(global: &GlobalArgs, args: &MemberArgs, may_vote: bool) -> Out
     let client = connect(global).await?;
     let title = format!("{} {}", if may_vote { "promote" } else { "demote" }, args.name);
     with_bar(&title, global, async |progress| client.let_vote(&args.name, may_vote, progress).await).await?;
+    warn_of_few_disks(&client, None).await;
     let status = client.status().await?;
     let member = status.nodes.iter().find(|node| node.name == args.name);
     let role = member.map_or_else(|| "no member".to_owned(), |member| output::word(&member.role));

@@ -1,5 +1,7 @@
 //! `copy-table`, `move-copy`, `del-copy`
 
+use tabularaft::TableName;
+use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::Outcome as Operation;
 
 use crate::args::{CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
@@ -20,6 +22,7 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let Operation::Copied { records, bytes, digest, from } = outcome else {
         return Err(Failure::new("the node ended the copy with a reply that belongs to another operation"));
     };
+    warn_of_few_disks(&client, Some(&args.table)).await;
     let from = from.map(|from| format!(" from {from}")).unwrap_or_default();
     output::print(&format!(
         "{} holds {} as {}: {}, {}{from}, digest {digest} verified\n",
@@ -39,6 +42,7 @@ pub(super) async fn move_copy(global: &GlobalArgs, args: &MoveCopyArgs) -> Outco
         client.move_copy(&args.table, &args.from, &args.to, progress).await
     })
     .await?;
+    warn_of_few_disks(&client, Some(&args.table)).await;
     let Operation::Copied { records, digest, .. } = outcome else {
         return Err(Failure::new("the node ended the move with a reply that belongs to another operation"));
     };
@@ -57,5 +61,17 @@ pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
     let title = format!("delete the copy of {} on {}", args.table, args.on);
     with_bar(&title, global, async |progress| client.delete_copy(&args.table, &args.on, progress).await)
         .await?;
+    warn_of_few_disks(&client, Some(&args.table)).await;
     output::print(&format!("{} no longer holds {}\n", args.on, args.table))
+}
+
+/// After a change of copies or voters: says what this table, or any, no longer survives.
+pub(super) async fn warn_of_few_disks(client: &AdminClient, table: Option<&TableName>) {
+    // The change has succeeded, so a status that cannot be had does not fail the command.
+    let Ok((_, details)) = client.detailed_status().await else { return };
+    for (name, warning) in &details.on_few_disks {
+        if table.is_none_or(|table| table == name) {
+            output::warn(warning);
+        }
+    }
 }

@@ -13,6 +13,7 @@ use super::config;
 use crate::args::{GlobalArgs, HttpArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::log_output::{log_as, say};
+use crate::output::escaped;
 use crate::session::read_secret;
 
 /// How often a node that is not ready checks what it waits for.
@@ -153,8 +154,9 @@ async fn tell_readiness(node: &Node, url: Option<String>) -> Infallible {
         let who = format!("name={} listen={}", node.name(), node.listen_address());
         let line = match (readiness, node.incarnation()) {
             (Ok(()), Some(incarnation)) => {
-                report(&format!("ready {who} incarnation={incarnation}"));
-                return std::future::pending().await;
+                let line = format!("ready {who} incarnation={incarnation}");
+                report(&line);
+                return tell_health(node, line).await;
             }
             (Ok(()), None) => continue,
             (Err(not_ready), Some(incarnation)) => {
@@ -166,6 +168,20 @@ async fn tell_readiness(node: &Node, url: Option<String>) -> Infallible {
             report(&line);
             logged = line;
         }
+    }
+}
+
+/// Keeps systemd's status line in step with `/readyz`.
+async fn tell_health(node: &Node, ready: String) -> Infallible {
+    let mut told = ready.clone();
+    loop {
+        let problem = node.health().checks.into_iter().find_map(|check| check.problem);
+        let line = problem.map_or_else(|| ready.clone(), |why| format!("not ready: {}", escaped(&why)));
+        if line != told {
+            tell_systemd(NotifyState::Status(&line));
+            told = line;
+        }
+        tokio::time::sleep(LOOK_AGAIN).await;
     }
 }
 

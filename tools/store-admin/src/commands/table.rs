@@ -6,6 +6,7 @@ use tabularaft::admin::TableInfo;
 use tabularaft::schema::__private::Named;
 use tabularaft::schema::{Layout, TableDef, TableName, TableOptions, read_json};
 
+use super::copy_table::warn_of_few_disks;
 use crate::args::{
     CreateArgs, Definition, DestroyArgs, GlobalArgs, OrNone, SetArgs, TableCommand, over_path,
 };
@@ -79,6 +80,7 @@ async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
         let title = format!("hold {} as {mode}", args.table);
         with_bar(&title, global, async |progress| client.set_copy_mode(&args.table, mode, progress).await)
             .await?;
+        warn_of_few_disks(&client, Some(&args.table)).await;
     }
     output::print(&format!("changed {}\n", args.table))
 }

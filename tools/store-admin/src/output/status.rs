@@ -99,7 +99,7 @@ fn voters(number: usize, may_fail: Option<u32>) -> String {
     match may_fail {
         Some(0) => format!("{number}, none may fail: writes would stop"),
         Some(more) => format!("{number}, {more} more may fail"),
-        None => format!("{number}, too many of them do not answer: writes have stopped"),
+        None => format!("{number}, too many of them do not answer or are not ready: writes have stopped"),
     }
 }
 

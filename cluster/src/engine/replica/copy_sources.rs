@@ -1,0 +1,79 @@
+//! Which members have the records of a table that this node lacks, or may have them.
+
+use futures::future::join_all;
+use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
+use tabularaft_store::LogIndex;
+
+use super::Replica;
+use crate::base::text::joined;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::message::{Answer, Call, Description};
+
+const ANSWER_MS: u64 = 1_000;
+
+/// Another member, and what it says that it holds.
+pub(crate) struct Source {
+    pub(crate) member: KnownMember,
+    /// `None`: it has not answered.
+    pub(crate) description: Option<Box<Description>>,
+}
+
+impl Source {
+    pub(crate) async fn ask(replica: &Replica, member: KnownMember) -> Self {
+        let within_ms = replica.config.patience_ms(ANSWER_MS);
+        let description = match replica.peers.call_within(&member.address, &Call::Describe, within_ms).await {
+            Ok(Answer::Describe(description)) if description.name == member.name => Some(description),
+            _ => None,
+        };
+        Self { member, description }
+    }
+
+    /// Asks all other members at once.
+    pub(crate) async fn ask_all(replica: &Replica) -> Vec<Self> {
+        let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
+        join_all(others.map(|member| Self::ask(replica, member))).await
+    }
+
+    pub(crate) fn applied(&self) -> Option<LogIndex> {
+        self.description.as_ref().map(|description| description.applied)
+    }
+
+    pub(crate) fn loaded(&self) -> impl Iterator<Item = TableId> {
+        let tables = self.description.iter().flat_map(|description| &description.tables);
+        tables.filter(|held| !held.loading).map(|held| held.id)
+    }
+
+    pub(crate) fn has_loaded(&self, table: TableId) -> bool {
+        self.loaded().any(|loaded| loaded == table)
+    }
+
+    /// Whether the schema says that it holds the table on disk.
+    pub(crate) fn keeps_on_disk(&self, table: &Table) -> bool {
+        table.mode_on(&self.member.name).is_some_and(CopyMode::is_on_disk)
+    }
+}
+
+/// For the operator: the member that a table waits for, and the way out. A copy must have reached `needed`.
+pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -> Option<String> {
+    let name = &table.def.name;
+    let newest =
+        sources.iter().filter(|source| source.has_loaded(table.id)).max_by_key(|source| source.applied());
+    if newest.is_some_and(|newest| newest.applied() >= Some(needed)) {
+        return None;
+    }
+    let absent = sources.iter().filter(|source| source.description.is_none() && source.keeps_on_disk(table));
+    let absent: Vec<&NodeName> = absent.map(|source| &source.member.name).collect();
+    if let Some(first) = absent.first() {
+        return Some(format!(
+            "table {name} waits for its copy on the disk of {}: start that node; if its disk is lost, `store-admin \
+             cluster remove {first} --force` gives that copy up",
+            joined(&absent, " or ")
+        ));
+    }
+    let holder = &newest.filter(|newest| newest.keeps_on_disk(table))?.member.name;
+    Some(format!(
+        "table {name} waits for {holder}, whose copy may lack the newest writes; if that node does not catch up, run \
+         `store-admin backup FILE --table {name} --read local` there, and `store-admin restore FILE --replace` at the \
+         leader"
+    ))
+}

@@ -1,0 +1,43 @@
+//! The changes of copies that the leader refuses, because they could cost a table its records.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{CopyMode, SchemaChange};
+use tabularaft_store::View;
+use tokio::sync::OwnedMutexGuard;
+
+use super::rejection::{Rejection, name};
+use super::request::{Op, Request};
+use crate::engine::raft::{RaftHandle, voters_of};
+
+/// Keeps the voters as they are, if the request deletes a copy.
+pub(super) async fn lock_placement(raft: &RaftHandle, request: &Request) -> Option<OwnedMutexGuard<()>> {
+    request.ops.iter().find(|op| matches!(op, Op::Schema(SchemaChange::DeleteCopy { .. })))?;
+    Some(Arc::clone(&raft.placement).lock_owned().await)
+}
+
+pub(super) fn check(view: &View, change: &SchemaChange) -> Result<(), Rejection> {
+    let (table, node) = match change {
+        SchemaChange::DeleteCopy { table, node } => {
+            if view.system().member_named(node).is_some_and(|(id, _)| voters_of(view).contains_key(&id)) {
+                return Err(Rejection::Schema(format!(
+                    "{node} votes, and a voter holds every table; run `store-admin cluster demote {node}` first"
+                )));
+            }
+            (table, Some(node))
+        }
+        SchemaChange::SetCopy { table, node, mode: CopyMode::Ram } => (table, Some(node)),
+        SchemaChange::SetDefaultCopy { table, mode: CopyMode::Ram } => (table, None),
+        _ => return Ok(()),
+    };
+    // The copy hooks of a node that is being admitted give up nothing.
+    let member = node.and_then(|node| view.system().member_named(node));
+    if member.is_some_and(|(_, member)| member.start == 0) {
+        return Ok(());
+    }
+    // As long as the leader lacks the records, the copy that is given up may be the only one that has them.
+    match view.table_named(table) {
+        Some(copy) if copy.is_loading() => Err(Rejection::TableLoading { table: name(copy) }),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,86 @@
+//! The members that the leader can count on when it changes the voters.
+
+use std::collections::BTreeSet;
+
+use futures::future::join_all;
+use tabularaft_schema::{NodeId, TableId};
+use tabularaft_store::{Member, View};
+
+use super::presence::presence_of;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::raft::RaftHandle;
+use crate::engine::replica::Replica;
+use crate::engine::replica::copy_sources::Source;
+use crate::engine::rpc::client::KnownMember;
+use crate::membership::roster::{details, placement};
+
+const ANSWER_MS: u64 = 1_000;
+
+/// A joiner is a member for good once it has announced itself: before that it may return to its former state, and
+/// its vote would be lost.
+pub(super) fn is_announced(member: &Member) -> bool {
+    member.start > 0 || simulation::has(Mutation::PromotedBeforeAnnounced)
+}
+
+/// The members that answer.
+#[derive(Default)]
+pub(super) struct Able {
+    /// The voters that stay, and the learners that are fit to vote.
+    pub(super) fit: BTreeSet<NodeId>,
+    /// The voters that are about to stop.
+    pub(super) stopping: BTreeSet<NodeId>,
+}
+
+impl Able {
+    /// Those that a change of voters can count on. Voters that stop together count on each other: each runs until its
+    /// vote is taken, and if they counted each other as missing, all would keep their votes.
+    pub(super) fn agreeing(&self, is_for_stop: bool) -> BTreeSet<NodeId> {
+        if is_for_stop { &self.fit | &self.stopping } else { self.fit.clone() }
+    }
+}
+
+/// Whether the log allows this learner a vote.
+pub(super) fn is_eligible(view: &View, node: NodeId) -> bool {
+    let is_willing =
+        view.system().members.get(&node).is_some_and(|member| member.may_vote && is_announced(member));
+    is_willing && placement::why_incomplete(view, node).is_none()
+}
+
+pub(super) async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
+    let group = &raft.membership();
+    let is_asked = |node: NodeId| {
+        group.voters.contains(&node)
+            || (group.learners.contains(&node) && is_eligible(&replica.store.view(), node))
+    };
+    let members = replica.peers.members().into_iter().filter(|member| is_asked(member.id));
+    let asked = members.map(|member| async move {
+        let node = member.id;
+        let stops = node != replica.node() && stops(replica, &member).await?;
+        let counts = group.voters.contains(&node) || (!stops && is_complete(replica, raft, member).await);
+        counts.then_some((node, stops))
+    });
+    let mut able = Able::default();
+    for (node, stops) in join_all(asked).await.into_iter().flatten() {
+        let set = if stops { &mut able.stopping } else { &mut able.fit };
+        set.insert(node);
+    }
+    able
+}
+
+/// Whether the member is about to stop; `None` if it cannot acknowledge entries.
+async fn stops(replica: &Replica, member: &KnownMember) -> Option<bool> {
+    let presence =
+        presence_of(replica, member.id, &member.address).await.filter(|its| !its.crash_recovering)?;
+    let reported = details::of_other(replica, member.clone(), replica.config.patience_ms(ANSWER_MS)).await;
+    (!reported.is_out_of_raft).then_some(presence.stopping)
+}
+
+/// Whether the learner has the newest log, and has loaded every table.
+async fn is_complete(replica: &Replica, raft: &RaftHandle, member: KnownMember) -> bool {
+    if !raft.has_newest_log(member.id, &replica.config).await {
+        return false;
+    }
+    let held: BTreeSet<TableId> = Source::ask(replica, member).await.loaded().collect();
+    let has_all = replica.store.view().schema().tables().all(|table| held.contains(&table.id));
+    has_all || simulation::has(Mutation::VoteWithoutTables)
+}

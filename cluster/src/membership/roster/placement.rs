@@ -1,0 +1,127 @@
+//! Where the copies are, compared with who votes: a voter holds every table, and a disc table is safe only on the
+//! disks of a majority of the voters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+
+use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, Table, TableName};
+use tabularaft_store::View;
+
+use super::details::{self, Reported};
+use crate::base::simulation::{self, Mutation};
+use crate::base::text::joined;
+use crate::engine::raft::voters_of;
+use crate::engine::replica::Replica;
+use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::write::{Op, Request};
+use crate::node::shared::NodeShared;
+
+const ASK_MS: u64 = 1_000;
+
+/// The name of a member, and the first table that it does not hold.
+fn lacked(view: &View, node: NodeId) -> Option<(&NodeName, &Arc<Table>)> {
+    let name = &view.system().members.get(&node)?.name;
+    let table = view.schema().tables().find(|table| table.mode_on(name).is_none())?;
+    (!simulation::has(Mutation::VoteWithoutTables)).then_some((name, table))
+}
+
+/// Why the copies of this member rule out a vote, and the way out.
+pub(crate) fn why_incomplete(view: &View, node: NodeId) -> Option<String> {
+    let (name, table) = lacked(view, node)?;
+    Some(format!(
+        "a voter holds every table, and {name} lacks {0}; run `store-admin copy-table {0} --to {name} --copy {1}`",
+        table.def.name, table.def.copy
+    ))
+}
+
+/// A warning for each table that is meant to be on disk, and is on the disks of no majority of the voters.
+pub(crate) fn on_few_disks(view: &View, reports: &[Reported]) -> BTreeMap<TableName, String> {
+    let diskless: BTreeSet<&NodeName> =
+        reports.iter().filter(|it| it.is_diskless).map(|it| &it.details.name).collect();
+    // A cluster without disks promises nothing about them.
+    if reports.iter().all(|it| it.is_diskless || it.details.version.is_none()) {
+        return BTreeMap::new();
+    }
+    let voters = voters_of(view);
+    let warning = |table: &Arc<Table>| {
+        let with_disk = view.system().members.iter().filter(|(_, member)| !diskless.contains(&member.name));
+        let (holders, others): (Vec<_>, Vec<_>) =
+            with_disk.partition(|(_, member)| table.mode_on(&member.name).is_some_and(CopyMode::is_on_disk));
+        let voting = holders.iter().filter(|(id, _)| voters.contains_key(id)).count();
+        if voting > voters.len() / 2 || (holders.is_empty() && !table.def.copy.is_on_disk()) {
+            return None;
+        }
+        let name = &table.def.name;
+        let risk = if holders.is_empty() {
+            "it does not survive a restart of all nodes".to_owned()
+        } else {
+            let names = joined(holders.iter().map(|(_, member)| &member.name), " and ");
+            format!(
+                "if the other nodes restart, it waits for {names}, may lose the writes that are missing there, and \
+                 does not survive the loss of that data"
+            )
+        };
+        let remedy = match others.iter().find(|(id, _)| voters.contains_key(id)) {
+            Some((_, voter)) => {
+                format!("`store-admin copy-table {name} --to {} --copy disc` adds a disk", voter.name)
+            }
+            None => "give more voters a data directory".to_owned(),
+        };
+        let all = voters.len();
+        Some((
+            name.clone(),
+            format!("table {name} is on the disks of {voting} of {all} voters: {risk}; {remedy}"),
+        ))
+    };
+    let replicated =
+        view.schema().tables().filter(|table| !table.def.options.local_content && !table.def.is_system());
+    replicated.filter_map(warning).collect()
+}
+
+/// A task of the leader. It gives a voter the tables that it lacks, since releases up to 0.1.1 promote such nodes, and
+/// logs the tables that a change has left on few disks.
+pub(crate) struct Placement {
+    node: Weak<NodeShared>,
+    /// The version of the schema and the voters that were checked last.
+    checked: (u64, BTreeSet<NodeId>),
+    warned: BTreeMap<TableName, String>,
+}
+
+impl Placement {
+    pub(crate) fn new(node: Weak<NodeShared>) -> Self {
+        Self { node, checked: Default::default(), warned: BTreeMap::new() }
+    }
+}
+
+impl Reconcile for Placement {
+    const PAUSE_MS: u64 = 500;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let view = replica.store.view();
+        let present = (view.schema().version(), voters_of(&view).into_keys().collect());
+        drop(view);
+        let Some(node) = self.node.upgrade().filter(|_| present != self.checked) else {
+            return Next::OnChange;
+        };
+        while let Some(change) = next_repair(replica) {
+            tracing::warn!(?change, "a voter lacks a table, and gets a copy of it");
+            if replica.write_as_leader(Request::one(Op::Schema(change))).await.is_err() {
+                return Next::Soon;
+            }
+        }
+        let reports = details::of_all(&node, replica, ASK_MS).await;
+        let warnings = on_few_disks(&replica.store.view(), &reports);
+        for (table, why) in warnings.iter().filter(|(table, why)| self.warned.get(*table) != Some(why)) {
+            tracing::warn!(%table, why, "a table is on too few disks");
+        }
+        self.warned = warnings;
+        self.checked = present;
+        Next::OnChange
+    }
+}
+
+fn next_repair(replica: &Replica) -> Option<SchemaChange> {
+    let view = replica.store.view();
+    let (name, table) = voters_of(&view).into_keys().find_map(|voter| lacked(&view, voter))?;
+    Some(SchemaChange::SetCopy { table: table.def.name.clone(), node: name.clone(), mode: table.def.copy })
+}

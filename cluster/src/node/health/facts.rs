@@ -1,0 +1,64 @@
+//! Gathers what the health of this node is decided from. It asks no other node, and reads no file.
+
+use super::verdict::{Exclusion, Facts, ReplicaFacts, Verdict, judge};
+use crate::engine::raft::Hearing;
+use crate::engine::replica::Replica;
+use crate::node::shared::NodeShared;
+
+/// The health of this node now.
+pub(crate) fn of(node: &NodeShared) -> Verdict {
+    let has_left = node.storage.identity().is_some_and(|identity| identity.left);
+    let failed_task = node.runtimes().failed.borrow().first().copied();
+    let has_stopped = node.stopped.borrow().is_some();
+    judge(&Facts {
+        failed_task,
+        has_stopped,
+        is_stopping: node.is_stopping(),
+        why_down: node.lifecycle.why_down(),
+        is_draining: node.lifecycle.is_draining(),
+        has_left_fleet: has_left && node.membership.formation.has_discovery(),
+        is_unformed: node.is_unformed(),
+        replica: node.replica().map(|replica| of_replica(node, &replica)),
+    })
+}
+
+fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
+    // The leadership is read before the view, which then has all that a leader must have applied.
+    let is_leading = replica.is_leading();
+    let hearing = replica.hearing();
+    let view = replica.store.view();
+    ReplicaFacts {
+        exclusion: exclusion(node, replica),
+        disk_failure: replica.disk_failure().map(|failure| failure.why),
+        disk_hung_for: replica.disk_hung_for(),
+        unloaded_tables: view.tables().filter(|copy| !copy.is_ready()).count(),
+        hearing,
+        minority_leader: if let Hearing::Minority(id) = hearing {
+            replica.name_of(id)
+        } else {
+            String::new()
+        },
+        is_leading,
+        is_announced: replica.own_member(&view).is_some(),
+        is_behind: replica.raft().is_some_and(|raft| raft.is_behind(view.applied())),
+    }
+}
+
+fn exclusion(node: &NodeShared, replica: &Replica) -> Option<Exclusion> {
+    let identity = node.storage.identity();
+    let is_outdated = identity.as_ref().is_some_and(|identity| identity.outdated.is_some());
+    if let Some(removal) = identity.and_then(|identity| identity.removed) {
+        // The restart closes all connections, also that of an operator who would follow the advice to join.
+        let has_restarted = replica.removal().is_some();
+        return Some(if has_restarted { Exclusion::Removed(removal.reason) } else { Exclusion::Restarting });
+    }
+    if let Some(failure) = replica.disk_failure() {
+        return Some(Exclusion::DiskFailed(failure.why));
+    }
+    match replica.raft() {
+        Some(raft) => raft.status().fatal.map(Exclusion::RaftStopped),
+        None if is_outdated => Some(Exclusion::Outdated),
+        None if replica.crash_state.began_after_crash() => Some(Exclusion::Crashed),
+        None => Some(Exclusion::Starting),
+    }
+}

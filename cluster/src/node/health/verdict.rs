@@ -1,0 +1,177 @@
+//! Decides the health of one node from what it knows about itself. A pure core.
+
+use std::time::Duration;
+
+use crate::base::text::duration_text;
+use crate::engine::raft::Hearing;
+
+/// What a node knows about itself.
+pub(super) struct Facts {
+    pub(super) failed_task: Option<&'static str>,
+    pub(super) has_stopped: bool,
+    pub(super) is_stopping: bool,
+    pub(super) why_down: Option<String>,
+    pub(super) is_draining: bool,
+    /// It has left its cluster, and has a discovery, so it is not meant to run alone.
+    pub(super) has_left_fleet: bool,
+    pub(super) is_unformed: bool,
+    pub(super) replica: Option<ReplicaFacts>,
+}
+
+pub(super) struct ReplicaFacts {
+    pub(super) exclusion: Option<Exclusion>,
+    pub(super) disk_failure: Option<String>,
+    pub(super) disk_hung_for: Option<Duration>,
+    pub(super) unloaded_tables: usize,
+    pub(super) hearing: Hearing,
+    /// The name of the leader that it hears, if no majority answers that one.
+    pub(super) minority_leader: String,
+    /// It leads, and has applied an entry of its own term.
+    pub(super) is_leading: bool,
+    /// It has applied the entry that announces this incarnation, and so all that was committed before its start.
+    pub(super) is_announced: bool,
+    pub(super) is_behind: bool,
+}
+
+/// Why a node does not participate in Raft.
+pub(super) enum Exclusion {
+    Restarting,
+    Removed(String),
+    DiskFailed(String),
+    Outdated,
+    Starting,
+    Crashed,
+    RaftStopped(String),
+}
+
+/// Why each check fails; `None` if it passes. The texts name no table, so they may be shown without authentication.
+pub(crate) struct Verdict {
+    pub(crate) process: Option<String>,
+    pub(crate) tables: Option<String>,
+    pub(crate) member: Option<String>,
+    pub(crate) disk: Option<String>,
+    pub(crate) quorum: Option<String>,
+    pub(crate) caught_up: Option<String>,
+    /// Why it should get no clients, although its store may work.
+    pub(crate) serving: Option<String>,
+    is_stopping: bool,
+}
+
+const RESTARTING: &str = "this node is restarting";
+const STOPPING: &str = "this node is stopping";
+
+pub(super) fn judge(facts: &Facts) -> Verdict {
+    let absent = if facts.is_unformed { "this node is in no cluster yet" } else { RESTARTING };
+    let of_replica = |check: fn(&ReplicaFacts) -> Option<String>| {
+        facts.replica.as_ref().map_or_else(|| Some(absent.to_owned()), check)
+    };
+    Verdict {
+        process: process(facts),
+        tables: of_replica(tables),
+        member: of_replica(member),
+        disk: facts.replica.as_ref().and_then(disk),
+        quorum: of_replica(quorum),
+        caught_up: of_replica(caught_up),
+        serving: serving(facts),
+        is_stopping: facts.is_stopping,
+    }
+}
+
+impl Verdict {
+    /// Why the node acknowledges no entry.
+    pub(crate) fn why_out_of_raft(&self) -> Option<&str> {
+        self.member.as_deref().or(self.disk.as_deref())
+    }
+
+    /// Why not even its loaded tables can be relied on for current reads and for writes.
+    pub(crate) fn why_not_current(&self) -> Option<&str> {
+        [&self.process, &self.member, &self.disk, &self.quorum, &self.caught_up]
+            .into_iter()
+            .find_map(Option::as_deref)
+    }
+
+    /// Why its store is not ready: the first problem of any check but `serving`.
+    pub(crate) fn why_not_ready(&self) -> Option<&str> {
+        self.why_not_current().or(self.tables.as_deref())
+    }
+
+    /// Why the cluster cannot count on it if another voter fails.
+    pub(crate) fn why_unfit(&self) -> Option<&str> {
+        self.why_not_ready().or(self.is_stopping.then_some(STOPPING))
+    }
+}
+
+/// A failed disk is no reason for a restart: the node recovers by itself, and keeps its ram tables.
+fn process(facts: &Facts) -> Option<String> {
+    match facts.failed_task {
+        Some(task) => Some(format!("the task `{task}` has panicked or ended; restart the node")),
+        None => facts.has_stopped.then(|| "this node has stopped".to_owned()),
+    }
+}
+
+fn tables(replica: &ReplicaFacts) -> Option<String> {
+    let count = replica.unloaded_tables;
+    (count > 0).then(|| format!("tables that are still being loaded: {count}"))
+}
+
+fn member(replica: &ReplicaFacts) -> Option<String> {
+    Some(match replica.exclusion.as_ref()? {
+        Exclusion::Restarting => RESTARTING.to_owned(),
+        Exclusion::Removed(how) => {
+            format!("this node was {how}; `store-admin cluster join` makes it a member again")
+        }
+        Exclusion::DiskFailed(why) => format!("{why}; the node rejoins when it can write again"),
+        Exclusion::Outdated => {
+            "the data directory of this node was restored from an older copy, and the node \
+                                does not vote until it has copied its tables again"
+                .to_owned()
+        }
+        Exclusion::Starting => "this node is starting, and does not vote yet".to_owned(),
+        Exclusion::Crashed => {
+            "this machine crashed or its disk failed, and the node does not vote until it has \
+                               reached its peers"
+                .to_owned()
+        }
+        Exclusion::RaftStopped(why) => format!("raft stopped: {why}"),
+    })
+}
+
+fn disk(replica: &ReplicaFacts) -> Option<String> {
+    let hung = |waited| format!("an fsync of the log has been pending for {}", duration_text(waited));
+    replica.disk_failure.clone().or_else(|| replica.disk_hung_for.map(hung))
+}
+
+fn quorum(replica: &ReplicaFacts) -> Option<String> {
+    Some(match replica.hearing {
+        Hearing::LeadsMajority if replica.is_leading => return None,
+        Hearing::Majority(_) => return None,
+        Hearing::LeadsMajority => "no leader yet: this node was just elected".to_owned(),
+        Hearing::LeadsMinority => "no leader: no majority of the voters answers this node".to_owned(),
+        Hearing::Minority(_) => {
+            format!("no leader: no majority of the voters answers {}", replica.minority_leader)
+        }
+        Hearing::Silence => "no leader: a majority of the voters is needed".to_owned(),
+    })
+}
+
+fn caught_up(replica: &ReplicaFacts) -> Option<String> {
+    if replica.is_leading {
+        None
+    } else if !replica.is_announced {
+        Some("this node has not caught up with the log yet".to_owned())
+    } else {
+        replica.is_behind.then(|| "this node is far behind the leader's log".to_owned())
+    }
+}
+
+fn serving(facts: &Facts) -> Option<String> {
+    if facts.is_stopping {
+        Some(STOPPING.to_owned())
+    } else if let Some(why) = &facts.why_down {
+        Some(format!("the services of this node are down: {why}"))
+    } else if facts.has_left_fleet {
+        Some("this node has left its cluster; `store-admin discovery resume` lets it join again".to_owned())
+    } else {
+        facts.is_draining.then(|| "this node is drained".to_owned())
+    }
+}
