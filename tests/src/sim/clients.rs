@@ -19,7 +19,7 @@ pub(super) const KEYS: u64 = 3;
 pub(super) struct Clients {
     pub(super) ledger: ClientLog,
     pub(super) stop: Arc<AtomicBool>,
-    /// Set while the cluster heals: the clients then send few requests.
+    /// Set while the cluster heals, and beside an operator: the clients then send few and small requests.
     pub(super) calm: Arc<AtomicBool>,
     /// Set while the clients write only what needs no fsync.
     pub(super) ram_only: Arc<AtomicBool>,
@@ -93,7 +93,7 @@ impl Client {
         if self.clients.ram_only.load(Ordering::Relaxed) {
             return self.add("ram_event").await;
         }
-        if self.random.once_in(LARGE_ONE_IN) {
+        if self.random.once_in(LARGE_ONE_IN) && !self.clients.calm.load(Ordering::Relaxed) {
             if self.random.once_in(3) {
                 self.count_at_once().await;
                 return true;

@@ -12,8 +12,8 @@ use tabularaft::simulation::Mutation;
 use super::event_counts::EventCounts;
 use super::fleet::service_trials;
 use super::fleet::trials::{TRIALS, Trial};
-use super::mutations::{MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
-use super::run::{Failure, Plan, Report};
+use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
+use super::plan::{Failure, Plan, Report};
 use super::{durability, log_output};
 
 /// Runs simulated clusters with faults.
@@ -36,6 +36,12 @@ struct Wish {
     /// Runs the seeds as this trial of durability, of nodes with a discovery, or of services
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
     trial: Option<String>,
+    /// Runs busy clients and all kinds of faults, without the random operator
+    #[arg(long)]
+    no_operator: bool,
+    /// Continues after a seed has failed
+    #[arg(long)]
+    keep_going: bool,
     /// Writes the requests of clients and their outcomes, as JSON lines
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
@@ -109,7 +115,7 @@ fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> 
             }
             continue;
         }
-        if MUTATIONS.iter().all(|(known, _)| *known != bug) {
+        if MUTATIONS.iter().chain(&OPERATOR_MUTATIONS).all(|(known, _)| *known != bug) {
             println!("{bug:?}: found with the first seed: {}", service_trials::catch(first_seed, bug)?);
             continue;
         }
@@ -131,11 +137,12 @@ fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> 
 fn run(wish: &Wish) -> Result<String, String> {
     let began = Instant::now();
     let mut passed = Passed::default();
+    let mut failed = Vec::new();
     for seed in wish.seeds() {
         if wish.is_over(began) {
             break;
         }
-        let (outcome, history) = Plan::new(seed).run_and_record();
+        let (outcome, history) = Plan { has_operator: !wish.no_operator, ..Plan::new(seed) }.run_and_record();
         if let Some(file) = &wish.history {
             history.write(file).map_err(|error| format!("{} cannot be written: {error}", file.display()))?;
         }
@@ -146,10 +153,16 @@ fn run(wish: &Wish) -> Result<String, String> {
                 }
                 passed.add(&report);
             }
+            Err(failure) if wish.keep_going => {
+                println!("FAILED {failure}");
+                failed.push(seed);
+            }
+            Err(failure) if wish.no_operator => return Err(describe(&failure) + " --no-operator"),
             Err(failure) => return Err(describe(&failure)),
         }
     }
-    Ok(format!("{passed} in {:.1} s", began.elapsed().as_secs_f64()))
+    let summary = format!("{passed} in {:.1} s", began.elapsed().as_secs_f64());
+    if failed.is_empty() { Ok(summary) } else { Err(format!("{summary}\nfailed: the seeds {failed:?}")) }
 }
 
 /// Runs all seeds, and prints each failure.

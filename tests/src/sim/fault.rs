@@ -99,6 +99,16 @@ pub(super) enum Fault {
     EndClone(Host),
     /// The process dies, and its identity file is gone.
     LoseIdentity(Host),
+    /// The node stops cleanly.
+    Shutdown(Host),
+    /// The next read of a file fails.
+    FailRead(Host),
+    /// The node's sequencer ends.
+    EndSequencer(Host),
+    /// The disk completes work only this often, in milliseconds.
+    DiskPeriod(Host, u64),
+    /// So many bytes of the volume are left.
+    SmallVolume(Host, u64),
 }
 
 impl Fault {
@@ -144,6 +154,12 @@ impl Fault {
             Self::CopyData(_) => "backup of a data directory",
             Self::CloneData { .. } => "data directory copied to another machine",
             Self::LoseIdentity(_) => "lost identity file",
+            Self::Shutdown(_) => "clean stop",
+            Self::FailRead(_) => "failing read",
+            Self::EndSequencer(_) => "end of a sequencer",
+            Self::DiskPeriod(_, 1) => return None,
+            Self::DiskPeriod(..) => "very slow or hung disk",
+            Self::SmallVolume(..) => "small volume",
             // Counted when it can be done.
             Self::PutDataBack(_) | Self::EndClone(_) => return None,
             Self::Resume(_)

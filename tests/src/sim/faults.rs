@@ -77,6 +77,15 @@ impl Faults {
         todo
     }
 
+    /// Whether [`Faults::step`] has anything to do.
+    pub(super) fn is_due(&self, now_ms: u64) -> bool {
+        let next_end = self.due.keys().next().map(|(at, _)| *at);
+        [next_end, self.outage_ms, self.full_ms, Some(self.next_ms)]
+            .into_iter()
+            .flatten()
+            .any(|at| now_ms >= at)
+    }
+
     /// What ends by now.
     fn ends(&mut self, now_ms: u64) -> Vec<Fault> {
         let later = self.due.split_off(&(now_ms + 1, 0));

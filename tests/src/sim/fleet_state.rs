@@ -30,7 +30,7 @@ pub(super) struct FleetState {
     pub(super) tally: EventCounts,
     random: Random,
     /// The id of the cluster that all nodes belong to in the end.
-    cluster: u128,
+    pub(super) cluster: u128,
     /// Processes that were noticed to have failed, by the number of their start.
     failed: BTreeSet<(Host, u64)>,
     /// When each machine was last asked to join.
@@ -102,7 +102,7 @@ impl FleetState {
     }
 
     /// The node of the cluster that has applied the most entries.
-    fn newest(&self) -> Option<&Node> {
+    pub(super) fn newest(&self) -> Option<&Node> {
         let standings = self.world.nodes().filter_map(|(_, node)| Some((node.standing()?, node)));
         let of_cluster = standings.filter(|(standing, _)| standing.cluster == self.cluster);
         of_cluster.max_by_key(|(standing, _)| standing.applied).map(|(_, node)| node)
@@ -148,9 +148,9 @@ impl FleetState {
     pub(super) fn newly_failed(&mut self) -> Vec<Host> {
         let mut failed = Vec::new();
         for machine in self.world.machines() {
-            let standing = machine.node().and_then(Node::standing);
-            // A node whose disk has failed is left alone: it has to recover by itself.
-            let why = standing.filter(|standing| !standing.disk_failed).and_then(|standing| standing.failure);
+            // As a supervisor would, this asks only `/livez`. A node whose disk has failed has to recover by itself.
+            let dead = machine.with_node(Node::health).filter(|health| !health.is_live());
+            let why = dead.and_then(|health| health.checks.into_iter().find_map(|check| check.problem));
             let why = why.or_else(|| machine.start_error().map(str::to_owned));
             if let Some(why) = why
                 && self.failed.insert((machine.number, machine.starts))
@@ -165,7 +165,7 @@ impl FleetState {
         failed.into_iter().map(|(host, _)| host).collect()
     }
 
-    fn note(&mut self, what: &str) {
+    pub(super) fn note(&mut self, what: &str) {
         self.trace.push(format!("{:>7} ms  {what}", self.world.now_ms()));
     }
 
@@ -180,6 +180,19 @@ impl FleetState {
         }
     }
 
+    /// Cancels the faults that have yet to strike, and those that no node can notice.
+    pub(super) fn disarm(&self) {
+        for fault in [NodeFault::Starved, NodeFault::LosesRecords, NodeFault::SequencerEnds] {
+            simulation::clear(fault);
+        }
+        for machine in self.world.machines() {
+            machine.disk.keep_power();
+            machine.disk.fail_next_read(false);
+            machine.disk.fail_next_sync(false);
+            machine.disk.fail_in_data_dir(0, 0);
+        }
+    }
+
     /// Ends all faults that do not end by themselves.
     pub(super) fn make_whole(&mut self) {
         self.note("everything is made whole");
@@ -189,13 +202,11 @@ impl FleetState {
             wires.disturb(0, 0);
             wires.widen();
         }
-        simulation::clear(NodeFault::Starved);
-        simulation::clear(NodeFault::LosesRecords);
+        self.disarm();
         for host in 0..self.world.machines().len() {
             let machine = self.world.machine(host);
             machine.disk.set_full(false);
-            machine.disk.fail_next_sync(false);
-            machine.disk.fail_in_data_dir(0, 0);
+            machine.disk.leave_free(None);
             machine.slow_down(0);
             machine.resume();
             self.restart(host);
@@ -253,6 +264,8 @@ impl FleetState {
         for machine in self.world.machines() {
             let state = match (machine.node(), machine.start_error()) {
                 (Some(node), _) => {
+                    let checks = machine.with_node(Node::health).into_iter().flat_map(|health| health.checks);
+                    let problems: Vec<String> = checks.filter_map(|check| check.problem).collect();
                     let loading: Vec<String> = node
                         .store_view()
                         .map(|view| {
@@ -261,10 +274,11 @@ impl FleetState {
                         })
                         .unwrap_or_default();
                     format!(
-                        "{:?}, leader {:?}, members {:?}, loading {loading:?}",
+                        "{:?}, leader {:?}, members {:?}, voters {:?}, loading {loading:?}, {problems:?}",
                         node.standing(),
                         node.leader_id(),
-                        node.members()
+                        node.members(),
+                        node.voters()
                     )
                 }
                 (None, Some(error)) => format!("did not start: {error}"),
@@ -274,6 +288,6 @@ impl FleetState {
             };
             lines.push(format!("{}: {state}", machine.name));
         }
-        lines.join("; ")
+        lines.join(";\n")
     }
 }

@@ -3,7 +3,8 @@
 //!
 //! | file | holds |
 //! |---|---|
-//! | `run.rs` | one run: forming, faults, healing, checks |
+//! | `plan.rs`, `run.rs` | one run: forming, faults, healing, checks |
+//! | `operator/`, `run/operated.rs` | random administrative requests, and the promises that they must not break |
 //! | `fleet_state.rs`, `fault.rs`, `faults.rs` | how faults are applied to the cluster, their kinds, and their schedule |
 //! | `clients.rs`, `execute.rs`, `client_log.rs` | the clients' operations, their execution, their outcomes |
 //! | `large.rs` | small requests that change large records |
@@ -33,8 +34,10 @@ mod large;
 mod log_output;
 mod marks;
 mod mutations;
+mod operator;
 pub(crate) mod oracle;
 mod panics;
+mod plan;
 mod ram_copies;
 mod run;
 mod watchdog;
@@ -51,6 +54,10 @@ mod elections;
 mod founding;
 #[cfg(test)]
 mod half_done;
+#[cfg(test)]
+mod health;
+#[cfg(test)]
+mod last_copies;
 #[cfg(test)]
 mod local_tables;
 #[cfg(test)]
@@ -71,5 +78,5 @@ pub(crate) use tabularaft_testing::sim::{
 pub use command::command;
 pub use event_counts::EventCounts;
 pub use history::History;
-pub use mutations::{MUTATIONS, SEEDS_MAX, hunt};
-pub use run::{Failure, Plan, Report};
+pub use mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, hunt};
+pub use plan::{Failure, Plan, Report};

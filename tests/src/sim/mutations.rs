@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use tabularaft::simulation::Mutation;
 
-use super::run::{Failure, Plan};
+use super::plan::{Failure, Plan};
 use crate::services::trials::WEAKENED;
 
 /// Every bug must be found within this many seeds.
@@ -30,10 +30,20 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::MemoryDropped, Some(7)),
 ];
 
+/// The same for the bugs that only runs with an operator find.
+pub const OPERATOR_MUTATIONS: [(Mutation, Option<u64>); 5] = [
+    (Mutation::VoteWithoutTables, None),
+    (Mutation::DisksNotAwaited, None),
+    (Mutation::DeadEngineUnnoticed, None),
+    (Mutation::SlowDisksGivenUp, None),
+    (Mutation::LogPinned, None),
+];
+
 /// Those bugs, and the ones that the trials of durability and of services find.
 pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
     MUTATIONS
         .into_iter()
+        .chain(OPERATOR_MUTATIONS)
         .map(|(bug, _)| bug)
         .chain(super::durability::BUGS)
         .chain(WEAKENED.map(|(bug, ..)| bug))
@@ -47,9 +57,12 @@ pub(super) fn mutation_named(name: &str) -> Option<Mutation> {
 /// The first failure that a bug leads to within these seeds, at a seed that passes without the bug.
 #[must_use]
 pub fn hunt(bug: Mutation, mut seeds: Range<u64>) -> Option<Failure> {
+    let has_operator = OPERATOR_MUTATIONS.iter().any(|(known, _)| *known == bug);
     seeds.find_map(|seed| {
-        let failure = Plan::new(seed).with_bug(bug).run().err()?;
-        passes(seed).then_some(failure)
+        let plan = Plan { has_operator, ..Plan::new(seed) };
+        let failure = plan.clone().with_bug(bug).run().err()?;
+        let passes = if has_operator { plan.run().is_ok() } else { passes(seed) };
+        passes.then_some(failure)
     })
 }
 

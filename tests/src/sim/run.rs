@@ -1,5 +1,7 @@
 //! One run of one seed: a cluster forms, clients use it while faults happen, everything heals, and then all is checked.
 
+mod operated;
+
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
@@ -17,13 +19,17 @@ use super::final_reads;
 use super::fleet_state::FleetState;
 use super::history::History;
 use super::network::Host;
+use super::operator::{Operator, Swarm};
 use super::oracle::{self, Holdings};
 use super::panics::{PANICS, note_panics};
+use super::plan::{Failure, Plan, Report};
 use super::random::Random;
 use super::watchdog::{Watchdog, leases_are_gone};
 
 /// How often the invariants are checked.
 const LOOK_EVERY_MS: u64 = 25;
+/// How often logs and tables are compared beside an operator, whose runs are longer and have fewer entries.
+const COMPARE_CALM_EVERY_MS: u64 = 250;
 /// How long a cluster without faults may take to form.
 const FORMING_MS: u64 = 60_000;
 /// How long a healed cluster may take until every node serves again.
@@ -42,55 +48,17 @@ const LEASES_GO_MS: u64 = LEASE_MS + LEASE_MS / 16 + LEASE_MS / 8 + 1_000;
 /// How many delayed removals may take effect during the final reads.
 const LATE_REMOVALS_MAX: usize = 3;
 
-/// The settings of a run.
-#[derive(Debug, Clone)]
-pub struct Plan {
-    /// Everything that happens at random comes from it.
-    pub seed: u64,
-    /// How long faults happen, in simulated milliseconds.
-    pub faults_ms: u64,
-    /// A bug that the nodes have, which the run should find.
-    pub bug: Option<Mutation>,
-}
-
-/// The report of a run that passed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Report {
-    /// How long it took, in simulated milliseconds.
-    pub simulated_ms: u64,
-    /// A digest of everything that the network delivered, and of when.
-    pub digest: u32,
-    /// How much that was.
-    pub delivered: u64,
-    /// How many operations clients asked for, and how many took effect for certain.
-    pub operations: usize,
-    /// See `operations`.
-    pub successes: usize,
-    /// The faults and other actions, one per line.
-    pub trace: Vec<String>,
-    /// How often each kind of fault was applied, and what happened to packets, files and nodes.
-    pub tally: EventCounts,
-}
-
-/// A run that failed.
-#[derive(Debug, Clone, thiserror::Error)]
-#[error("at {at_ms} ms of seed {seed}: {why}")]
-pub struct Failure {
-    /// The seed.
-    pub seed: u64,
-    /// When it was found, in simulated milliseconds.
-    pub at_ms: u64,
-    /// What is wrong.
-    pub why: String,
-    /// The faults and other actions until then, one per line.
-    pub trace: Vec<String>,
-}
-
 impl Plan {
     /// The plan of a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { seed, faults_ms: 12_000, bug: None }
+        Self { seed, faults_ms: 12_000, bug: None, has_operator: false }
+    }
+
+    /// The same with an operator.
+    #[must_use]
+    pub fn with_operator(self) -> Self {
+        Self { has_operator: true, ..self }
     }
 
     /// The same with faults for so long.
@@ -144,6 +112,8 @@ struct Run {
     /// The processes that have their clients, by machine and number of the start.
     served: BTreeSet<(Host, u64)>,
     panics: u64,
+    /// From the moment at which the cluster has formed, if the plan has one.
+    operator: Option<Operator>,
 }
 
 impl Run {
@@ -151,7 +121,10 @@ impl Run {
         let mut random = Random::new(plan.seed, "run");
         let machines = random.between(4, 5) as usize;
         let keeps_log = Random::new(plan.seed, "log").once_in(6);
-        let config = config(&mut random, keeps_log);
+        let mut config = config(&mut random, keeps_log);
+        if plan.has_operator {
+            Swarm::new(plan.seed).configure(&mut config);
+        }
         let election_ms = config.election_ms;
         let mut world = super::marks::counting_world(plan.seed, machines, config);
         if Random::new(plan.seed, "learner").once_in(2) {
@@ -172,24 +145,36 @@ impl Run {
             running: Vec::new(),
             served: BTreeSet::new(),
             panics: PANICS.get(),
+            operator: None,
         }
     }
 
     fn all(&mut self) -> Result<(), String> {
+        if self.plan.has_operator {
+            return self.all_with_operator();
+        }
         self.form()?;
+        self.disturb()?;
+        self.heal()?;
+        self.end()
+    }
+
+    /// The time of the faults.
+    fn disturb(&mut self) -> Result<(), String> {
         let begin_ms = self.stage.world.now_ms();
         self.faults = Faults::new(self.plan.seed, begin_ms, self.election_ms);
         while self.stage.world.now_ms() < begin_ms + self.plan.faults_ms {
-            let situation = self.stage.situation();
             let now_ms = self.stage.world.now_ms();
-            for fault in self.faults.step(now_ms, &situation) {
-                self.apply(&fault)?;
+            if self.faults.is_due(now_ms) {
+                for fault in self.faults.step(now_ms, &self.stage.situation()) {
+                    self.apply(&fault)?;
+                }
             }
+            self.operate();
             self.nurse();
             self.step()?;
         }
-        self.heal()?;
-        self.end()
+        Ok(())
     }
 
     /// The first machine founds the cluster. Two others join it, or four in some runs with five machines, and so
@@ -249,6 +234,9 @@ impl Run {
     }
 
     fn apply(&mut self, fault: &Fault) -> Result<(), String> {
+        if self.operator.as_ref().is_some_and(|operator| !operator.admits(fault, &self.stage)) {
+            return Ok(());
+        }
         if matches!(fault, Fault::Blackout | Fault::BlackoutOfVoters) {
             self.watchdog.look(&self.stage.world)?;
             self.watchdog.lose_what_was_not_synced();
@@ -265,9 +253,15 @@ impl Run {
     fn step(&mut self) -> Result<(), String> {
         self.stage.world.tick();
         self.serve();
-        if self.stage.world.now_ms().is_multiple_of(LOOK_EVERY_MS) {
-            self.watchdog.look(&self.stage.world)?;
+        let now_ms = self.stage.world.now_ms();
+        if now_ms.is_multiple_of(LOOK_EVERY_MS) {
+            if self.operator.is_none() || now_ms.is_multiple_of(COMPARE_CALM_EVERY_MS) {
+                self.watchdog.look(&self.stage.world)?;
+            }
             self.stage.count_ram_copies();
+            if let Some(operator) = &mut self.operator {
+                operator.look(&mut self.stage)?;
+            }
         }
         if PANICS.get() > self.panics {
             return Err("something panicked; see the output".to_owned());
@@ -298,7 +292,16 @@ impl Run {
     /// Processes that failed for good are started again a little later, as a supervisor would do.
     fn nurse(&mut self) {
         let now_ms = self.stage.world.now_ms();
+        if !now_ms.is_multiple_of(LOOK_EVERY_MS) {
+            return;
+        }
         for host in self.stage.newly_failed() {
+            if self.operator.is_some() {
+                // The machines return in any order, and some of them after the grace period for ram tables.
+                self.stage.apply(&Fault::Kill(host));
+                self.faults.later(now_ms, 100, 6_000, Fault::Restart(host));
+                continue;
+            }
             self.faults.later(now_ms, 100, 1_500, Fault::Kill(host));
             self.faults.later(now_ms, 1_600, 3_000, Fault::Restart(host));
         }
@@ -312,19 +315,20 @@ impl Run {
         self.stage.make_whole();
         self.clients.calm.store(true, Ordering::Relaxed);
         let deadline = self.stage.world.now_ms() + HEALING_MS;
-        while !self.stage.is_healed() {
+        while !self.stage.is_healed() || self.operator.as_ref().is_some_and(|it| !it.is_done(&self.stage)) {
             if self.stage.world.now_ms() > deadline {
                 return Err(format!("not healed within {HEALING_MS} ms: {}", self.stage.diagnosis()));
             }
             self.stage.bring_back();
-            self.nurse();
-            let now_ms = self.stage.world.now_ms();
-            let situation = self.stage.situation();
+            self.follow_advice();
             self.faults.pause_until(deadline);
-            for fault in self.faults.step(now_ms, &situation) {
+            for fault in self.faults.step(self.stage.world.now_ms(), &self.stage.situation()) {
                 self.apply(&fault)?;
             }
-            self.step()?;
+            for _ in 0..LOOK_EVERY_MS {
+                self.nurse();
+                self.step()?;
+            }
         }
         Ok(())
     }
@@ -398,6 +402,9 @@ impl Run {
         let mut tally = self.stage.tally.clone();
         tally.add(self.stage.world.network.wires().tally());
         tally.add_all(&super::marks::counted());
+        if let Some(operator) = &self.operator {
+            tally.add_all(&operator.accepted());
+        }
         for machine in self.stage.world.machines() {
             tally.add(&machine.disk.tally());
         }

@@ -142,7 +142,12 @@ impl Watchdog {
         let Some(view) = node.store_view() else { return Ok(()) };
         let mut contents = Contents::new();
         for copy in view.tables().filter(|copy| copy.is_ready()) {
-            let digest = copy.digest().map_err(|error| error.to_string())?;
+            let digest = match copy.digest() {
+                Ok(digest) => digest,
+                // The read has met a fault of the disk, and the node knows.
+                Err(_) if node.standing().is_some_and(|now| now.disk_failed) => return Ok(()),
+                Err(error) => return Err(error.to_string()),
+            };
             contents.insert(copy.def().name.to_string(), digest);
         }
         let at = (standing.cluster, view.applied_index().0);

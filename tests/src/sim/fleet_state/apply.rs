@@ -59,10 +59,8 @@ impl FleetState {
             Fault::SlowDisk(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
             Fault::FullDisk(host) => self.world.machine(*host).disk.set_full(true),
             Fault::Space(host) => self.world.machine(*host).disk.set_full(false),
-            Fault::FillAll => self.world.machines().iter().for_each(|machine| machine.disk.set_full(true)),
-            Fault::SpaceForAll => {
-                self.world.machines().iter().for_each(|machine| machine.disk.set_full(false))
-            }
+            Fault::FillAll => self.set_all_full(true),
+            Fault::SpaceForAll => self.set_all_full(false),
             Fault::FailSync(host) => self.world.machine(*host).disk.fail_next_sync(true),
             Fault::FailDataDir { host, after, times } => {
                 self.world.machine(*host).disk.fail_in_data_dir(*after, *times);
@@ -83,6 +81,11 @@ impl FleetState {
             Fault::EndClone(on) => self.end_clone(*on),
             Fault::LoseIdentity(host) => self.lose_identity(*host),
             Fault::KillAll => self.kill_all(),
+            Fault::Shutdown(host) => self.shut_down(*host),
+            Fault::FailRead(host) => self.world.machine(*host).disk.fail_next_read(true),
+            Fault::EndSequencer(host) => self.inject_node_fault(NodeFault::SequencerEnds, *host),
+            Fault::DiskPeriod(host, ms) => self.world.machine(*host).disk_period_ms = *ms,
+            Fault::SmallVolume(host, bytes) => self.world.machine(*host).disk.leave_free(Some(*bytes)),
         }
         self.count_ram_copies();
     }
@@ -179,6 +182,16 @@ impl FleetState {
             }
         });
         drop(changing);
+    }
+
+    fn set_all_full(&self, is_full: bool) {
+        for machine in self.world.machines() {
+            machine.disk.set_full(is_full);
+        }
+    }
+
+    fn shut_down(&mut self, host: Host) {
+        drop(self.world.machine(host).spawn(|node| async move { node.shutdown().await }));
     }
 
     fn move_away(&mut self, host: Host) {

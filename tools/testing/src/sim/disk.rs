@@ -43,6 +43,9 @@ struct State {
     /// The process that holds each lock.
     locks: BTreeMap<PathBuf, Arc<AtomicBool>>,
     full: bool,
+    /// The size of the volume, if it has one.
+    capacity_bytes: Option<u64>,
+    fail_next_read: bool,
     fail_next_sync: bool,
     /// How many lookups of a name or of a directory's content succeed before one fails.
     fail_lookup_after: Option<u64>,
@@ -127,6 +130,8 @@ impl SimDisk {
             journal: Vec::new(),
             locks: BTreeMap::new(),
             full: false,
+            capacity_bytes: None,
+            fail_next_read: false,
             fail_next_sync: false,
             fail_lookup_after: None,
             fail_in_data_dir: (0, 0),
@@ -144,6 +149,17 @@ impl SimDisk {
     /// Switches "no space left" on or off.
     pub fn set_full(&self, full: bool) {
         self.state().full = full;
+    }
+
+    /// Makes the volume so small that this many bytes are free now; `None` lifts the limit.
+    pub fn leave_free(&self, bytes: Option<u64>) {
+        let mut state = self.state();
+        state.capacity_bytes = bytes.map(|free| state.used_bytes() + free);
+    }
+
+    /// Makes the next read of any file fail, or no longer.
+    pub fn fail_next_read(&self, fails: bool) {
+        self.state().fail_next_read = fails;
     }
 
     /// Makes the next sync of any file fail, or no longer.
@@ -288,7 +304,7 @@ impl State {
 
     fn change(&mut self, change: Change) -> io::Result<()> {
         if matches!(change, Change::Create(..)) {
-            self.take_space()?;
+            self.take_space(0)?;
         }
         if change.moves_data() && self.fails_in_data_dir() {
             let why = "the data directory is busy (simulated)";
@@ -299,8 +315,17 @@ impl State {
         Ok(())
     }
 
-    fn take_space(&mut self) -> io::Result<()> {
-        if !self.full {
+    fn used_bytes(&self) -> u64 {
+        let bytes = |item: &Item| if let Item::File(content) = item { content.lock().len() } else { 0 };
+        self.names.values().map(bytes).sum()
+    }
+
+    fn free_bytes(&self) -> u64 {
+        self.capacity_bytes.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used_bytes()))
+    }
+
+    fn take_space(&mut self, bytes: u64) -> io::Result<()> {
+        if !self.full && bytes <= self.free_bytes() {
             return Ok(());
         }
         self.tally.count("write refused by a full disk");

@@ -126,7 +126,7 @@ impl EventCounts {
 
 impl fmt::Display for EventCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for kind in kinds() {
+        for kind in kinds().chain(self.unknown()) {
             writeln!(f, "{:>10}  {kind}", self.of(kind))?;
         }
         Ok(())

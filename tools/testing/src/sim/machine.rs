@@ -29,6 +29,10 @@ pub struct Machine {
     /// How often it has moved.
     moves: u16,
     pub disk: SimDisk,
+    /// Whether its node uses no disk from its next start on.
+    pub is_diskless: bool,
+    /// Its disk completes the work that waits only this often, also after a restart.
+    pub disk_period_ms: u64,
     network: SimNetwork,
     seed: u64,
     /// Counts the starts of the machine: the boot id changes with it.
@@ -81,6 +85,8 @@ impl Machine {
             misadvertised: None,
             moves: 0,
             disk: SimDisk::new(Random::new(seed, &format!("disc {number}"))),
+            is_diskless: false,
+            disk_period_ms: 1,
             network: network.clone(),
             seed,
             boots: 1,
@@ -118,6 +124,7 @@ impl Machine {
             .threads(Arc::new(threads.clone()))
             .network(Arc::new(Socket { network: self.network.clone(), host: self.number }))
             .boot_id(format!("boot {} of {}", self.boots, self.name));
+        let builder = if self.is_diskless { builder.diskless() } else { builder };
         match self.misadvertised {
             Some(wrong) => builder.advertise(wrong.to_string()),
             None => builder,
@@ -155,7 +162,9 @@ impl Machine {
             *stopped_ms += 1;
             return;
         }
-        process.threads.step(now_ms);
+        if now_ms.is_multiple_of(self.disk_period_ms) {
+            process.threads.step(now_ms);
+        }
         if self.disk.has_lost_power() {
             return;
         }

@@ -102,6 +102,10 @@ impl FileSystem for Mounted {
         Ok(self.for_lookup()?.names.get(path).map(kind))
     }
 
+    fn free_bytes(&self, _dir: &Path) -> io::Result<u64> {
+        Ok(self.state()?.free_bytes())
+    }
+
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state()?;
         let mut missing: Vec<&Path> = dir.ancestors().filter(|dir| !state.names.contains_key(*dir)).collect();
@@ -175,9 +179,10 @@ impl OpenFile {
     }
 
     /// Locking a data directory needs no space.
-    fn take_space(&self) -> io::Result<()> {
+    fn take_space(&self, upto: u64) -> io::Result<()> {
+        let more = upto.saturating_sub(self.len()?);
         let mut state = self.mounted.state()?;
-        if self.lock.is_some() { Ok(()) } else { state.take_space() }
+        if self.lock.is_some() { Ok(()) } else { state.take_space(more) }
     }
 }
 
@@ -187,26 +192,29 @@ impl DiskFile for OpenFile {
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        if std::mem::take(&mut self.mounted.state()?.fail_next_read) {
+            return Err(io::Error::other("the read failed (simulated)"));
+        }
         self.content()?.read(bytes, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.take_space()?;
+        self.take_space(offset + bytes.len() as u64)?;
         self.content()?.write(bytes, offset);
         Ok(())
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
         if bytes > self.len()? {
-            self.take_space()?;
+            self.take_space(bytes)?;
         }
         self.content()?.set_len(bytes);
         Ok(())
     }
 
-    /// Nothing is reserved: a simulated disk is full when the simulation says so.
-    fn reserve(&self, _bytes: u64) -> io::Result<()> {
-        self.take_space()
+    /// Only checks for space: a simulated file takes as much of the volume as it is long.
+    fn reserve(&self, bytes: u64) -> io::Result<()> {
+        self.take_space(bytes)
     }
 
     fn sync_data(&self) -> io::Result<()> {

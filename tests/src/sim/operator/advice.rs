@@ -1,0 +1,44 @@
+//! Carries out what the status tells an operator to do, by its text.
+
+use std::time::Duration;
+
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::{OnExisting, RestoreOptions};
+
+use super::records::Attempt;
+use super::session::Session;
+
+/// How long a node gets to catch up by itself.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Does the part of each advice that is to be done at this node.
+pub(super) async fn follow(mut session: Session) -> Attempt {
+    session.is_advised = true;
+    let warnings = session.client().status().await?.warnings;
+    if warnings
+        .iter()
+        .any(|warning| warning.contains("prepared for a shutdown of the cluster until it restarts"))
+    {
+        session.count("advice followed: restart", 1);
+        session.node.shutdown().await;
+        return Ok(());
+    }
+    let Some(warning) = warnings.iter().find(|warning| warning.contains("`store-admin backup FILE")) else {
+        return Ok(());
+    };
+    tokio::time::sleep(PATIENCE).await;
+    if !session.client().status().await?.warnings.contains(warning) {
+        return Ok(());
+    }
+    let table = warning.split(' ').nth(1).ok_or("the warning names no table")?;
+    let saved = session.file.with_file_name(table);
+    if warning.contains(&format!("waits for {},", session.node.name())) {
+        session.save(vec![table.parse()?], ReadMode::Local).await?;
+        std::fs::rename(&session.file, saved)?;
+    } else if session.node.is_leader() {
+        let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+        session.client().restore(&saved, &options, |_| {}).await?;
+        session.count("advice followed: backup and restore", 1);
+    }
+    Ok(())
+}

@@ -1,0 +1,143 @@
+//! The kinds of administrative requests that change something.
+
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use tabularaft::admin::protocol::{
+    AdminRequest, ControlRequest, CoordinationRequest, LayoutRequest, TokenRequest,
+};
+
+macro_rules! kinds {
+    ($(#[$doc:meta])* $name:ident: $($kind:ident)*) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub(super) enum $name { $($kind),* }
+
+        impl $name {
+            pub(super) const ALL: &[Self] = &[$(Self::$kind),*];
+
+            /// Its line in the report.
+            pub(super) fn accepted(self) -> &'static str {
+                match self { $(Self::$kind => concat!("accepted: ", stringify!($kind))),* }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// About members and nodes.
+    NodeKind: Join Leave Remove Promote Demote TransferLeader PrepareShutdown SetLabel SetAddress Drain Undrain
+    Upgrade Compact Verify CreateToken RevokeToken PrepareWatch BreakLock MoveSingleton ResetJob
+}
+
+kinds! {
+    /// About a table.
+    TableKind: Create CreateWithLayout Drop Clear Rename SetOption SetCopyMode CopyTable MoveCopy DeleteCopy AddIndex
+    DropIndex Transform TransformLayout Contract Put PutVersioned Delete DeleteMany Backup CreateHidden Restore
+}
+
+/// The line of a request in the report, or why it is not among the random ones.
+///
+/// A new request does not compile until it is listed here, and a new kind until `requests.rs` generates it.
+pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static str> {
+    use AdminRequest as Ask;
+    Ok(match request {
+        Ask::Join { .. } => NodeKind::Join.accepted(),
+        Ask::Leave => NodeKind::Leave.accepted(),
+        Ask::Remove { .. } => NodeKind::Remove.accepted(),
+        Ask::MayVote { may_vote: true, .. } => NodeKind::Promote.accepted(),
+        Ask::MayVote { may_vote: false, .. } => NodeKind::Demote.accepted(),
+        Ask::Verify { .. } => NodeKind::Verify.accepted(),
+        Ask::Tokens(TokenRequest::Create { .. }) => NodeKind::CreateToken.accepted(),
+        Ask::Tokens(TokenRequest::Revoke(_)) => NodeKind::RevokeToken.accepted(),
+        Ask::Control(request) => of_control(request)?.accepted(),
+        Ask::Coordination(request) => of_coordination(request)?.accepted(),
+        Ask::Layouts(request) => of_layouts(request)?.accepted(),
+        Ask::TableCreate { .. } => TableKind::Create.accepted(),
+        Ask::TableDrop { .. } => TableKind::Drop.accepted(),
+        Ask::TableClear { .. } => TableKind::Clear.accepted(),
+        Ask::TableRename { .. } => TableKind::Rename.accepted(),
+        Ask::TableSet { .. } => TableKind::SetOption.accepted(),
+        Ask::TableCopyMode { .. } => TableKind::SetCopyMode.accepted(),
+        Ask::CopyTable { .. } => TableKind::CopyTable.accepted(),
+        Ask::MoveCopy { .. } => TableKind::MoveCopy.accepted(),
+        Ask::DeleteCopy { .. } => TableKind::DeleteCopy.accepted(),
+        Ask::IndexAdd { .. } => TableKind::AddIndex.accepted(),
+        Ask::IndexDrop { .. } => TableKind::DropIndex.accepted(),
+        Ask::TableTransform { .. } => TableKind::Transform.accepted(),
+        Ask::PutMany { .. } => TableKind::Put.accepted(),
+        Ask::Delete { .. } => TableKind::Delete.accepted(),
+        Ask::BackupBegin { .. } => TableKind::Backup.accepted(),
+        Ask::TableCreateReserved { .. } => TableKind::CreateHidden.accepted(),
+        Ask::SwapTables { .. } => TableKind::Restore.accepted(),
+
+        Ask::BackupRead { .. } | Ask::BackupEnd { .. } => return Err("it is a step of each backup"),
+        Ask::Status
+        | Ask::DetailedStatus
+        | Ask::TableList
+        | Ask::TableInfo { .. }
+        | Ask::Get { .. }
+        | Ask::Scan(_)
+        | Ask::Progress { .. }
+        | Ask::ContentDigest { .. }
+        | Ask::Watch(_)
+        | Ask::FormerShapes { .. }
+        | Ask::IndexList { .. }
+        | Ask::Explain(_)
+        | Ask::Membership
+        | Ask::Reachability
+        | Ask::DiscoveryStatus
+        | Ask::Tokens(TokenRequest::List)
+        | Ask::Events
+        | Ask::Reports => return Err(READS),
+    })
+}
+
+const READS: &str = "it changes nothing";
+
+fn of_control(request: &ControlRequest) -> Result<NodeKind, &'static str> {
+    use ControlRequest as Ask;
+    Ok(match request {
+        Ask::TransferLeader(_) => NodeKind::TransferLeader,
+        Ask::PrepareShutdown => NodeKind::PrepareShutdown,
+        Ask::SetLabel(_) => NodeKind::SetLabel,
+        Ask::SetAddress(_) => NodeKind::SetAddress,
+        Ask::Drain => NodeKind::Drain,
+        Ask::Undrain => NodeKind::Undrain,
+        Ask::UpgradeCluster => NodeKind::Upgrade,
+        Ask::Compact => NodeKind::Compact,
+        Ask::FormCluster | Ask::PauseDiscovery | Ask::ResumeDiscovery => {
+            return Err("it needs a discovery, which only the nodes of `fleet/` have");
+        }
+        Ask::AwaitSafeToStop(_) => return Err(READS),
+    })
+}
+
+fn of_coordination(request: &CoordinationRequest) -> Result<NodeKind, &'static str> {
+    use CoordinationRequest as Ask;
+    Ok(match request {
+        Ask::PrepareWatch(_) => NodeKind::PrepareWatch,
+        Ask::BreakLock(..) => NodeKind::BreakLock,
+        Ask::MoveSingleton(..) => NodeKind::MoveSingleton,
+        Ask::ResetJob(_) => NodeKind::ResetJob,
+        Ask::Call(..) => return Err("only the application's handler changes something"),
+        Ask::Services(_)
+        | Ask::Service(..)
+        | Ask::Needs(_)
+        | Ask::Locks(_)
+        | Ask::Lock(_)
+        | Ask::Singletons(_)
+        | Ask::Singleton(_) => return Err(READS),
+    })
+}
+
+fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
+    use LayoutRequest as Ask;
+    Ok(match request {
+        Ask::Create { .. } => TableKind::CreateWithLayout,
+        Ask::Transform { .. } => TableKind::TransformLayout,
+        Ask::Contract(_) => TableKind::Contract,
+        Ask::Put { .. } => TableKind::PutVersioned,
+        Ask::Delete { .. } => TableKind::DeleteMany,
+        Ask::Layout(_) | Ask::Versions(_) => return Err(READS),
+    })
+}

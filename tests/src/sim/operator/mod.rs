@@ -1,0 +1,27 @@
+//! An operator who sends random administrative requests, and a model of what the manual promises nevertheless.
+//!
+//! | file | holds |
+//! |---|---|
+//! | `swarm.rs` | which requests, faults and kinds of nodes a seed has |
+//! | `kind.rs` | the kinds of requests, and why some are never sent |
+//! | `driver.rs` | when requests are sent, and which faults may happen beside them |
+//! | `session.rs`, `requests.rs`, `records.rs` | one request at one node, with its random arguments |
+//! | `model.rs`, `exposure.rs` | which records must be there, and when the promises allow a loss |
+//! | `bounds.rs` | what holds at each node all the time |
+//! | `advice.rs` | the commands that the status names |
+
+mod advice;
+mod bounds;
+mod driver;
+mod exposure;
+mod kind;
+mod model;
+mod records;
+mod requests;
+mod session;
+mod swarm;
+
+pub(super) use driver::Operator;
+pub(super) use records::{Attempt, prepare, probe};
+pub(super) use session::Session;
+pub(super) use swarm::Swarm;

@@ -1,0 +1,157 @@
+//! One command of the operator at one node. Each of its requests passes the model on its way.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tabularaft::admin::gateway::Link;
+use tabularaft::admin::protocol::{AdminReply, AdminRequest, Outcome};
+use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
+use tabularaft::schema::TableOption;
+use tabularaft::{Node, TableName};
+
+use super::kind::classify;
+use super::model::Model;
+use super::records::{Family, family_of};
+use crate::sim::clock::Clock;
+
+const POLL: Duration = Duration::from_millis(25);
+
+/// What all sessions of a run have learned.
+#[derive(Default)]
+pub(super) struct Notes {
+    pub(super) models: BTreeMap<Family, Model>,
+    /// The last backup of each family, and the keys that it must have.
+    pub(super) backups: BTreeMap<Family, (PathBuf, BTreeSet<u64>)>,
+    pub(super) counts: BTreeMap<&'static str, u64>,
+    pub(super) trace: Vec<String>,
+    pub(super) violation: Option<String>,
+}
+
+#[derive(Clone)]
+pub(in crate::sim) struct Session {
+    /// Also the key of the record that it writes.
+    pub(super) number: u64,
+    pub(in crate::sim) node: Node,
+    pub(super) cluster: u128,
+    pub(super) clock: Clock,
+    pub(super) notes: Arc<Mutex<Notes>>,
+    /// Where it may write a backup.
+    pub(super) file: PathBuf,
+    /// Whether the status has named the command as the way to keep the records. It must remove none then.
+    pub(super) is_advised: bool,
+}
+
+impl Link for Session {
+    fn ask<'a>(&'a self, request: &'a AdminRequest) -> BoxFuture<'a, Result<AdminReply, AdminError>> {
+        Box::pin(self.send(request))
+    }
+}
+
+impl Session {
+    pub(super) fn client(&self) -> AdminClient {
+        AdminClient::over(self.clone(), "simulated", Duration::from_secs(10))
+    }
+
+    pub(super) fn model<T>(&self, family: Family, with: impl FnOnce(&mut Model) -> T) -> T {
+        with(self.notes.lock().models.entry(family).or_default())
+    }
+
+    pub(super) fn count(&self, what: &'static str, times: u64) {
+        *self.notes.lock().counts.entry(what).or_default() += times;
+    }
+
+    pub(super) fn violate(&self, why: &str) {
+        self.notes.lock().violation.get_or_insert(format!("{}: {why}", self.node.name()));
+    }
+
+    /// Sends a request, and waits for the end of the operation that it may start.
+    pub(in crate::sim) async fn send(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
+        let removal = emptied(request).filter(|_| !self.is_advised).and_then(|(table, lasts)| {
+            let family = family_of(table.as_str())?;
+            Some((family, self.model(family, |model| model.begin_removal(self.number, None)), lasts))
+        });
+        let sent_ms = self.clock.now_ms();
+        let answer = self.in_cluster(request).await;
+        if let Some((family, number, lasts)) = removal {
+            match &answer {
+                Ok(_) if !lasts => {
+                    self.model(family, |model| model.end_removal(number, Some(self.clock.now_ms())))
+                }
+                Err(error) if is_refusal(error) => {
+                    self.model(family, |model| model.end_removal(number, None))
+                }
+                _ => {}
+            }
+        }
+        if let Ok(kind) = classify(request) {
+            self.count(kind, u64::from(answer.is_ok()));
+            let mut what = format!("{request:?}");
+            what.truncate(200);
+            let outcome = answer.as_ref().map_or_else(ToString::to_string, |_| "done".to_owned());
+            self.notes
+                .lock()
+                .trace
+                .push(format!("{}, sent at {sent_ms} ms: {what}: {outcome}", self.node.name()));
+        }
+        answer
+    }
+
+    /// A node that has left answers for a cluster of its own, of which the model knows nothing.
+    async fn in_cluster(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
+        let is_relevant = || {
+            let cluster = self.node.store_view().and_then(|view| Some(view.system().cluster.as_ref()?.id));
+            cluster == Some(self.cluster)
+                || matches!(request, AdminRequest::Join { .. } | AdminRequest::Leave)
+        };
+        if !is_relevant() {
+            return Err(AdminError::unreachable("the node is not in the cluster"));
+        }
+        let answer = self.until_done(request).await;
+        if is_relevant() { answer } else { Err(AdminError::unknown("the node is no longer in the cluster")) }
+    }
+
+    async fn until_done(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
+        let reply = self.node.administer(request).await?;
+        let AdminReply::Started(operation) = reply else { return Ok(reply) };
+        loop {
+            tokio::time::sleep(POLL).await;
+            let AdminReply::Progress(status) =
+                self.node.administer(&AdminRequest::Progress { operation }).await?
+            else {
+                return Err(AdminError::internal("no progress was answered"));
+            };
+            match status.finished.transpose()? {
+                Some(Outcome::Joined { changed: false, .. } | Outcome::Removed { changed: false }) => {
+                    return Err(AdminError::refused("it was ignored"));
+                }
+                Some(_) => return Ok(reply),
+                None => {}
+            }
+        }
+    }
+}
+
+/// Whether the error says that nothing has changed.
+pub(super) fn is_refusal(error: &AdminError) -> bool {
+    !matches!(error.kind, AdminErrorKind::Unknown | AdminErrorKind::Internal)
+}
+
+/// The table of which the request says that it may remove all records, and whether it also removes later ones.
+fn emptied(request: &AdminRequest) -> Option<(&TableName, bool)> {
+    match request {
+        AdminRequest::TableDrop { table } | AdminRequest::TableClear { table } => Some((table, false)),
+        AdminRequest::TableSet { table, options } => options
+            .iter()
+            .any(|option| matches!(option, TableOption::TtlMs(Some(_))))
+            .then_some((table, true)),
+        AdminRequest::SwapTables { swaps, empty } => {
+            let replacing = swaps.iter().find(|swap| swap.replaces.is_some_and(|id| !empty.contains(&id)));
+            replacing.map(|swap| (&swap.takes, false))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,228 @@
+//! The phases of a run that has an operator.
+//!
+//! ```text
+//! forming -> faults and requests -> the faults stay, and the status is put to the test -> healing -> checks
+//! ```
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use futures::FutureExt;
+use tabularaft::CopyMode;
+use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
+
+use super::{LOOK_EVERY_MS, Run};
+use crate::sim::fault::Fault;
+use crate::sim::network::Host;
+use crate::sim::operator::{Attempt, Operator, Session, Swarm, prepare, probe};
+use crate::sim::random::Random;
+
+/// For how long the status must say the same to be relied on. A disk counts as hung after 5 s.
+const CLAIM_MS: u64 = 8_000;
+/// How long the status may take to begin saying it.
+const CLAIM_BEGINS_MS: u64 = 3_000;
+const ASK_EVERY_MS: u64 = 500;
+/// How long a command may take, and how long writes may stop after the loss of a node.
+const PATIENCE_MS: u64 = 40_000;
+/// For how long slow disks must keep one leader.
+const TENURE_MS: u64 = 8_000;
+
+impl Run {
+    pub(super) fn all_with_operator(&mut self) -> Result<(), String> {
+        let swarm = Swarm::new(self.plan.seed);
+        let mut random = Random::new(self.plan.seed, "phases");
+        self.form_for(&swarm, &mut random)?;
+        self.disturb()?;
+        if random.once_in(2) {
+            self.test_the_status(&mut random)?;
+        }
+        self.heal()?;
+        if swarm.has_slow_disks() {
+            self.keep_a_leader()?;
+            for host in self.hosts() {
+                self.stage.apply(&Fault::DiskPeriod(host, 1));
+            }
+            self.heal()?;
+        }
+        self.end()?;
+        for host in self.hosts() {
+            self.command(host, |session| probe(session.node, 1))?
+                .map_err(|why| format!("machine {host} cannot write: {why}"))?;
+            self.command(host, Session::audit_all)?
+                .map_err(|why| format!("machine {host} cannot read: {why}"))?;
+        }
+        // The operator reports what the last audit has found at its next look.
+        self.pass(LOOK_EVERY_MS)
+    }
+
+    fn hosts(&self) -> std::ops::Range<Host> {
+        0..self.stage.world.machines().len()
+    }
+
+    fn form_for(&mut self, swarm: &Swarm, random: &mut Random) -> Result<(), String> {
+        if let Some(host) = swarm.diskless() {
+            self.stage.world.machine(host).is_diskless = true;
+        }
+        self.clients.calm.store(true, Ordering::Relaxed);
+        self.form()?;
+        for host in self.hosts().filter(|_| swarm.uses_all_machines()) {
+            self.start_surely(host)?;
+        }
+        self.operator = Some(Operator::new(self.plan.seed));
+        let second = if random.once_in(2) { CopyMode::Ram } else { CopyMode::DiscOnly };
+        self.command(0, |session| prepare(session.node, [CopyMode::Disc, second]))?
+            .map_err(|why| format!("the tables are not created: {why}"))?;
+        for condition in swarm.conditions(self.hosts().len(), self.election_ms) {
+            self.stage.apply(&condition);
+        }
+        Ok(())
+    }
+
+    pub(super) fn operate(&mut self) {
+        if let Some(operator) = &mut self.operator {
+            operator.plan_faults(&self.stage, &mut self.faults);
+            operator.act(&self.stage);
+        }
+    }
+
+    pub(super) fn follow_advice(&mut self) {
+        if let Some(operator) = &mut self.operator {
+            operator.follow_advice(&self.stage);
+        }
+    }
+
+    /// While the present faults last: if the status keeps saying that a voter may fail, or that it is safe to stop,
+    /// stops that voter. Writes must continue.
+    fn test_the_status(&mut self, random: &mut Random) -> Result<(), String> {
+        self.stage.note("the faults stay as they are");
+        self.stage.disarm();
+        let situation = self.stage.situation();
+        let voters = Vec::from_iter(situation.voters);
+        let (Some(&asked), Some(&victim)) =
+            (random.pick(&Vec::from_iter(situation.members)), random.pick(&voters))
+        else {
+            return Ok(());
+        };
+        let claim =
+            random.pick(&[Claim::Status, Claim::Metric, Claim::SafeToStop]).copied().expect("there are some");
+        let asked = if claim == Claim::SafeToStop { victim } else { asked };
+        // The only member may always stop.
+        if !self.holds_for_long(asked, claim)? || self.stage.situation().members.len() == 1 {
+            return Ok(());
+        }
+        self.stage.tally.count("checked: node that was stopped because the status allowed it");
+        // The status promises a quorum, and neither bandwidth nor space.
+        self.stage.apply(&Fault::Widen);
+        for machine in self.stage.world.machines() {
+            machine.disk.leave_free(None);
+        }
+        self.stage.apply(&if claim == Claim::SafeToStop {
+            Fault::Shutdown(victim)
+        } else {
+            Fault::Kill(victim)
+        });
+        let deadline = self.stage.world.now_ms() + PATIENCE_MS;
+        let mut writes = Vec::new();
+        while self.stage.world.now_ms() < deadline {
+            self.pass(ASK_EVERY_MS)?;
+            if self.stage.world.machine(victim).node().is_some_and(|node| node.store_view().is_some()) {
+                continue;
+            }
+            for host in self.stage.situation().members {
+                writes.extend(self.stage.world.machine(host).spawn(|node| probe(node, 1)));
+            }
+            if writes
+                .extract_if(.., |write| write.is_finished())
+                .any(|write| matches!(write.now_or_never(), Some(Ok(Ok(())))))
+            {
+                return Ok(());
+            }
+        }
+        Err(format!(
+            "{claim:?} at machine {asked} let machine {victim} stop, and writes have stopped: {}",
+            self.stage.diagnosis()
+        ))
+    }
+
+    fn holds_for_long(&mut self, host: Host, claim: Claim) -> Result<bool, String> {
+        let began_ms = self.stage.world.now_ms();
+        let mut since_ms = began_ms;
+        while since_ms < began_ms + CLAIM_BEGINS_MS {
+            for _ in 0..ASK_EVERY_MS {
+                self.operator.as_mut().expect("the run has one").load(&self.stage);
+                self.step()?;
+            }
+            let holds = self.command(host, |session| claim.is_made(session))?.unwrap_or(false);
+            if !holds || self.operator.as_ref().is_some_and(Operator::changes_members) {
+                since_ms = self.stage.world.now_ms();
+            }
+            if self.stage.world.now_ms() >= since_ms + CLAIM_MS {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Slow disks are the only fault that is left. One leader must take write after write.
+    fn keep_a_leader(&mut self) -> Result<(), String> {
+        let deadline = self.stage.world.now_ms() + PATIENCE_MS;
+        let mut since_ms = self.stage.world.now_ms();
+        while self.stage.world.now_ms() < since_ms + TENURE_MS {
+            let term = |run: &Self| {
+                run.stage.newest().and_then(|node| node.standing()).map(|standing| standing.term)
+            };
+            let before = term(self);
+            self.pass(LOOK_EVERY_MS)?;
+            if self.command(0, |session| probe(session.node, 1))?.is_err() || term(self) != before {
+                since_ms = self.stage.world.now_ms();
+            }
+            if since_ms > deadline {
+                return Err(format!("slow disks keep no leader: {}", self.stage.diagnosis()));
+            }
+        }
+        Ok(())
+    }
+
+    fn pass(&mut self, ms: u64) -> Result<(), String> {
+        (0..ms).try_for_each(|_| self.step())
+    }
+
+    /// Runs a command at a node, and lets time pass until it has ended. The outer error is a broken invariant.
+    fn command<T, F>(&mut self, host: Host, command: impl FnOnce(Session) -> F) -> Result<Attempt<T>, String>
+    where
+        T: Send + 'static,
+        F: Future<Output = Attempt<T>> + Send + 'static,
+    {
+        let operator = self.operator.as_mut().expect("the run has one");
+        let machine = self.stage.world.machines().get(host).filter(|machine| machine.node().is_some());
+        let task = machine
+            .and_then(|machine| machine.spawn(|node| command(operator.session(&self.stage, node)).boxed()));
+        let Some(task) = task else { return Ok(Err("the node does not run".into())) };
+        let deadline = self.stage.world.now_ms() + PATIENCE_MS;
+        while !task.is_finished() && self.stage.world.now_ms() < deadline {
+            self.step()?;
+        }
+        Ok(task.now_or_never().and_then(Result::ok).unwrap_or_else(|| Err("the command does not end".into())))
+    }
+}
+
+/// Where a node says that a voter may stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Claim {
+    Status,
+    Metric,
+    SafeToStop,
+}
+
+impl Claim {
+    async fn is_made(self, session: Session) -> Attempt<bool> {
+        Ok(match self {
+            Self::Status => session.node.status().await?.may_fail > Some(0),
+            Self::Metric => session.node.metrics().failures_tolerated > Some(0),
+            Self::SafeToStop => session
+                .send(&AdminRequest::Control(ControlRequest::AwaitSafeToStop(Duration::ZERO)))
+                .await
+                .is_ok(),
+        })
+    }
+}
