@@ -26,6 +26,7 @@ mod layout;
 mod logical;
 mod module;
 mod name;
+mod panics;
 mod record;
 mod table;
 
@@ -96,6 +97,7 @@ pub mod __private {
     pub use crate::logical::logical_type::{LogicalType, Named};
     pub use crate::logical::scalars::parse_duration;
     pub use crate::module::registry::{Registration, boot_all};
+    pub use crate::panics::unless_it_panics;
     pub use crate::record::declaration::{Declaration, Fit};
     pub use crate::record::derive_support::migrate_records;
     pub use crate::record::derive_support::{

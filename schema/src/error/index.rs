@@ -49,4 +49,13 @@ pub enum IndexError {
         /// In what they differ.
         why: String,
     },
+    /// The record type of the function panics when it is asked for its fields and their defaults.
+    #[error("table `{table}`: the record type of the function of secondary index `{index}` panicked")]
+    #[non_exhaustive]
+    Panicked {
+        /// The table.
+        table: TableName,
+        /// The index.
+        index: String,
+    },
 }

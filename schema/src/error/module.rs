@@ -46,6 +46,15 @@ pub enum ModuleError {
     /// A hook failed with an error of the application's own; see [`ModuleError::other`].
     #[error("{0}")]
     Other(String),
+    /// A hook panicked.
+    #[error("the {hook} hook of module `{module}` panicked")]
+    #[non_exhaustive]
+    Panicked {
+        /// The module.
+        module: &'static str,
+        /// `boot` or `copy`.
+        hook: &'static str,
+    },
 }
 
 impl ModuleError {

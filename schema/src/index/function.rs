@@ -3,6 +3,7 @@
 use crate::error::RecordError;
 use crate::index::values::IndexValues;
 use crate::logical::logical_type::LogicalType;
+use crate::panics::unless_it_panics;
 use crate::record::declaration::Declaration;
 use crate::record::field_type::FieldType;
 use crate::record::stored::{Stored, StoredKey};
@@ -73,9 +74,12 @@ impl IndexFunction {
         (self.value_type)()
     }
 
-    /// Gathers the values of an encoded record.
+    /// Gathers the values of an encoded record. After an error `values` must be cleared.
     pub(crate) fn gather(&self, record: &[u8], values: &mut IndexValues) -> Result<(), RecordError> {
-        (self.values)(record, values)
+        unless_it_panics(|| (self.values)(record, values)).unwrap_or_else(|| {
+            let field = format!("{}()", self.name);
+            Err(RecordError::Refused { field, problem: "the index function panicked".to_owned() })
+        })
     }
 }
 
@@ -111,8 +115,10 @@ where
 /// returns the values under which the record is to be found: an `Option`, a `Vec` or an array of any type that may be a
 /// key. Write the macro outside of functions.
 ///
-/// The function MUST be pure, MUST NOT panic, and MUST keep its meaning for as long as an index uses its name: every
+/// The function MUST be pure, and MUST keep its meaning for as long as an index uses its name: every
 /// node of the cluster computes its entries on its own. Give a function that finds other values another name.
+///
+/// If it panics, the write of that record is rejected. A record that is stored already has no entry in the index.
 ///
 /// ```
 /// use serde::{Deserialize, Serialize};

@@ -11,6 +11,7 @@ use crate::layout::path::FieldPath;
 use crate::layout::table_layout::Layout;
 use crate::logical::logical_type::LogicalType;
 use crate::logical::merge::Merge;
+use crate::panics::unless_it_panics;
 use crate::record::field_type::FieldType;
 use crate::record::shape::RecordShape;
 use crate::record::value::Value;
@@ -97,7 +98,11 @@ impl IndexKeys {
                 let parts = paths.iter().map(|path| path.of().clone()).collect();
                 (Source::Paths(paths), parts)
             }
-            IndexOn::Function(name) => of_function(def, layout, index, name)?,
+            IndexOn::Function(name) => {
+                // Describing the record type calls the application's `Default` and serde code.
+                let panicked = || IndexError::Panicked { table: def.name.clone(), index: index.name.clone() };
+                unless_it_panics(|| of_function(def, layout, index, name)).ok_or_else(panicked)??
+            }
         };
         let value_type = if let [only] = parts.as_slice() { only.stored() } else { FieldType::Bytes };
         Ok(Self { source, value_type, parts })
@@ -192,6 +197,13 @@ impl IndexKeys {
     #[must_use]
     pub fn may_refuse(&self) -> bool {
         matches!(self.source, Source::Function { may_refuse: true, .. })
+    }
+
+    /// Whether the values come from the application's code, which may fail at any record.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_function(&self) -> bool {
+        matches!(self.source, Source::Function { .. })
     }
 
     /// Functions encode Rust values, which have not been checked, unlike the bytes of records.

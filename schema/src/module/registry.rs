@@ -6,6 +6,7 @@ use crate::error::{Error, MissingModules, ModuleError, Result};
 use crate::module::boot_hook::Boot;
 use crate::module::copy_hook::CopyModes;
 use crate::name::TableName;
+use crate::panics::unless_it_panics;
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
 
@@ -147,7 +148,7 @@ pub(crate) fn boot(modules: &[&'static dyn Module]) -> Result<Boot> {
     check_names(modules)?;
     let mut boot = Boot::default();
     for module in modules {
-        module.boot(&mut boot).map_err(|error| hook_error(*module, "boot", error))?;
+        run_hook(module.name(), "boot", || module.boot(&mut boot))?;
     }
     Ok(boot)
 }
@@ -166,7 +167,7 @@ pub(crate) fn copy(modules: &[&'static dyn Module]) -> Result<CopyModes> {
     check_names(modules)?;
     let mut copy = CopyModes::default();
     for module in modules {
-        module.copy(&mut copy).map_err(|error| hook_error(*module, "copy", error))?;
+        run_hook(module.name(), "copy", || module.copy(&mut copy))?;
     }
     Ok(copy)
 }
@@ -177,14 +178,25 @@ fn check_names(modules: &[&'static dyn Module]) -> Result<(), ModuleError> {
     twice.map_or(Ok(()), |(module, _)| Err(ModuleError::DuplicateName { name: module.name() }))
 }
 
-fn hook_error(module: &'static dyn Module, hook: &'static str, error: Error) -> ModuleError {
-    ModuleError::Hook { module: module.name(), hook, error: Box::new(error) }
+fn run_hook(
+    module: &'static str,
+    hook: &'static str,
+    run: impl FnOnce() -> Result<(), Error>,
+) -> Result<(), ModuleError> {
+    let returned = unless_it_panics(run).ok_or(ModuleError::Panicked { module, hook })?;
+    returned.map_err(|error| ModuleError::Hook { module, hook, error: Box::new(error) })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::record::field_type::FieldType;
+
+    #[test]
+    fn the_panic_of_a_hook_is_its_error() {
+        let error = run_hook("router", "boot", || panic!("on purpose")).unwrap_err();
+        assert_eq!(error.to_string(), "the boot hook of module `router` panicked");
+    }
 
     struct Example {
         name: &'static str,

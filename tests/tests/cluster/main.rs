@@ -7,6 +7,7 @@ mod failover;
 mod machine_crash;
 mod membership;
 mod owned;
+mod panics;
 mod readiness;
 mod recovery;
 mod restarts;

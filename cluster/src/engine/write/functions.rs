@@ -1,12 +1,11 @@
 //! Functions that the leader runs on single records, registered by name in every program of the cluster.
 
 use std::collections::BTreeMap;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::OnceLock;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft_schema::__private::Fit;
+use tabularaft_schema::__private::{Fit, unless_it_panics};
 use tabularaft_schema::{Layout, Record, RecordError, TableDef};
 
 /// A function of one record and an argument, which the leader runs, so that callers never conflict. The log
@@ -137,7 +136,22 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> AnyFunction for Function<R, A
         record: Option<&[u8]>,
         argument: &[u8],
     ) -> Result<Called, String> {
-        let (own, text) = (R::declaration(), |error: RecordError| error.to_string());
+        // Not only the body is the application's code: so are the serde, key and drop code of all three types.
+        unless_it_panics(|| self.run(def, layout, record, argument))
+            .unwrap_or_else(|| Err("it panicked".to_owned()))
+    }
+}
+
+impl<R: Record, A: DeserializeOwned, V: Serialize> Function<R, A, V> {
+    fn run(
+        &self,
+        def: &TableDef,
+        layout: &Layout,
+        record: Option<&[u8]>,
+        argument: &[u8],
+    ) -> Result<Called, String> {
+        let own = R::declaration();
+        let text = |error: RecordError| error.to_string();
         let fit = own.fit(layout).ok().filter(|fit| *fit != Fit::Unexpanded).ok_or_else(|| {
             format!(
                 "it takes records of version {}, the table has version {}",
@@ -149,8 +163,7 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> AnyFunction for Function<R, A
         let key = before.as_ref().map(Record::key);
         let argument = postcard::from_bytes(argument)
             .map_err(|error| format!("its argument cannot be read: {error}"))?;
-        let update = catch_unwind(AssertUnwindSafe(|| (self.body)(before, argument)))
-            .unwrap_or_else(|_| Err("it panicked".to_owned()))?;
+        let update = (self.body)(before, argument)?;
         let value = postcard::to_stdvec(&update.value).map_err(|error| error.to_string())?;
         let left = match update.left {
             Left::AsItWas => record.map(<[u8]>::to_vec),

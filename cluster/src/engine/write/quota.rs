@@ -4,7 +4,7 @@
 //! itself: it takes the numbers of a view once, while nothing is in flight for the table, and adds its later
 //! decisions.
 
-use tabularaft_schema::{IndexValues, RecordError};
+use tabularaft_schema::{IndexKeys, IndexValues, RecordError};
 use tabularaft_store::{Effect, IndexView, RESTORING_PREFIX, TableView, View};
 
 use super::rejection::{Rejection, TableLimit, name, not_applicable};
@@ -68,20 +68,23 @@ pub(super) fn check_writable(copy: &TableView) -> Result<(), Rejection> {
 }
 
 /// Fails for a record that a Rust type can express and the table cannot: one with a number that is not finite, or
-/// outside of its field's range. Every written record is checked here, whatever its source, and only tables with such
-/// fields pay for it.
+/// outside of its field's range, or one at which an index function fails. Every written record is checked here, whatever
+/// its source, and only tables with such fields or indexes pay for it.
 pub(super) fn check_values(copy: &TableView, record: &[u8]) -> Result<(), Rejection> {
     let shape = &copy.def().shape;
     let refused = |error: RecordError| not_applicable(copy.def(), error);
+    let is_restored = || copy.def().name.starts_with(RESTORING_PREFIX);
     if let Err(error) = copy.layout().check_limits(record) {
         // A backup may have records from before the ranges of their table were known.
-        match copy.def().name.starts_with(RESTORING_PREFIX) {
+        match is_restored() {
             true => shape.check(record).map_err(refused)?,
             false => return Err(refused(error)),
         }
     }
     let mut values = IndexValues::default();
-    for keys in copy.indexes().iter().filter_map(IndexView::keys).filter(|keys| keys.may_refuse()) {
+    // A backup may also have records from before an index was added. They stay out of it, as they did there.
+    let is_checked = |keys: &&IndexKeys| keys.is_function() && !is_restored();
+    for keys in copy.indexes().iter().filter_map(IndexView::keys).filter(is_checked) {
         keys.values(shape, record, &mut values).map_err(refused)?;
     }
     Ok(())

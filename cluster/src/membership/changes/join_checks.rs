@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tabularaft_schema::__private::unless_it_panics;
 use tabularaft_store::feature_level;
 
 use crate::base::text::hex;
@@ -52,7 +53,7 @@ impl JoinCheck {
         Self { hashed_with: Some(SharedSecret::default()), ..Self::equal(key, value) }
     }
 
-    /// `accepts` gets the other node's value, or `None` if that node lacks the key.
+    /// `accepts` gets the other node's value, or `None` if that node lacks the key. A panic counts as `false`.
     pub fn with(
         key: impl Into<String>,
         value: impl ToString,
@@ -75,7 +76,7 @@ impl JoinCheck {
     fn accepts(&self, theirs: &BTreeMap<String, String>) -> bool {
         let value = theirs.get(&self.key);
         match &self.checker {
-            Some(accepts) => accepts(value.map(String::as_str)),
+            Some(accepts) => unless_it_panics(|| accepts(value.map(String::as_str))).unwrap_or(false),
             None => value.is_some_and(|value| self.forms().contains(value)),
         }
     }

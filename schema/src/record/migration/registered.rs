@@ -72,8 +72,9 @@ inventory::collect!(Migration);
 /// Between two record types of one table, the later one is made `From` the earlier one, or `TryFrom` it if that may
 /// fail. Without types, a function takes the values of the fields of the old shape and returns those of the new one.
 ///
-/// A migration MUST be pure, MUST NOT panic, and MUST leave the key as it is: every node of the cluster reads
+/// A migration MUST be pure, and MUST leave the key as it is: every node of the cluster reads
 /// records of earlier versions through it until they are rewritten, and all nodes must get the same result.
+/// A panic counts as an error of the migration at that record.
 ///
 /// ```
 /// use serde::{Deserialize, Serialize};

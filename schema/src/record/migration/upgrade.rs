@@ -10,6 +10,7 @@ use crate::layout::table_layout::Layout;
 use crate::logical::logical_type::Named;
 use crate::logical::merge::check_conversion;
 use crate::name::TableName;
+use crate::panics::unless_it_panics;
 
 /// Reads records of former versions of a table as records of its present version.
 ///
@@ -73,7 +74,16 @@ impl Upgrade {
     /// As [`of`](Self::of), with the layouts of the former shapes and then that of the present one.
     pub(crate) fn with_layouts(table: &Table, layouts: &[Arc<Layout>]) -> Self {
         let way_from = |at: usize| match layouts.get(at..) {
-            Some([first, later @ ..]) => way(&table.def.name, &Stage::of(first), later),
+            Some([first, later @ ..]) => {
+                // Describing the types of a migration calls the application's `Default` and serde code.
+                let found = unless_it_panics(|| way(&table.def.name, &Stage::of(first), later));
+                found.ok_or_else(|| MigrationError::Missing {
+                    table: table.def.name.clone(),
+                    from: first.version(),
+                    to: table.def.shape.version,
+                    why: "a record type of a registered migration panicked".to_owned(),
+                })?
+            }
             _ => Ok(Vec::new()),
         };
         let ways = table.former.iter().enumerate().map(|(at, shape)| (shape.version, way_from(at)));
@@ -108,7 +118,9 @@ impl Upgrade {
         })?;
         let mut record = record.to_vec();
         for step in way.as_ref().map_err(Clone::clone)? {
-            record = step.migrate(&record).map_err(|problem| MigrationError::Refused {
+            let migrated =
+                unless_it_panics(|| step.migrate(&record)).unwrap_or_else(|| Err("it panicked".to_owned()));
+            record = migrated.map_err(|problem| MigrationError::Refused {
                 table: self.table.clone(),
                 from: step.from.version,
                 to: step.to.version,
