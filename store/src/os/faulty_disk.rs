@@ -37,6 +37,7 @@ struct State {
     steps_until_death: u64,
     is_dead: bool,
     syncs: u64,
+    reads: u64,
     holds_syncs: bool,
     held_syncs: u64,
 }
@@ -127,6 +128,12 @@ impl FaultyDisk {
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.state().syncs
+    }
+
+    /// How many reads were asked for so far.
+    #[must_use]
+    pub fn reads(&self) -> u64 {
+        self.state().reads
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -266,6 +273,7 @@ impl DiskFile for FaultyFile {
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        self.disk.state().reads += 1;
         self.file.read_exact_at(bytes, offset)
     }
 
@@ -289,6 +297,10 @@ impl DiskFile for FaultyFile {
 
     fn sync_all(&self) -> io::Result<()> {
         self.disk.before_sync().and_then(|()| self.file.sync_all())
+    }
+
+    fn hole_bytes_before(&self, end: u64) -> u64 {
+        self.file.hole_bytes_before(end)
     }
 
     fn drop_cache(&self) -> io::Result<()> {

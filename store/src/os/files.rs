@@ -205,6 +205,11 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
         self.sync_data()
     }
 
+    /// How many bytes before `end` were never written, and so take no space yet; 0 if that is not known.
+    fn hole_bytes_before(&self, _end: u64) -> u64 {
+        0
+    }
+
     /// Drops the cached content, so that the next read returns what is on the disk. May do nothing.
     ///
     /// # Errors
@@ -339,6 +344,18 @@ impl DiskFile for OsFile {
 
     fn sync_all(&self) -> io::Result<()> {
         self.0.sync_all()
+    }
+
+    fn hole_bytes_before(&self, end: u64) -> u64 {
+        use rustix::fs::{SeekFrom, seek};
+        let mut bytes = 0;
+        let mut at = 0;
+        while let Some(hole) = seek(&self.0, SeekFrom::Hole(at)).ok().filter(|hole| *hole < end) {
+            // It fails if no data follows.
+            at = seek(&self.0, SeekFrom::Data(hole)).unwrap_or(end).clamp(hole + 1, end);
+            bytes += at - hole;
+        }
+        bytes
     }
 
     fn drop_cache(&self) -> io::Result<()> {

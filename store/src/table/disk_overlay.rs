@@ -1,6 +1,7 @@
 //! Changes of a disc-only table that its checkpoint does not hold yet.
 
 use crate::maps::OrderedMap;
+use crate::table::gaps::Gaps;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
 
@@ -12,6 +13,8 @@ pub(crate) struct Overlay {
     puts: OrderedMap,
     /// Keys without a record; disjoint from the keys of `puts`. The rows are empty.
     deletes: OrderedMap,
+    /// Only a shortcut for scans: a deleted key need not be in one.
+    pub(super) gaps: Gaps,
 }
 
 /// What an overlay contains for a key.
@@ -32,7 +35,7 @@ impl Overlay {
 
     /// The two maps have no key in common.
     pub(crate) fn of(whole: bool, puts: OrderedMap, deletes: OrderedMap) -> Self {
-        Self { whole, puts, deletes }
+        Self { whole, puts, deletes, gaps: Gaps::default() }
     }
 
     pub(crate) fn is_whole(&self) -> bool {

@@ -1,5 +1,6 @@
 //! The records of a disc-only copy.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::checkpoint::DiskTable;
@@ -8,6 +9,7 @@ use crate::maps::MemoryTable;
 use crate::table::bounds::KeyBounds;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::{Overlaid, Overlay};
+use crate::table::gaps::Gap;
 use crate::table::range::Merged;
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
@@ -57,7 +59,11 @@ impl DiskRecords {
                 self.bytes += stored_bytes(key, row);
                 old
             }
-            RecordChange::Delete { key } => self.discount(key)?,
+            RecordChange::Delete { key } => {
+                let old = self.discount(key)?;
+                self.note_gap(key)?;
+                old
+            }
             RecordChange::Clear => {
                 (self.len, self.bytes) = (0, 0);
                 None
@@ -65,6 +71,18 @@ impl DiskRecords {
         };
         self.pending.apply(change);
         Ok(old)
+    }
+
+    /// Notes that the older state shows nothing from a deleted key up to its own next one.
+    fn note_gap(&mut self, key: &[u8]) -> Result<(), StoreError> {
+        if self.pending.is_whole() || self.pending.gaps.around(key).is_some() {
+            return Ok(());
+        }
+        let after = (Bound::Excluded(key), Bound::Unbounded);
+        let mut older = Merged::new(self.frozen.iter(), self.disk.as_deref(), after, false)?;
+        let next = older.next().transpose()?;
+        self.pending.gaps.add(Gap { start: key, end: next.as_ref().map(|record| record.key()) });
+        Ok(())
     }
 
     /// Subtracts a record that is about to be replaced from the counts. This read of the disk is the price of exact

@@ -100,12 +100,23 @@ pub(crate) struct Merged<'a> {
     /// From the youngest to the oldest; a record counts unless a younger level hides its key.
     levels: Vec<Level<'a>>,
     reverse: bool,
+    /// The bound at which the scan ends.
+    until: Bound<Vec<u8>>,
 }
 
+/// Where the records of a level come from.
+#[derive(Clone, Copy)]
+enum Origin<'a> {
+    Changes(&'a Overlay),
+    Disk(&'a DiskTable),
+}
+
+type LevelRecords<'a> = Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>;
+
 struct Level<'a> {
-    /// The overlay that this level's records come from; `None` for the disk.
-    changes: Option<&'a Overlay>,
-    records: Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>,
+    origin: Origin<'a>,
+    records: LevelRecords<'a>,
+    /// `None`: the level has ended.
     head: Option<StoredRecord<'a>>,
 }
 
@@ -113,7 +124,7 @@ impl<'a> Merged<'a> {
     /// `overlays` are ordered from the youngest to the oldest; `disc` is below them.
     pub(crate) fn new(
         overlays: impl Iterator<Item = &'a Overlay>,
-        disk: Option<&DiskTable>,
+        disk: Option<&'a DiskTable>,
         bounds: KeyBounds<'_>,
         reverse: bool,
     ) -> Result<Self, StoreError> {
@@ -121,14 +132,15 @@ impl<'a> Merged<'a> {
         let mut whole = false;
         for changes in overlays {
             if !whole {
-                levels.push(Level::of_changes(changes, bounds, reverse)?);
+                levels.push(Level::new(Origin::Changes(changes), bounds, reverse)?);
             }
             whole |= changes.is_whole();
         }
         if let Some(disk) = disk.filter(|_| !whole) {
-            levels.push(Level::of_disk(disk, bounds, reverse)?);
+            levels.push(Level::new(Origin::Disk(disk), bounds, reverse)?);
         }
-        Ok(Self { levels, reverse })
+        let until = if reverse { bounds.0 } else { bounds.1 };
+        Ok(Self { levels, reverse, until: until.map(<[u8]>::to_vec) })
     }
 
     /// The level whose head comes first. Of equal keys the youngest level's comes first.
@@ -141,9 +153,31 @@ impl<'a> Merged<'a> {
         first.map(|(level, _)| level)
     }
 
+    fn younger_than(&self, level: usize) -> impl Iterator<Item = &'a Overlay> {
+        self.levels.iter().take(level).filter_map(|level| match level.origin {
+            Origin::Changes(changes) => Some(changes),
+            Origin::Disk(_) => None,
+        })
+    }
+
     fn is_hidden(&self, level: usize, key: &[u8]) -> bool {
-        let mut younger = self.levels.iter().take(level).filter_map(|level| level.changes);
-        younger.any(|changes| !matches!(changes.get(key), Overlaid::Unchanged))
+        self.younger_than(level).any(|changes| !matches!(changes.get(key), Overlaid::Unchanged))
+    }
+
+    /// If the head of a level is in a gap of a younger one, the level continues on the other side of that gap.
+    fn skip_gap(&mut self, at: usize) -> Result<(), StoreError> {
+        let head = self.levels.get(at).and_then(|level| level.head.as_ref());
+        let gap =
+            head.and_then(|head| self.younger_than(at).find_map(|changes| changes.gaps.around(head.key())));
+        let Some(gap) = gap else { return Ok(()) };
+        let Some(level) = self.levels.get_mut(at) else { return Ok(()) };
+        let until = self.until.as_ref().map(Vec::as_slice);
+        match (self.reverse, gap.end) {
+            (true, _) => *level = Level::new(level.origin, (until, Bound::Excluded(gap.start)), true)?,
+            (false, Some(end)) => *level = Level::new(level.origin, (Bound::Included(end), until), false)?,
+            (false, None) => level.head = None,
+        }
+        Ok(())
     }
 
     fn take_first(&mut self) -> Result<Option<StoredRecord<'a>>, StoreError> {
@@ -153,6 +187,7 @@ impl<'a> Merged<'a> {
             if !self.is_hidden(first, record.key()) {
                 return Ok(Some(record));
             }
+            self.skip_gap(first)?;
         }
         Ok(None)
     }
@@ -167,28 +202,17 @@ impl<'a> Iterator for Merged<'a> {
 }
 
 impl<'a> Level<'a> {
-    fn of_changes(changes: &'a Overlay, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
-        let range = TableRange::ordered(changes.puts().range(bounds), reverse, None);
-        Self::new(Some(changes), Box::new(range))
-    }
-
-    fn of_disk(disk: &DiskTable, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
-        // The database rejects such bounds.
-        if excludes_all(bounds) {
-            return Self::new(None, Box::new(std::iter::empty()));
-        }
-        let range = disk.range(bounds)?.map(as_short_lived);
-        match reverse {
-            false => Self::new(None, Box::new(range)),
-            true => Self::new(None, Box::new(range.rev())),
-        }
-    }
-
-    fn new(
-        changes: Option<&'a Overlay>,
-        records: Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>,
-    ) -> Result<Self, StoreError> {
-        let mut level = Self { changes, records, head: None };
+    fn new(origin: Origin<'a>, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StoreError> {
+        let records: LevelRecords<'a> = match origin {
+            // The database rejects such bounds.
+            _ if excludes_all(bounds) => Box::new(std::iter::empty()),
+            Origin::Changes(changes) => {
+                Box::new(TableRange::ordered(changes.puts().range(bounds), reverse, None))
+            }
+            Origin::Disk(disk) if reverse => Box::new(disk.range(bounds)?.rev().map(as_short_lived)),
+            Origin::Disk(disk) => Box::new(disk.range(bounds)?.map(as_short_lived)),
+        };
+        let mut level = Self { origin, records, head: None };
         level.advance()?;
         Ok(level)
     }

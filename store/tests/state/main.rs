@@ -20,6 +20,7 @@ mod installs;
 mod loading;
 mod local_content;
 mod mode_changes;
+mod queues;
 mod record_versions;
 mod restarts;
 mod sizes;
