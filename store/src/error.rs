@@ -168,7 +168,7 @@ pub enum StoreError {
     /// A thread panicked in the middle of a change.
     #[error("a thread of the store panicked: this is a bug, please report it with the lines logged before")]
     Panicked,
-    /// The store was closed while the caller waited.
+    /// The store was closed while the caller waited, or held a view of records on disk.
     #[error("the store is closed")]
     Closed,
 }

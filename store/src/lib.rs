@@ -37,7 +37,7 @@ pub use backup::{
     BackedUp, BackupDecoder, BackupError, BackupFile, BackupHeader, BackupItem, BackupPart, BackupReader,
     BackupRecord, BackupSource, BackupSummary, BackupTable, BackupWriter, RESTORING_PREFIX, TableSummary,
 };
-pub use checkpoint::OnChange;
+pub use checkpoint::{OnChange, Volume};
 pub use copy::{ChunkError, CopyChunk, LoadedTable, Received, TableBuilder, UncheckedTable};
 pub use data_dir::identity::{Identity, IdentityError, KnownPeer, Removal, current_boot_id};
 pub use data_dir::incarnation::Incarnation;

@@ -7,7 +7,7 @@ use arc_swap::Guard;
 use tabularaft_schema::{CopyMode, TableDef, TableId};
 
 use crate::apply::applier::Applier;
-use crate::checkpoint::{CheckpointThread, NoCheckpoint, StoreFailure};
+use crate::checkpoint::{CheckpointThread, NoCheckpoint, StoreFailure, TablesFile, Volume};
 use crate::copy::TableBuilder;
 use crate::entry::position::Position;
 use crate::entry::request::{RequestId, Seen};
@@ -28,7 +28,7 @@ use crate::{indexes, open};
 /// holder at a time. Dropping the store without [`close`](Self::close) writes no checkpoint, as if the process had been
 /// killed: the log has what the last checkpoint lacks.
 ///
-/// While a [`View`] with a disc-only table is held, the database file stays open.
+/// Unless the store is closed, its files stay open while a [`View`] with a disc-only table is held.
 ///
 /// ```
 /// use tabularaft_schema::{FieldType, TableDef};
@@ -72,6 +72,7 @@ impl Store {
         let checkpointed = state.cluster.applied;
         let shared = Arc::new(Shared::new(state, drop_thread, options, failure));
         shared.first_term.store(first_term, Ordering::Release);
+        shared.measure_volume();
         shared.set_checkpointed(checkpointed, checkpointed);
         match Self::begin(&shared) {
             Ok(checkpointing) => Ok(Arc::new(Self { shared, dropping, checkpointing })),
@@ -162,8 +163,19 @@ impl Store {
 
     /// How many more bytes the volume of the store takes; `None` without a disk, or if the volume does not say.
     pub fn free_bytes(&self) -> Option<u64> {
-        let StoreOptions { files, dir, .. } = &self.shared.options;
-        files.free_bytes(dir.as_deref()?).ok()
+        self.shared.measure_volume()
+    }
+
+    /// The volume as of the last checkpoint or call of [`free_bytes`](Self::free_bytes). It asks no file system.
+    #[doc(hidden)]
+    pub fn volume(&self) -> Volume {
+        self.shared.volume.get()
+    }
+
+    /// Why a file was not compacted completely when the store was opened.
+    #[doc(hidden)]
+    pub fn compaction_failure(&self) -> Option<String> {
+        self.files().find_map(|file| file.compaction_failure.get().cloned())
     }
 
     /// The error that has stopped the store from writing, if there was one.
@@ -226,8 +238,8 @@ impl Store {
         crate::snapshot::install::install(&self.shared, staging)
     }
 
-    /// Publishes what is staged, writes a last checkpoint and ends the store's threads. Views stay readable; nothing
-    /// is written from now on. Closing again does nothing.
+    /// Publishes what is staged, writes a last checkpoint, ends the store's threads and releases its files. Views keep
+    /// what they have in memory; a read that needs a file gets [`StoreError::Closed`]. Closing again does nothing.
     ///
     /// # Errors
     /// The checkpoint failed: the log has what it lacks.
@@ -237,7 +249,9 @@ impl Store {
         }
         self.writer().close();
         let last = self.checkpoint_now(true);
+        // The threads end first, since they use the files.
         self.stop();
+        self.files().for_each(|file| file.close());
         last
     }
 
@@ -248,6 +262,11 @@ impl Store {
     /// they arrive, in transactions of some megabytes.
     pub fn table_builder(&self, id: TableId, def: Arc<TableDef>, mode: CopyMode) -> TableBuilder {
         TableBuilder::new(id, def, mode, self.shared.file.as_ref())
+    }
+
+    fn files(&self) -> impl Iterator<Item = Arc<TablesFile>> {
+        let local = self.shared.lock().local.file.clone();
+        self.shared.file.clone().into_iter().chain(local)
     }
 
     fn stop(&self) {

@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 
 use crate::apply::barrier::Barriers;
 use crate::apply::writer_state::State;
-use crate::checkpoint::{CheckpointControl, StoreFailure, TablesFile};
+use crate::checkpoint::{CheckpointControl, MeasuredVolume, StoreFailure, TablesFile};
 use crate::entry::position::Position;
 use crate::error::StoreError;
 use crate::history::History;
@@ -25,6 +25,7 @@ pub(crate) struct Shared {
     pub(crate) barriers: Barriers,
     pub(crate) history: History,
     pub(crate) control: CheckpointControl,
+    pub(crate) volume: MeasuredVolume,
     pub(crate) drop_thread: DropThread,
     pub(crate) options: StoreOptions,
     pub(crate) file: Option<Arc<TablesFile>>,
@@ -55,6 +56,7 @@ impl Shared {
             barriers: Barriers::default(),
             history,
             control: CheckpointControl::default(),
+            volume: MeasuredVolume::default(),
             drop_thread,
             options,
             file,
@@ -77,10 +79,7 @@ impl Shared {
 
     /// Fails if an earlier error has stopped the store from writing.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
-        match self.failure.get() {
-            Some(cause) => Err(StoreError::Poisoned { cause: Arc::clone(cause) }),
-            None => Ok(()),
-        }
+        self.failure.check()
     }
 
     /// As [`check`](Self::check); also fails once the store is closed. The caller must hold the lock.
@@ -130,6 +129,14 @@ impl Shared {
         if let Some(notify) = &self.options.on_change {
             notify();
         }
+    }
+
+    /// Asks the file system, and returns the free bytes if it tells them.
+    pub(crate) fn measure_volume(&self) -> Option<u64> {
+        let file_bytes = self.file.as_ref()?.bytes();
+        let free_bytes = self.options.files.free_bytes(self.options.dir.as_deref()?).ok()?;
+        self.volume.set(free_bytes, file_bytes);
+        Some(free_bytes)
     }
 
     pub(crate) fn epoch(&self) -> u64 {

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -14,7 +13,6 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::reason::StopCause;
 use crate::base::executor::Executor;
-use crate::base::runtime;
 use crate::base::runtimes::{Runtimes, Tasks};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
@@ -27,9 +25,6 @@ use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
 use crate::node::wiring::Wiring;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
-
-/// How long a stopped replica's files may stay open for reads that are under way.
-const FILES_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A node's lasting parts; the replica is replaced by each reboot cycle.
 pub(crate) struct NodeShared {
@@ -154,31 +149,19 @@ impl NodeShared {
         self.listeners.lock().iter().for_each(Listener::check_admissions);
     }
 
-    /// Stops the current replica, disconnects all peers so that they introduce themselves again, and waits until
-    /// the files are closed, so that they can be moved away and opened again.
+    /// Stops the current replica, and disconnects all peers so that they introduce themselves again. Its files can then
+    /// be moved away or opened again, whatever views are still held.
     pub(crate) async fn stop_replica(&self) {
-        let store = match self.replica.swap(None) {
-            Some(replica) => {
-                let is_clean = replica.stop().await;
-                self.storage.retain(Some(replica.store.retained()));
-                replica.peers.close().await;
-                if is_clean {
-                    self.storage.end_incarnation();
-                }
-                Arc::downgrade(&replica.store)
+        if let Some(replica) = self.replica.swap(None) {
+            let is_clean = replica.stop().await;
+            self.storage.retain(Some(replica.store.retained()));
+            replica.peers.close().await;
+            if is_clean {
+                self.storage.end_incarnation();
             }
-            None => Weak::new(),
-        };
+        }
         self.admin.release_views();
         self.disconnect_all();
-        let closed_by = runtime::now() + FILES_CLOSE_TIMEOUT;
-        while store.strong_count() > 0 && runtime::now() < closed_by {
-            // Requests that still use this replica are about to end.
-            runtime::sleep(runtime::ms(2)).await;
-        }
-        if store.strong_count() > 0 {
-            tracing::warn!("the files of the stopped replica are still in use");
-        }
         self.lifecycle.emit(Lifecycle::Stopped);
     }
 

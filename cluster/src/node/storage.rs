@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -14,7 +13,7 @@ use tabularaft_store::{
     DataDir, DataDirError, Identity, IdentityError, Incarnation, LogIndex, Removal, RetainedTables, Retired,
     Store, StoreOptions, feature_level,
 };
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use super::reason::Reason;
 use crate::base::runtime;
@@ -25,6 +24,7 @@ use crate::engine::replica::{Opened, Replica};
 
 /// The file that tests whether the disk is writable.
 const PROBE: &str = "probe";
+const PROBE_BYTES: u64 = 512 << 10;
 
 /// A node's data directory, and its identity.
 pub(crate) struct NodeStorage {
@@ -38,8 +38,8 @@ pub(crate) struct NodeStorage {
     identity: Mutex<Option<Identity>>,
     /// What the last stopped replica held only in memory, for the next one on the same data.
     retained: Mutex<Option<RetainedTables>>,
-    /// Set if the next incarnation is to compact the database.
-    pub(crate) compacts: AtomicBool,
+    /// Set if the next incarnation is to compact the database; gets the outcome of its first attempt to begin.
+    pub(crate) compaction: Mutex<Option<oneshot::Sender<Result<(), String>>>>,
 }
 
 /// The operating system's interfaces, as a node uses them. Tests and simulations replace them.
@@ -102,7 +102,7 @@ impl NodeStorage {
             boot_id,
             identity,
             retained,
-            compacts: AtomicBool::new(false),
+            compaction: Mutex::default(),
         })
     }
 
@@ -208,6 +208,26 @@ impl NodeStorage {
 
     /// Begins an incarnation: opens the store and the log that the last one left.
     pub(crate) fn begin_incarnation(&self) -> Result<Opened, StartError> {
+        let compaction = self.compaction.lock().take();
+        // Before, for the space to start with; and after, since a compaction may have made room for the ballast.
+        self.adjust_ballast();
+        let opened = self.open_data(compaction.is_some());
+        self.adjust_ballast();
+        if let Some(compaction) = compaction {
+            let _ = compaction.send(match &opened {
+                Ok(opened) => opened.store.compaction_failure().map_or(Ok(()), Err),
+                Err(error) => Err(error.to_string()),
+            });
+        }
+        opened
+    }
+
+    /// Gives the ballast up if the volume is full, and takes it if there is plenty of space.
+    pub(crate) fn adjust_ballast(&self) {
+        self.dir().iter().for_each(|dir| super::ballast::adjust(dir, &self.config));
+    }
+
+    fn open_data(&self, compacts: bool) -> Result<Opened, StartError> {
         let mut identity = self.identity.lock();
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         let dir = self.dir();
@@ -242,7 +262,7 @@ impl NodeStorage {
             threads,
             checkpoint_bytes: self.config.checkpoint_bytes as usize,
             history_bytes: usize::try_from(self.config.history_bytes).unwrap_or(usize::MAX),
-            compacts: self.compacts.swap(false, Ordering::Relaxed),
+            compacts,
             replayed_upto: log.bounds().last.map(|last| LogIndex(last.index)),
             purged_upto: log.bounds().purged.map(|purged| LogIndex(purged.index)),
             purge_limit: log.purge_limit(),
@@ -306,13 +326,13 @@ impl NodeStorage {
         Ok(recovered?)
     }
 
-    /// Tests whether the disk has space to continue: for another log segment, and for part of a checkpoint.
-    pub(crate) fn try_writing(&self) -> std::io::Result<()> {
+    /// Tests whether the disk takes what every start writes, and this much more.
+    pub(crate) fn try_writing(&self, more_bytes: u64) -> std::io::Result<()> {
         let Some(dir) = self.dir() else { return Ok(()) };
         let (files, path) = (dir.files(), dir.path().join(PROBE));
         let file = files.open(&path, Opening::Emptied)?;
         let tried = file
-            .reserve(2 * self.config.segment_bytes())
+            .reserve(PROBE_BYTES + more_bytes)
             .and_then(|()| file.write_all_at(&[1; 4096], 0))
             .and_then(|()| file.sync_data());
         drop(file);

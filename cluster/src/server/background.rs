@@ -78,7 +78,7 @@ const TASKS: [(&str, When, Run); 32] = [
     ("ranges", When::Member, |node, replica| run(Ranges::new(node), replica)),
     ("events", When::Member, |node, replica| run(Observer::new(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
-    ("full volumes", When::Leading, |node, replica| run(FullVolumes(node), replica)),
+    ("full volumes", When::Leading, |_, replica| run(FullVolumes::default(), replica)),
     ("disk failure", When::Member, |node, replica| disk_recovery::watch(node, replica).boxed()),
 ];
 

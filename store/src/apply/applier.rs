@@ -131,6 +131,13 @@ impl<'a> Applier<'a> {
         }
     }
 
+    /// Whether the caller should publish now, release the writer, and wait while the store is
+    /// [overloaded](crate::Store::overloaded).
+    #[doc(hidden)]
+    pub fn should_pause(&self) -> bool {
+        self.state.is_overloaded(self.shared, self.shared.volume.get())
+    }
+
     /// The position of the last applied entry, published or not.
     pub fn applied(&self) -> Option<Position> {
         self.state.cluster.applied
@@ -294,6 +301,7 @@ impl State {
         self.drop_view |= clears;
         if let Some(changed) = table.change(index, &effect, change, self.file.as_ref())? {
             self.unsaved.changed_bytes += changed.unsaved_bytes;
+            self.unsaved.changed_keys += u64::from(changed.unsaved_bytes > 0);
             if changed.began_empty {
                 self.recorder.began_empty(id, index);
             }

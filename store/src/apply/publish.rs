@@ -1,6 +1,7 @@
 //! Publishing: what the writer has staged becomes the view of all readers.
 
 use crate::apply::writer_state::State;
+use crate::checkpoint::Volume;
 use crate::store_shared::Shared;
 
 impl State {
@@ -26,14 +27,31 @@ impl State {
         }
     }
 
-    fn signal_checkpoint(&mut self, shared: &Shared) {
+    /// Begins a checkpoint if one is due, and tells the writer whether to wait for it.
+    pub(crate) fn signal_checkpoint(&mut self, shared: &Shared) {
+        // One measurement for both, so that the writer never waits for a checkpoint that is not due.
+        let volume = shared.volume.get();
+        shared.control.set_overloaded(self.is_overloaded(shared, volume));
         let limit = shared.options.checkpoint_bytes;
-        shared
-            .control
-            .set_overloaded(self.file.is_some() && self.unsaved.changed_bytes > limit.saturating_mul(4));
-        let due = self.unsaved.changed_bytes >= limit || self.unsaved.log_bytes >= limit;
+        let due = self.unsaved.changed_bytes >= limit
+            || self.unsaved.log_bytes >= limit
+            || self.pressing_bytes(volume) >= volume.step_bytes();
         if due || std::mem::take(&mut self.wake_checkpoint_after_publish) {
             shared.control.signal();
         }
+    }
+
+    /// Whether more changes would be too many for the memory, or for the volume.
+    pub(super) fn is_overloaded(&self, shared: &Shared, volume: Volume) -> bool {
+        let fills_memory = self.unsaved.changed_bytes > shared.options.checkpoint_bytes.saturating_mul(4);
+        let fills_volume = self.pressing_bytes(volume) + self.saving_bytes > 2 * volume.step_bytes();
+        self.file.is_some() && (fills_memory || fills_volume)
+    }
+
+    /// What the next checkpoint may need, if that is a reason to hurry. One that may fail is not brought forward: a node
+    /// has to get through its log on a full volume, to serve reads and to learn that a table was cleared.
+    fn pressing_bytes(&self, volume: Volume) -> u64 {
+        let needed = self.unsaved.needed_on(volume);
+        if volume.has_room_for(needed) { needed } else { 0 }
     }
 }

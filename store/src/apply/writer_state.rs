@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tabularaft_schema::{NodeName, TableId, TableName};
 
-use crate::checkpoint::{CheckpointJob, Checkpointed, TablesFile};
+use crate::checkpoint::{CheckpointJob, Checkpointed, TablesFile, Volume};
 use crate::entry::position::{LogIndex, Position};
 use crate::history::Recorder;
 use crate::os::drop_thread::Garbage;
@@ -36,6 +36,8 @@ pub(crate) struct State {
     /// Set by the checkpoint thread when it found changes that were not published yet.
     pub(crate) wake_checkpoint_after_publish: bool,
     pub(crate) unsaved: Unsaved,
+    /// How much of the volume the checkpoint that is being written may need.
+    pub(crate) saving_bytes: u64,
     /// The changes between the published view and the next one.
     pub(crate) recorder: Recorder,
     /// Dropped after the next view has been published, which may be the last to hold it.
@@ -67,8 +69,17 @@ pub(crate) struct Unsaved {
     pub(crate) anything: bool,
     /// Keys and values of changed records.
     pub(crate) changed_bytes: usize,
+    /// How many changes of records these are.
+    pub(crate) changed_keys: u64,
     /// Payloads of log entries, whatever they changed.
     pub(crate) log_bytes: usize,
+}
+
+impl Unsaved {
+    /// How much of the volume its checkpoint may need.
+    pub(crate) fn needed_on(&self, volume: Volume) -> u64 {
+        volume.needed_for(self.changed_keys, self.changed_bytes as u64)
+    }
 }
 
 impl State {
@@ -91,6 +102,7 @@ impl State {
             retained: None,
             wake_checkpoint_after_publish: false,
             unsaved: Unsaved::default(),
+            saving_bytes: 0,
             recorder: Recorder::default(),
             garbage: Vec::new(),
             drop_view: false,

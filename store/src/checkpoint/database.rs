@@ -2,21 +2,27 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 
+use super::detachable::DetachableFile;
 use super::failure::StoreFailure;
 use super::{integrity, layout};
 use crate::error::StoreError;
 use crate::os::atomic_file::{rename_durably, unfinished};
-use crate::os::files::{FileSystem, Opening};
+use crate::os::files::{DiskFile as _, FileSystem, Opening};
 
 /// One open database file. It has one writer at a time; readers see the last commit.
 pub(crate) struct TablesFile {
-    database: Database,
+    /// `None` once it is closed.
+    database: Mutex<Option<Arc<Database>>>,
+    file: Arc<DetachableFile>,
+    failure: Arc<StoreFailure>,
+    /// Why the compaction before it was opened has not come to its end.
+    pub(crate) compaction_failure: OnceLock<String>,
     path: PathBuf,
     /// The length of the file when it was opened.
     pub(super) opened_bytes: u64,
@@ -38,12 +44,22 @@ impl TablesFile {
         }
         let opened = files.open(&path, Opening::Existing).and_then(|file| Ok((file.len()?, file)));
         let (opened_bytes, file) = opened.map_err(|error| StoreError::io("opening", &path, error))?;
-        let database = integrity::open(&path, file, cache_bytes, failure)?;
-        let file =
-            Self { database, path, opened_bytes, next_generation: AtomicU64::new(1), held: Mutex::default() };
-        file.find_next_generation()?;
-        file.sweep()?;
-        Ok(Arc::new(file))
+        let file = Arc::new(DetachableFile::new(&path, file, failure));
+        let database = integrity::open(&path, Arc::clone(&file) as _, cache_bytes, failure)?;
+        let tables = Self {
+            database: Mutex::new(Some(Arc::new(database))),
+            file,
+            failure: Arc::clone(failure),
+            compaction_failure: OnceLock::new(),
+            path,
+            opened_bytes,
+            next_generation: AtomicU64::new(1),
+            held: Mutex::default(),
+        };
+        tables.find_next_generation()?;
+        tables.sweep()?;
+        tables.file.note_opened();
+        Ok(Arc::new(tables))
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -52,12 +68,15 @@ impl TablesFile {
 
     pub(crate) fn read(&self) -> Result<ReadTransaction, StoreError> {
         use redb::ReadableDatabase;
-        self.database.begin_read().map_err(|error| self.failed("reading", error))
+        self.database()?.begin_read().map_err(|error| self.failed("reading", error))
     }
 
     /// Waits until no other write transaction is open.
     pub(crate) fn write(&self) -> Result<WriteTransaction, StoreError> {
-        let mut transaction = self.database.begin_write().map_err(|error| self.failed("writing", error))?;
+        let mut transaction =
+            self.database()?.begin_write().map_err(|error| self.failed("writing", error))?;
+        // After the wait: the transaction before may have failed.
+        self.failure.check()?;
         // Commits become somewhat slower; opening after a kill takes milliseconds instead of a walk over all pages.
         transaction.set_quick_repair(true);
         Ok(transaction)
@@ -65,7 +84,37 @@ impl TablesFile {
 
     /// Makes a transaction durable.
     pub(crate) fn commit(&self, transaction: WriteTransaction) -> Result<(), StoreError> {
-        transaction.commit().map_err(|error| self.failed("committing", error))
+        // Before, because its writer may have stopped halfway; after, because redb is not told of a failed write.
+        self.failure.check()?;
+        transaction.commit().map_err(|error| self.failed("committing", error))?;
+        self.failure.check()
+    }
+
+    /// Whether nothing will be committed any more. A long transaction must stop then: its pages would fill the memory.
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure.get().is_some()
+    }
+
+    /// The present length of the file.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.file.len().unwrap_or(self.opened_bytes)
+    }
+
+    /// Closes the file, although views or unfinished copies may still refer to it.
+    pub(crate) fn close(&self) {
+        // The database first: it marks the file as closed in order. If a copy is just being written, it does not, and
+        // the file is left as by a crash.
+        let database = self.database.lock().take();
+        drop(database);
+        self.file.close();
+    }
+
+    fn is_closed(&self) -> bool {
+        self.database.lock().is_none()
+    }
+
+    fn database(&self) -> Result<Arc<Database>, StoreError> {
+        self.database.lock().clone().ok_or(StoreError::Closed)
     }
 
     pub(crate) fn new_generation(self: &Arc<Self>) -> Generation {
@@ -94,7 +143,7 @@ impl TablesFile {
     }
 
     pub(crate) fn failed(&self, doing: &'static str, error: impl Into<redb::Error>) -> StoreError {
-        StoreError::database(doing, &self.path, error)
+        if self.is_closed() { StoreError::Closed } else { StoreError::database(doing, &self.path, error) }
     }
 
     fn find_next_generation(&self) -> Result<(), StoreError> {
@@ -157,6 +206,7 @@ impl Drop for Generation {
     fn drop(&mut self) {
         self.file.release(self.number);
         if !self.referred_to
+            && !self.file.is_closed()
             && let Err(error) = self.file.sweep()
         {
             tracing::warn!(%error, "an unfinished table copy could not be removed, the next start removes it");

@@ -9,7 +9,7 @@ use crate::error::StoreError;
 pub type OnChange = Arc<dyn Fn() + Send + Sync>;
 
 /// The first error after which a store cannot write any more. The store shares it with its database files: after
-/// any failed read or write, redb rejects all operations until the file is opened again.
+/// any failed read or write, nothing is committed until the file is opened again.
 #[derive(Default)]
 pub(crate) struct StoreFailure {
     first: OnceLock<Arc<StoreError>>,
@@ -24,6 +24,11 @@ impl StoreFailure {
 
     pub(crate) fn get(&self) -> Option<&Arc<StoreError>> {
         self.first.get()
+    }
+
+    /// Fails if there has been an error.
+    pub(crate) fn check(&self) -> Result<(), StoreError> {
+        self.get().map_or(Ok(()), |cause| Err(StoreError::Poisoned { cause: Arc::clone(cause) }))
     }
 
     /// Keeps the first error only: later ones are consequences of it.

@@ -58,33 +58,36 @@ impl Worker for CheckpointThread {
 /// Holds the writer's lock to freeze the changes and to record what is on disk, not during the write.
 fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreError> {
     shared.check()?;
-    let (job, epoch) = {
-        let mut state = shared.lock();
-        if state.is_staged() {
-            state.wake_checkpoint_after_publish = true;
-            return Ok(Outcome::NotNow);
-        }
-        (state.freeze(file), shared.epoch())
-    };
-    let Some(job) = job else { return Ok(Outcome::Done) };
-    shared.control.set_overloaded(false);
+    let mut state = shared.lock();
+    if state.is_staged() {
+        state.wake_checkpoint_after_publish = true;
+        return Ok(Outcome::NotNow);
+    }
+    // Before the freeze, which resets what is unsaved.
+    let needed = state.unsaved.needed_on(shared.volume.get());
+    let Some(job) = state.freeze(file) else { return Ok(Outcome::Done) };
+    let epoch = shared.epoch();
+    state.saving_bytes = needed;
+    state.signal_checkpoint(shared);
+    drop(state);
+
     let position = job.cluster.applied;
     let is_current = || shared.epoch() == epoch;
-    let Some(checkpointed) = job.write(file, is_current)? else {
-        return Ok(Outcome::Done);
-    };
-    {
-        let mut state = shared.lock();
-        if !is_current() {
-            return Ok(Outcome::Done);
-        }
+    let written = job.write(file, is_current)?;
+    // Before the writer continues, which has only the space that is left now.
+    shared.measure_volume();
+
+    let mut state = shared.lock();
+    state.saving_bytes = 0;
+    if let Some(checkpointed) = written.filter(|_| is_current()) {
         state.checkpointed(checkpointed);
         shared.set_checkpointed(position, state.cluster.applied);
-        if !state.is_staged() {
-            state.publish(shared);
-        }
+        tracing::debug!(?position, "checkpoint written");
     }
-    tracing::debug!(?position, "checkpoint written");
+    // Otherwise the writer publishes it, with its own changes.
+    if !state.is_staged() {
+        state.publish(shared);
+    }
     Ok(Outcome::Done)
 }
 

@@ -1,4 +1,4 @@
-//! Opens a database file to verify it, without changing it.
+//! A database file that is used without being changed: to verify it, or after a write has failed.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -65,7 +65,7 @@ impl CheckpointJob {
         }
         let before = layout::referred_generations(file, &transaction)?;
         for table in &mut self.tables {
-            write_table(&transaction, table).map_err(|error| file.failed("writing", error))?;
+            write_table(file, &transaction, table).map_err(|error| file.failed("writing", error))?;
         }
         let saved = self.saved_tables();
         layout::write_meta(file, &transaction, &self.cluster, &saved)?;
@@ -101,7 +101,12 @@ impl CheckpointJob {
     }
 }
 
-fn write_table(transaction: &WriteTransaction, job: &mut TableJob) -> Result<(), redb::Error> {
+/// Stops early once the store has failed; the commit is refused then.
+fn write_table(
+    file: &TablesFile,
+    transaction: &WriteTransaction,
+    job: &mut TableJob,
+) -> Result<(), redb::Error> {
     if job.unreferred.is_none() && matches!(job.work, TableWork::Nothing) {
         return Ok(());
     }
@@ -110,14 +115,16 @@ fn write_table(transaction: &WriteTransaction, job: &mut TableJob) -> Result<(),
     let changes = match std::mem::replace(&mut job.work, TableWork::Nothing) {
         TableWork::Nothing => return Ok(()),
         TableWork::Whole(records) => {
-            return records.sorted(|sorted| layout::insert_sorted(&mut table, sorted));
+            return records.sorted(|sorted| {
+                layout::insert_sorted(&mut table, sorted.take_while(|_| !file.has_failed()))
+            });
         }
         // Holding the table while the file is written would keep each page that is replaced meanwhile.
         TableWork::Keys { changed, records } => changed.changes_in(&records),
         TableWork::Overlay(changes) => changes,
     };
-    for key in changes.deleted_keys() {
+    for key in changes.deleted_keys().take_while(|_| !file.has_failed()) {
         table.remove(key)?;
     }
-    layout::insert_sorted(&mut table, changes.puts().iter())
+    layout::insert_sorted(&mut table, changes.puts().iter().take_while(|_| !file.has_failed()))
 }

@@ -35,8 +35,9 @@ pub(crate) struct LocalTables {
     files: Arc<dyn FileSystem>,
     threads: Arc<dyn Threads>,
     cache_bytes: usize,
+    compacts: bool,
     failure: Arc<StoreFailure>,
-    file: Option<Arc<TablesFile>>,
+    pub(crate) file: Option<Arc<TablesFile>>,
     saved: BTreeMap<TableId, OnDisk>,
     /// The greatest version that a local change has carried.
     version: u64,
@@ -63,6 +64,7 @@ impl LocalTables {
             files: Arc::clone(&options.files),
             threads: Arc::clone(&options.threads),
             cache_bytes: options.cache_bytes,
+            compacts: options.compacts,
             failure: Arc::clone(failure),
             file: None,
             saved: BTreeMap::new(),
@@ -201,8 +203,13 @@ impl LocalTables {
         let path =
             self.files.ensure_dir(&folder).and_then(|()| file_of(&folder, system, self.files.as_ref()));
         let path = path.map_err(|error| StoreError::io("opening", &folder, error))?;
-        let file =
-            checkpoint::open_compacted(&path, self.files.as_ref(), self.cache_bytes, &self.failure, false)?;
+        let file = checkpoint::open_compacted(
+            &path,
+            self.files.as_ref(),
+            self.cache_bytes,
+            &self.failure,
+            self.compacts,
+        )?;
         if let Some(loaded) = checkpoint::load(&file)? {
             self.version = self.version.max(loaded.cluster.last_version);
             for (id, (saved, disk)) in loaded.tables {

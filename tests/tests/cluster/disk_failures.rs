@@ -1,6 +1,5 @@
 //! Disks that are full or fail while the cluster is in use.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
@@ -9,6 +8,8 @@ use tabularaft_tests::process::NodeProcess;
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, skipped_without, wait_for_blocking};
 use tokio::time::{Instant, sleep};
+
+use crate::small_disk::SmallDisk;
 
 fn word(key: &str, word: &str) -> DiscWord {
     DiscWord { key: key.to_owned(), word: word.to_owned() }
@@ -191,34 +192,10 @@ async fn a_node_alone_whose_sync_failed_continues_with_what_is_on_its_disk() {
     assert!(table.get("before").unwrap().is_some());
 }
 
-/// A file system of 200 MB in memory; unmounted when dropped.
-struct SmallDisk(tempfile::TempDir);
-
-impl SmallDisk {
-    /// `None` where this process may not mount anything.
-    fn mount() -> Option<Self> {
-        let dir = tempfile::tempdir().unwrap();
-        let mut mount = Command::new("mount");
-        mount.args(["-t", "tmpfs", "-o", "size=200m", "tmpfs"]).arg(dir.path());
-        mount.output().is_ok_and(|output| output.status.success()).then(|| Self(dir))
-    }
-
-    fn path(&self) -> &Path {
-        self.0.path()
-    }
-}
-
-impl Drop for SmallDisk {
-    fn drop(&mut self) {
-        // A process that still has a file open keeps its memory allocated, and nothing else.
-        let _ = Command::new("umount").arg("-l").arg(self.path()).output();
-    }
-}
-
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn a_process_on_a_disk_that_is_really_full_says_so_and_comes_back_when_there_is_space() {
-    let Some(disc) = SmallDisk::mount() else {
+    let Some(disc) = SmallDisk::mount(200) else {
         return skipped_without("right to mount a file system (root has it)");
     };
     let settings = disc.path().join("node.toml");

@@ -12,4 +12,5 @@ mod readiness;
 mod recovery;
 mod restarts;
 mod slow_links;
+mod small_disk;
 mod upkeep;

@@ -159,7 +159,7 @@ pub enum ReadError {
         /// Every differing field with both values.
         differences: Vec<Difference>,
     },
-    /// The node is stopping or restarting.
+    /// The node is stopping or restarting, or has done so since this view of a disc-only table was taken.
     #[error("this node is not running at the moment")]
     Stopped,
     /// The disc copy cannot be read.
@@ -178,6 +178,7 @@ impl From<StoreError> for ReadError {
         match error {
             StoreError::Index(error) => Self::Index(error),
             StoreError::TableLoading { table } => Self::Loading(table),
+            StoreError::Closed => Self::Stopped,
             other => Self::Store(other.to_string()),
         }
     }

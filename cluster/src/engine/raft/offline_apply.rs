@@ -49,12 +49,15 @@ pub(crate) fn replay(store: &Store, log: &RaftLog) -> io::Result<StoredVoters> {
             if committed {
                 apply_entry(&mut writer, entry).map_err(io::Error::other)?;
             }
+            if writer.should_pause() {
+                // A checkpoint takes only what is published, and needs the writer's lock.
+                writer.publish();
+                drop(writer);
+                store.checkpoint_now(true).map_err(io::Error::other)?;
+                writer = store.writer();
+            }
         }
         writer.publish();
-        drop(writer);
-        if store.overloaded() {
-            store.checkpoint_now(true).map_err(io::Error::other)?;
-        }
     }
     Ok(remembered)
 }

@@ -65,9 +65,10 @@ impl StateMachine {
         }
     }
 
+    /// Leaves the rest of the run if a checkpoint has to come first.
     fn apply_run(
         &mut self,
-        run: Vec<EntryResponder<TypeConfig>>,
+        run: &mut std::vec::IntoIter<EntryResponder<TypeConfig>>,
     ) -> io::Result<Vec<(ApplyResponder<TypeConfig>, Applied)>> {
         let mut answers = Vec::with_capacity(run.len());
         let mut writer = self.store.writer();
@@ -87,6 +88,9 @@ impl StateMachine {
             );
             let applied = apply_entry(&mut writer, entry).map_err(io::Error::other)?;
             answers.extend(responder.map(|responder| (responder, applied)));
+            if writer.should_pause() {
+                break;
+            }
         }
         writer.publish();
         drop(writer);
@@ -167,11 +171,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut runs = entries.ready_chunks(RUN_ENTRIES_MAX);
         while let Some(run) = runs.next().await {
             let began = runtime::now();
-            self.wait_for_checkpoint().await;
-            self.runtimes.before_long_step().await;
-            let run = run.into_iter().collect::<io::Result<Vec<_>>>()?;
-            for (responder, applied) in self.apply_run(run)? {
-                responder.send(applied);
+            let mut run = run.into_iter().collect::<io::Result<Vec<_>>>()?.into_iter();
+            while !run.as_slice().is_empty() {
+                self.wait_for_checkpoint().await;
+                self.runtimes.before_long_step().await;
+                for (responder, applied) in self.apply_run(&mut run)? {
+                    responder.send(applied);
+                }
             }
             self.counters.apply_times.note(runtime::now() - began);
         }
@@ -240,6 +246,6 @@ mod tests {
         log.set_committed(Position::new(1, 4));
         let entry = Entry { log_id: log_id(Position::new(1, 5)), payload: EntryPayload::Blank };
         let _ = StateMachine::new(store, log, AppliedSignals::at(0), Arc::default(), Runtimes::default())
-            .apply_run(vec![(entry, None)]);
+            .apply_run(&mut vec![(entry, None)].into_iter());
     }
 }

@@ -32,7 +32,7 @@ use crate::engine::transfer::view_leases::ViewLeases;
 use crate::engine::write::hot::HotRecords;
 use crate::engine::write::{
     Committed, EFFECTS_BYTES_MAX, Guard, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
-    Submitted, Unconfirmed, Work, is_local, write_local,
+    SharedVoterSpace, Submitted, Unconfirmed, Work, is_local, write_local,
 };
 
 /// Batches that may wait for the sequencer.
@@ -76,8 +76,8 @@ pub(crate) struct Replica {
     pub(super) pending_sync: Mutex<Option<(u64, Instant)>>,
     /// See `members::details::drain_order`.
     pub(crate) drained_at: Mutex<Option<u64>>,
-    /// Tells the sequencer to refuse records for the disk; see `members/full_volumes.rs`.
-    pub(crate) is_out_of_space: Arc<AtomicBool>,
+    /// Tells the sequencer how much it may accept for the disk.
+    pub(crate) voter_space: SharedVoterSpace,
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
@@ -152,7 +152,7 @@ impl Replica {
             held_views: HeldViews::default(),
             pending_sync: Mutex::default(),
             drained_at: Mutex::default(),
-            is_out_of_space: Arc::default(),
+            voter_space: Arc::default(),
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),
@@ -243,7 +243,7 @@ impl Replica {
                 effects_bytes_max: EFFECTS_BYTES_MAX,
                 is_local: false,
             },
-            is_out_of_space: Arc::clone(&self.is_out_of_space),
+            voter_space: Arc::clone(&self.voter_space),
             unconfirmed,
             runtimes: self.peers.runtimes().clone(),
         };
@@ -329,7 +329,9 @@ impl Replica {
             self.check_disk()?;
             let (store, owner) = (Arc::clone(&self.store), self.incarnation);
             let limit = u64::from(self.config.record_bytes_max);
-            let written = runtime::blocking(move || write_local(&store, owner, limit, &request));
+            let is_nearly_full = super::log_purge::is_nearly_full(self);
+            let written =
+                runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
             return written.await.unwrap_or(Err(WriteError::Stopped));
         }
         let submitted = self.submit(request, true, deadline).await?;

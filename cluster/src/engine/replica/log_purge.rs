@@ -75,10 +75,11 @@ fn slowest_follower(replica: &Replica, raft: &RaftHandle) -> Option<u64> {
     answering.map(|(node, _)| raft.acknowledged_by(node).map_or(0, |at| at.index)).min()
 }
 
-/// Whether the volume could fill up before the next checkpoint and purge. A checkpoint may need as much as the log holds.
+/// Whether the volume could fill up before the next purge. The store itself sees to it that its checkpoints fit.
 fn is_short_of_space(replica: &Replica) -> bool {
     let (bytes, margin) = (replica.log.size_bytes(), 2 * replica.config.segment_bytes());
-    bytes > margin && replica.store.free_bytes().is_some_and(|free| free < 2 * (bytes + margin))
+    // Measured in any case: the store paces its checkpoints by the last measurement.
+    replica.store.free_bytes().is_some_and(|free| bytes > margin && free < 2 * (bytes + margin))
 }
 
 /// Whether the volume would be short of space even with an empty log. It needs room for a log of three segments and a

@@ -53,12 +53,12 @@ impl Reconcile for Migrations {
     }
 }
 
-/// One pass over the records of a view. Once nothing is found, the former shapes are removed from the schema.
+/// One pass over the records. Once nothing is found, the former shapes are removed from the schema.
 async fn rewrite(
     replica: &Arc<Replica>,
     id: TableId,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let view = replica.store.view();
+    let mut view = replica.store.view();
     let Some(copy) = view.table(id).filter(|copy| copy.is_ready()) else { return Ok(()) };
     let (name, record_version) = (copy.def().name.clone(), copy.def().shape.version);
     let (mut cursor, mut found) = (None, false);
@@ -76,6 +76,13 @@ async fn rewrite(
         match next {
             Some(next) => cursor = Some(next),
             None => break,
+        }
+        // A held view keeps the space of all that is rewritten meanwhile. In key order the pass can go on in a newer one.
+        let is_continued =
+            |copy: &Arc<TableView>| copy.is_ordered() && copy.def().shape.version == record_version;
+        let newest = replica.store.view();
+        if [&view, &newest].iter().all(|view| view.table(id).is_some_and(is_continued)) {
+            view = newest;
         }
     }
     if found {

@@ -3,12 +3,13 @@
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
 use super::decided_state::DecidedState;
+use super::disk_space::DiskSpace;
 use super::guard_check::check;
 use super::index_changes::changed_entries;
 use super::operations::operate;
 use super::overlay::Overlay;
 use super::pending_effects::{PendingEffects, Rules};
-use super::quota::{Count, check_needs_no_space};
+use super::quota::Count;
 use super::recent_changes::RecentChanges;
 use super::rejection::Rejection;
 use super::request::Request;
@@ -22,15 +23,14 @@ pub(crate) struct Decider {
     /// Invariant: greater than every version in the view and the overlay.
     next_version: u64,
     rules: Rules,
-    /// Whether tables on disk take only deletions.
-    pub(super) is_out_of_space: bool,
+    pub(super) space: DiskSpace,
 }
 
 impl Decider {
     /// Begins with nothing in flight: the view shows all that has been decided.
     pub(crate) fn new(view: &View, next_version: u64, rules: Rules) -> Self {
         let recent = RecentChanges::since(view.last_version());
-        Self { overlay: Overlay::default(), recent, next_version, rules, is_out_of_space: false }
+        Self { overlay: Overlay::default(), recent, next_version, rules, space: DiskSpace::UNLIMITED }
     }
 
     pub(super) fn state<'a>(&'a self, view: &'a View) -> DecidedState<'a> {
@@ -57,11 +57,10 @@ impl Decider {
             results.push(operate(&mut pending, op)?);
             pending.check_bytes()?;
         }
-        if self.is_out_of_space {
-            check_needs_no_space(view, &pending.effects)?;
-        }
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;
+        // The last check, since it also takes the space.
+        self.space.take(view, &pending.effects)?;
         let PendingEffects { growth, effects: mut decided, rows, wiped, next_version, .. } = pending;
         // A migrated record keeps its version, so it does not conflict with transactions that have read it.
         let first_version = std::mem::replace(&mut self.next_version, next_version);

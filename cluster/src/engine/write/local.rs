@@ -19,6 +19,7 @@ pub(crate) fn write_local(
     store: &Store,
     owner: Incarnation,
     record_bytes_max: u64,
+    is_nearly_full: bool,
     request: &Request,
 ) -> Result<Committed, WriteError> {
     let mut writer = store.writer();
@@ -26,6 +27,7 @@ pub(crate) fn write_local(
     let rules = Rules { record_bytes_max, effects_bytes_max: usize::MAX, is_local: true };
     let mut effects = Vec::new();
     let mut decider = Decider::new(&view, writer.next_local_version(), rules);
+    decider.space.is_nearly_full = is_nearly_full;
     let results = decider.decide(&view, 0, owner, request, &mut effects)?;
     writer.apply_local(&effects).map_err(|error| match error {
         StoreError::Closed => WriteError::Stopped,

@@ -10,6 +10,7 @@ mod decide;
 #[cfg(test)]
 mod decide_tests;
 mod decided_state;
+mod disk_space;
 mod durability;
 pub(crate) mod functions;
 mod guard;
@@ -42,6 +43,7 @@ mod unique_claims;
 mod unique_index;
 mod update;
 
+pub(crate) use disk_space::{SharedVoterSpace, VoterSpace};
 pub use durability::Durability;
 pub(crate) use guard::{Guard, Space, bound_bytes};
 pub(crate) use hot::row_lock_client::{LockClient, lock_local};

@@ -5,7 +5,7 @@
 //! decisions.
 
 use tabularaft_schema::{IndexKeys, IndexValues, RecordError};
-use tabularaft_store::{Effect, IndexView, RESTORING_PREFIX, TableView, View};
+use tabularaft_store::{IndexView, RESTORING_PREFIX, TableView};
 
 use super::rejection::{Rejection, TableLimit, name, not_applicable};
 
@@ -88,20 +88,6 @@ pub(super) fn check_values(copy: &TableView, record: &[u8]) -> Result<(), Reject
         keys.values(shape, record, &mut values).map_err(refused)?;
     }
     Ok(())
-}
-
-/// Fails if a record is written to a table on disk. Locks, names and jobs are exempt: they are few, and services need them.
-pub(super) fn check_needs_no_space(view: &View, effects: &[Effect]) -> Result<(), Rejection> {
-    let written = effects.iter().filter(|effect| matches!(effect, Effect::Put { .. }));
-    let mut tables = written.filter_map(|effect| view.table(effect.table()?));
-    match tables.find(|copy| copy.mode().is_on_disk() && !copy.def().is_system()) {
-        Some(copy) => Err(not_applicable(
-            copy.def(),
-            "the volumes of the voters are nearly full, so only deletions are accepted; free some space, or \
-             delete records and run `store-admin node compact`",
-        )),
-        None => Ok(()),
-    }
 }
 
 /// Rejects a step after which the table holds too much. A table that exceeds a lowered limit may still shrink.

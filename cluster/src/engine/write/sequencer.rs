@@ -4,7 +4,6 @@ use std::collections::HashSet;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
@@ -12,6 +11,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::copy_rules;
 use super::decide::Decider;
+use super::disk_space::SharedVoterSpace;
 use super::durability::Unsynced;
 use super::hot::row_lock_service::{LockAnswer, LockService};
 use super::hot::row_lock_table::{LockId, RecordKey};
@@ -46,7 +46,7 @@ pub(crate) struct Sequencer {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) work: mpsc::Receiver<Work>,
     pub(crate) rules: Rules,
-    pub(crate) is_out_of_space: Arc<AtomicBool>,
+    pub(crate) voter_space: SharedVoterSpace,
     pub(crate) unconfirmed: mpsc::Sender<Unconfirmed>,
     pub(crate) runtimes: Runtimes,
 }
@@ -217,7 +217,13 @@ impl Sequencer {
                 // An earlier attempt is in flight: the caller gets no reply, and asks again.
                 return Ok(());
             }
-            if request.is_exclusive() {
+            if state.decider.space.end_step() {
+                self.apply_all(state, open).await?;
+                // Only after the checkpoint is it known how much space is left.
+                while self.store.overloaded() && self.leads(state.of.term) {
+                    runtime::sleep(runtime::ms(2)).await;
+                }
+            } else if request.is_exclusive() {
                 self.apply_all(state, open).await?;
             } else if open.bytes >= ENTRY_BYTES {
                 self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
@@ -276,7 +282,7 @@ impl Sequencer {
             Seen::No => {}
         }
         let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
-        decider.is_out_of_space = self.is_out_of_space.load(Ordering::Relaxed);
+        decider.space.follow(*self.voter_space.lock(), &self.store);
         let first_effect = effects.len();
         match decider.decide(&open.view, open.entry, id.incarnation, &request, effects) {
             // The guards of a request that only reads hold, which needs no entry.

@@ -24,6 +24,8 @@ use std::time::Duration;
 /// The pause between two attempts to write, which grows from the first value to the second.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// A volume that stays full for this long gets the ballast. Until then whatever has filled it might take that too.
+const BALLAST_AFTER: Duration = Duration::from_secs(5);
 
 /// Watches the storage of a replica. Recovery runs in a task of its own, because it stops the replica, and this
 /// task with it.
@@ -46,10 +48,12 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
     }
     tracing::error!(why = disk_failure.why, "this node is excluded from Raft until it can write again");
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
+    let failed_at = runtime::now();
     loop {
         runtime::sleep(backoff.pause()).await;
         let Some(node) = node.upgrade() else { return };
-        match start_over(&node, &replica, &disk_failure).await {
+        let uses_ballast = runtime::now() >= failed_at + BALLAST_AFTER;
+        match start_over(&node, &replica, &disk_failure, uses_ballast).await {
             Ok(()) => return,
             Err(error) => tracing::warn!(%error, "this node still cannot write"),
         }
@@ -62,6 +66,7 @@ async fn start_over(
     node: &Arc<NodeShared>,
     failed: &Weak<Replica>,
     disk_failure: &DiskFailure,
+    uses_ballast: bool,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let _cycle = node.cycle.lock().await;
     let replaced =
@@ -71,7 +76,10 @@ async fn start_over(
     }
     let (own, may_have_forgotten) = (Arc::clone(node), disk_failure.may_have_forgotten);
     runtime::blocking(move || {
-        own.storage.try_writing()?;
+        if uses_ballast {
+            own.storage.adjust_ballast();
+        }
+        own.storage.try_writing(own.config.segment_bytes())?;
         if may_have_forgotten { own.storage.note_possible_loss() } else { Ok(()) }
     })
     .await??;

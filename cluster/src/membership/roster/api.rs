@@ -1,16 +1,17 @@
 //! The methods of a node that read and change members.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeName;
 use tabularaft_store::{LabelOverride, MemberChange, MemberStatus};
 use tokio::sync::OwnedMutexGuard;
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, oneshot};
 
 use super::leadership;
 use super::subscription::MemberSubscription;
+use crate::base::runtime;
 use crate::data::events::{Feed, Selector, SubscribeError};
 use crate::data::member_view::snapshot::Membership;
 use crate::engine::config::membership::{check_labels, check_roles};
@@ -28,6 +29,8 @@ use crate::node::shutdown_hooks::HookFailed;
 
 /// How long a member may take to dial a new address.
 const REACH_MS: u64 = 6_000;
+/// How long `compact` waits for the node to run again, after the compaction itself.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Node {
     /// The members, as far as this node has applied the log. A local read.
@@ -163,12 +166,13 @@ impl Node {
 
     /// Gives the free space in this node's database file back to the file system. The node restarts its store
     /// for that, as a new incarnation with the same data, and serves nothing meanwhile. The other nodes keep
-    /// serving.
+    /// serving. Views and iterators from before get [`ReadError::Stopped`] for records that are only on disk.
     ///
     /// # Errors
     ///
-    /// [`MembershipError::Refused`] for a diskless node, and [`MembershipError::NotSafeToStop`] if the other
-    /// voters are not a quorum.
+    /// [`MembershipError::Refused`] if the node has no disk or cannot write to it, and
+    /// [`MembershipError::NotSafeToStop`] if the other voters are not a quorum. [`MembershipError::NotDone`] if the
+    /// compaction or the restart has failed; the node keeps trying to restart.
     ///
     /// # Cancel safety
     ///
@@ -216,8 +220,33 @@ fn compact(node: Arc<NodeShared>) -> BoxFuture<'static, Result<(), MembershipErr
             let timeout = node.config.write_timeout();
             Node { inner: Arc::clone(&node) }.await_safe_to_stop(timeout).await?;
         }
-        restart(node, cycle, |node| node.storage.compacts.store(true, Ordering::Relaxed)).await
+        check_writable(&node).await?;
+        let (report, compacted) = oneshot::channel();
+        let restarted = restart(node, cycle, |node| *node.storage.compaction.lock() = Some(report));
+        let mut restarted = std::pin::pin!(restarted);
+        let not_done = |why: &str| MembershipError::NotDone(why.to_owned());
+        tokio::select! {
+            // Both only wait: the restart has a task of its own. The report comes before its end, if at all.
+            biased;
+            Ok(compacted) = compacted => {
+                let restarted = runtime::within(RESTART_TIMEOUT, restarted).await;
+                compacted.map_err(MembershipError::NotDone)?;
+                restarted.ok_or_else(|| not_done("the database is compacted, but the node does not run yet"))?
+            }
+            restarted = &mut restarted => restarted.and(Err(not_done("the node was stopped"))),
+        }
     })
+}
+
+/// A node that could not start again is not stopped: it still serves reads.
+async fn check_writable(node: &Arc<NodeShared>) -> Result<(), MembershipError> {
+    let node = Arc::clone(node);
+    let tried = runtime::blocking(move || {
+        node.storage.adjust_ballast();
+        node.storage.try_writing(0)
+    });
+    let tried = tried.await.map_err(|error| MembershipError::NotDone(error.to_string()))?;
+    tried.map_err(|error| MembershipError::Refused(format!("this node cannot write to its disk: {error}")))
 }
 
 /// Begins another incarnation on the same data, after the prepare hooks and `change`.
@@ -226,6 +255,13 @@ async fn restart(
     cycle: OwnedMutexGuard<()>,
     change: impl FnOnce(&NodeShared) + Send + 'static,
 ) -> Result<(), MembershipError> {
+    // Only the recovery may begin the next incarnation then: it notes what the disk may have lost.
+    if let Some(failure) = node.replica().and_then(|replica| replica.disk_failure()) {
+        return Err(MembershipError::Refused(format!(
+            "{}; try again when the node has recovered",
+            failure.why
+        )));
+    }
     let restarted = node.executor().spawn(async move {
         let _cycle = cycle;
         let prepared = node.lifecycle.prepare(Reason::Restart).await;

@@ -1,42 +1,97 @@
-//! Refuses records for the disk before the volumes are full, so that deletions still find space.
+//! Tells the sequencer how much space a majority of the voters has. It refuses records for the disk before the volumes
+//! are full, so that deletions still find space.
 
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use super::details;
+use futures::future::join_all;
+use tabularaft_schema::NodeId;
+
+use super::details::{self, Reported};
+use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::replica::log_purge::is_nearly_full;
 use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::node::shared::NodeShared;
+use crate::engine::write::VoterSpace;
 
 const ASK_MS: u64 = 500;
+/// While the leader and a majority have this much free, the others are asked rarely, and only after changes.
+const PLENTY_BYTES: u64 = 1 << 30;
+const RARELY: Duration = Duration::from_secs(2);
 
 /// A task of the leader. While a majority of the voters has space nothing is refused: one of them takes over.
-pub(crate) struct FullVolumes(pub(crate) Weak<NodeShared>);
+#[derive(Default)]
+pub(crate) struct FullVolumes {
+    asked_at: Option<Instant>,
+}
 
 impl Reconcile for FullVolumes {
     const PAUSE_MS: u64 = 250;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        let Some(node) = self.0.upgrade() else { return Next::OnChange };
-        let refuses = is_nearly_full(replica) && !majority_has_space(&node, replica).await;
-        match (replica.is_out_of_space.swap(refuses, Ordering::Relaxed), refuses) {
+        let before = *replica.voter_space.lock();
+        let own_bytes = replica.store.free_bytes().unwrap_or(u64::MAX);
+        let has_plenty =
+            |space: VoterSpace| !space.is_nearly_full && own_bytes.min(space.free_bytes_max) >= PLENTY_BYTES;
+        if has_plenty(before) && self.asked_at.is_some_and(|at| runtime::now() < at + RARELY) {
+            return Next::OnChange;
+        }
+        self.asked_at = Some(runtime::now());
+        let space = ask_voters(replica).await;
+        *replica.voter_space.lock() = space;
+        match (before.is_nearly_full, space.is_nearly_full) {
             (false, true) => {
                 tracing::warn!("the volumes are nearly full: tables on disk take only deletions")
             }
             (true, false) => tracing::info!("tables on disk take records again"),
             _ => {}
         }
-        if refuses { Next::Soon } else { Next::OnChange }
+        // Neither a refused request nor space that the operator makes is a change.
+        if space.is_nearly_full {
+            Next::Soon
+        } else if has_plenty(space) {
+            Next::OnChange
+        } else {
+            Next::At(runtime::now() + RARELY)
+        }
     }
 }
 
-async fn majority_has_space(node: &NodeShared, replica: &Replica) -> bool {
-    let reports = details::of_all(node, replica, replica.config.patience_ms(ASK_MS)).await;
-    let full: Vec<_> = reports.iter().filter(|it| it.is_nearly_full).filter_map(|it| it.of).collect();
-    replica
-        .electorate()
-        .sets
-        .iter()
-        .all(|voters| 2 * full.iter().filter(|of| voters.contains_key(&of.node)).count() < voters.len())
+/// A voter that does not answer counts as one with space.
+async fn ask_voters(replica: &Replica) -> VoterSpace {
+    let sets = replica.electorate().sets;
+    let own = replica.node();
+    let is_asked = |node| node != own && sets.iter().any(|voters| voters.contains_key(&node));
+    let others = replica.peers.members().into_iter().filter(|member| is_asked(member.id));
+    let within_ms = replica.config.patience_ms(ASK_MS);
+    let reports = join_all(others.map(|member| details::of_other(replica, member, within_ms))).await;
+    let reports: BTreeMap<NodeId, Reported> =
+        reports.into_iter().filter_map(|report| Some((report.of?.node, report))).collect();
+
+    let has_space = |node| match node == own {
+        true => !is_nearly_full(replica),
+        false => reports.get(&node).is_none_or(|report| !report.is_nearly_full),
+    };
+    let reported_bytes =
+        |node| reports.get(&node).and_then(|report| report.details.disk_free_bytes).unwrap_or(u64::MAX);
+    let free_bytes_with = |own_bytes| {
+        let free_bytes = |node| if node == own { own_bytes } else { reported_bytes(node) };
+        of_majority(&sets, free_bytes).unwrap_or(own_bytes)
+    };
+    VoterSpace {
+        is_nearly_full: of_majority(&sets, has_space) == Some(false),
+        free_bytes_min: free_bytes_with(0),
+        free_bytes_max: free_bytes_with(u64::MAX),
+    }
+}
+
+/// The greatest value that a majority of each set of voters reaches.
+fn of_majority<T: Ord>(sets: &[BTreeMap<NodeId, String>], value: impl Fn(NodeId) -> T) -> Option<T> {
+    let reached = sets.iter().filter_map(|voters| {
+        let mut values: Vec<T> = voters.keys().map(|node| value(*node)).collect();
+        values.sort();
+        values.into_iter().nth_back(voters.len() / 2)
+    });
+    reached.min()
 }

@@ -118,3 +118,20 @@ async fn nearly_full_volumes_take_deletions_and_no_records_until_a_majority_has_
     followers.for_each(|node| node.disk().report_free_bytes(1_000 * MIB));
     retry("a write is taken", PATIENCE, || async { insert().await.map_err(|why| why.to_string()) }).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_space_accepts_only_what_fits_on_a_majority() {
+    let cluster = TestCluster::start(3).await;
+    cluster.create::<DiscOnlyWord>().await;
+    let leader = cluster.wait_leader().await;
+    let words = cluster[leader].node().table::<DiscOnlyWord>().unwrap();
+    words.insert_many((0..256).map(|key| DiscOnlyWord::new(format!("{key:0500}"), "x"))).await.unwrap();
+    (0..3).filter(|at| *at != leader).for_each(|at| cluster[at].disk().report_free_bytes(MIB));
+    let refusal = || async { words.insert(&DiscOnlyWord::new("k", "x")).await.err().ok_or("none") };
+    retry("a write is refused", PATIENCE, refusal).await;
+
+    let too_many = words.query().delete().await.unwrap_err();
+    assert!(too_many.to_string().contains("fewer records at once"), "{too_many}");
+    assert_eq!(words.query().limit(10).delete().await.unwrap(), 10);
+    words.clear().await.unwrap();
+}

@@ -2,6 +2,8 @@
 
 mod backups;
 mod disk_use;
+mod full_volumes;
+mod held_views;
 mod process;
 mod status;
 mod support;

@@ -1,0 +1,83 @@
+//! Accepts only such changes of tables on disk as the next checkpoint has room for.
+
+use parking_lot::Mutex;
+use tabularaft_store::{Effect, Store, View, Volume};
+
+use super::rejection::{Rejection, not_applicable};
+
+/// What the leader knows of the volumes of the voters; see `membership/roster/full_volumes.rs`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct VoterSpace {
+    /// No majority has space for more records.
+    pub(crate) is_nearly_full: bool,
+    /// What a majority has free if the leader has nothing.
+    pub(crate) free_bytes_min: u64,
+    /// What a majority has free however much the leader has.
+    pub(crate) free_bytes_max: u64,
+}
+
+pub(crate) type SharedVoterSpace = std::sync::Arc<Mutex<VoterSpace>>;
+
+impl Default for VoterSpace {
+    fn default() -> Self {
+        Self { is_nearly_full: false, free_bytes_min: 0, free_bytes_max: u64::MAX }
+    }
+}
+
+/// The space that a decider may give away.
+pub(super) struct DiskSpace {
+    /// Whether tables on disk take only deletions.
+    pub(super) is_nearly_full: bool,
+    volume: Volume,
+    /// What the requests of this step may need.
+    taken_bytes: u64,
+}
+
+impl DiskSpace {
+    pub(super) const UNLIMITED: Self =
+        Self { is_nearly_full: false, volume: Volume::UNLIMITED, taken_bytes: 0 };
+
+    /// Follows the newest measurements. The leader's own is newer than the reports of the others.
+    pub(super) fn follow(&mut self, voters: VoterSpace, store: &Store) {
+        self.is_nearly_full = voters.is_nearly_full;
+        self.volume = store.volume();
+        self.volume.free_bytes = self.volume.free_bytes.max(voters.free_bytes_min).min(voters.free_bytes_max);
+    }
+
+    /// Begins another step if this one is used up. All that was decided must then be applied before the next decision.
+    pub(super) fn end_step(&mut self) -> bool {
+        let is_used_up = self.taken_bytes >= self.volume.step_bytes();
+        if is_used_up {
+            self.taken_bytes = 0;
+        }
+        is_used_up
+    }
+
+    /// Takes what the effects of one request may need. Clearing or dropping a table needs nothing. Locks, names and jobs
+    /// are exempt: they are few, and services need them.
+    pub(super) fn take(&mut self, view: &View, effects: &[Effect]) -> Result<(), Rejection> {
+        let mut keys = 0;
+        let mut bytes = 0;
+        for effect in effects.iter().filter(|effect| !matches!(effect, Effect::Clear { .. })) {
+            let copy = effect.table().and_then(|table| view.table(table));
+            let Some(copy) = copy.filter(|copy| copy.mode().is_on_disk() && !copy.def().is_system()) else {
+                continue;
+            };
+            if self.is_nearly_full && matches!(effect, Effect::Put { .. }) {
+                return Err(not_applicable(copy.def(), ONLY_DELETIONS));
+            }
+            keys += 1;
+            bytes += effect.bytes_max() as u64;
+            if self.volume.needed_for(keys, bytes) > self.volume.request_bytes_max() {
+                return Err(not_applicable(copy.def(), TOO_MANY_CHANGES));
+            }
+        }
+        self.taken_bytes += self.volume.needed_for(keys, bytes);
+        Ok(())
+    }
+}
+
+const ONLY_DELETIONS: &str = "the volumes that hold it are nearly full, so only deletions are accepted; free some space, \
+                              or delete records and run `store-admin node compact`";
+const TOO_MANY_CHANGES: &str = "the volumes that hold it are too full for this change; change fewer records at once, \
+                                clear the table, free some space, or run `store-admin node compact`";

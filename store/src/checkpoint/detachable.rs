@@ -1,0 +1,136 @@
+//! The file under an open database, which is taken from it when a write fails and when the store is closed.
+//!
+//! Once redb has seen an I/O error, it refuses reads too. So it never sees that of a write:
+//!
+//! ```text
+//! unsafe: a write fails -> redb is told that it worked -> later writes reach the file -> a commit lacks a page
+//! safe:   a write fails -> the store has failed -> this and all later writes stay in memory -> no commit is reported
+//! ```
+//!
+//! The file is then as after a crash at that write, and views keep reading the commits before it.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
+use redb::StorageBackend as _;
+
+use super::failure::StoreFailure;
+use super::trial::Trial;
+use crate::error::StoreError;
+use crate::os::files::DiskFile;
+
+#[derive(Debug)]
+pub(super) struct DetachableFile {
+    /// Each access holds the read lock, so none is under way when the state changes.
+    state: RwLock<Attachment>,
+    path: PathBuf,
+    failure: Arc<StoreFailure>,
+}
+
+#[derive(Debug)]
+enum Attachment {
+    /// There are no readers yet, so errors are passed on.
+    Opening(Arc<dyn DiskFile>),
+    Open(Arc<dyn DiskFile>),
+    Failed(Trial),
+    Closed,
+}
+
+impl DetachableFile {
+    pub(super) fn new(path: &Path, file: Arc<dyn DiskFile>, failure: &Arc<StoreFailure>) -> Self {
+        let state = RwLock::new(Attachment::Opening(file));
+        Self { state, path: path.to_owned(), failure: Arc::clone(failure) }
+    }
+
+    /// From now on a failed write shows only as the failure of the store.
+    pub(super) fn note_opened(&self) {
+        let mut state = self.state.write();
+        if let Attachment::Opening(file) = &*state {
+            *state = Attachment::Open(Arc::clone(file));
+        }
+    }
+
+    /// Releases the file and its lock, whoever still holds the database.
+    pub(super) fn close(&self) {
+        *self.state.write() = Attachment::Closed;
+    }
+
+    fn change(
+        &self,
+        on_disk: impl FnOnce(&dyn DiskFile) -> io::Result<()>,
+        in_memory: impl FnOnce(&Trial) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let changed = match &*self.state.read() {
+            Attachment::Opening(file) => return on_disk(file.as_ref()),
+            Attachment::Open(file) => on_disk(file.as_ref()),
+            Attachment::Failed(trial) => return in_memory(trial),
+            Attachment::Closed => return Err(closed()),
+        };
+        let Err(error) = changed else { return Ok(()) };
+        // First, so that whoever commits finds the failure once any write has stayed in memory.
+        self.failure.note(StoreError::io("using", &self.path, error));
+        let mut state = self.state.write();
+        if let Attachment::Open(file) = &*state {
+            *state = Attachment::Failed(Trial::new(Arc::clone(file))?);
+        }
+        match &*state {
+            Attachment::Failed(trial) => in_memory(trial),
+            _ => Err(closed()),
+        }
+    }
+
+    fn attached(&self) -> io::Result<Arc<dyn DiskFile>> {
+        match &*self.state.read() {
+            Attachment::Opening(file) | Attachment::Open(file) => Ok(Arc::clone(file)),
+            Attachment::Failed(_) | Attachment::Closed => Err(closed()),
+        }
+    }
+}
+
+fn closed() -> io::Error {
+    io::Error::other("the file is closed")
+}
+
+impl DiskFile for DetachableFile {
+    fn len(&self) -> io::Result<u64> {
+        match &*self.state.read() {
+            Attachment::Opening(file) | Attachment::Open(file) => file.len(),
+            Attachment::Failed(trial) => trial.len(),
+            Attachment::Closed => Err(closed()),
+        }
+    }
+
+    fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        match &*self.state.read() {
+            Attachment::Opening(file) | Attachment::Open(file) => file.read_exact_at(bytes, offset),
+            Attachment::Failed(trial) => trial.read(offset, bytes),
+            Attachment::Closed => Err(closed()),
+        }
+    }
+
+    fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.change(|file| file.write_all_at(bytes, offset), |trial| trial.write(offset, bytes))
+    }
+
+    fn set_len(&self, bytes: u64) -> io::Result<()> {
+        self.change(|file| file.set_len(bytes), |trial| trial.set_len(bytes))
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.change(|file| file.sync_data(), |_| Ok(()))
+    }
+
+    fn reserve(&self, bytes: u64) -> io::Result<()> {
+        self.attached()?.reserve(bytes)
+    }
+
+    fn drop_cache(&self) -> io::Result<()> {
+        self.attached()?.drop_cache()
+    }
+
+    fn try_lock(&self) -> io::Result<bool> {
+        self.attached()?.try_lock()
+    }
+}
