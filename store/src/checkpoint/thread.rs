@@ -84,8 +84,10 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
         shared.set_checkpointed(position, state.cluster.applied);
         tracing::debug!(?position, "checkpoint written");
     }
-    // Otherwise the writer publishes it, with its own changes.
-    if !state.is_staged() {
+    if state.is_staged() {
+        // The writer publishes it with its own changes, but may be waiting for this checkpoint.
+        state.signal_checkpoint(shared);
+    } else {
         state.publish(shared);
     }
     Ok(Outcome::Done)

@@ -222,16 +222,21 @@ fn compact(node: Arc<NodeShared>) -> BoxFuture<'static, Result<(), MembershipErr
         }
         check_writable(&node).await?;
         let (report, compacted) = oneshot::channel();
-        let restarted = restart(node, cycle, |node| *node.storage.compaction.lock() = Some(report));
+        let restarted =
+            restart(Arc::clone(&node), cycle, |node| *node.storage.compaction.lock() = Some(report));
         let mut restarted = std::pin::pin!(restarted);
         let not_done = |why: &str| MembershipError::NotDone(why.to_owned());
         tokio::select! {
             // Both only wait: the restart has a task of its own. The report comes before its end, if at all.
             biased;
             Ok(compacted) = compacted => {
-                let restarted = runtime::within(RESTART_TIMEOUT, restarted).await;
+                let mut ended = runtime::within(RESTART_TIMEOUT, &mut restarted).await;
+                if ended.is_none() && node.replica().is_some_and(|replica| replica.raft().is_some()) {
+                    // Only the announcement and the reboot hooks are left, which have their own deadlines.
+                    ended = Some(restarted.await);
+                }
                 compacted.map_err(MembershipError::NotDone)?;
-                restarted.ok_or_else(|| not_done("the database is compacted, but the node does not run yet"))?
+                ended.ok_or_else(|| not_done("the database is compacted, but the node does not run yet"))?
             }
             restarted = &mut restarted => restarted.and(Err(not_done("the node was stopped"))),
         }
