@@ -5,7 +5,7 @@ use std::time::Duration;
 use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{Node, NodeConfig};
 
-use super::cut_changes::{in_time, node};
+use super::dropped::{in_time, node};
 use super::last_copies::{cluster, fill_log, is_ready, short_log, status, write};
 use super::network::Host;
 use super::pace::Pace;

@@ -8,7 +8,7 @@ use tabularaft::{
     TableName,
 };
 
-use super::cut_changes::{in_time, node};
+use super::dropped::{in_time, node};
 use super::network::Host;
 use super::tests::{fast, form_with};
 use super::world::World;

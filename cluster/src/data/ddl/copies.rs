@@ -189,6 +189,14 @@ async fn loaded(
 ) -> Result<DescribedTable, TableError> {
     let mut give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
     loop {
+        if replica.store.view().schema().table_by_id(table).and_then(|table| table.mode_on(&target.name))
+            != Some(mode)
+        {
+            return Err(TableError::Copy(format!(
+                "another command has changed the copy on {} meanwhile; see `store-admin table info`",
+                target.name
+            )));
+        }
         match described(replica, target, table).await {
             Ok(Some(held)) => {
                 give_up = runtime::now() + runtime::ms(GIVE_UP_MS);

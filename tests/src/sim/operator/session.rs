@@ -68,13 +68,21 @@ impl Session {
         self.notes.lock().violation.get_or_insert(format!("{}: {why}", self.node.name()));
     }
 
+    fn trace(&self, what: &str) {
+        self.notes.lock().trace.push(format!("command {} at {}: {what}", self.number, self.node.name()));
+    }
+
     /// Sends a request, and waits for the end of the operation that it may start.
     pub(in crate::sim) async fn send(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
         let removal = emptied(request).filter(|_| !self.is_advised).and_then(|(table, lasts)| {
             let family = family_of(table.as_str())?;
             Some((family, self.model(family, |model| model.begin_removal(self.number, None)), lasts))
         });
-        let sent_ms = self.clock.now_ms();
+
+        let kind = classify(request).ok();
+        if kind.is_some() {
+            self.trace(&format!("{:.200}", format!("{request:?}").as_str()));
+        }
         let answer = self.in_cluster(request).await;
         if let Some((family, number, lasts)) = removal {
             match &answer {
@@ -87,15 +95,9 @@ impl Session {
                 _ => {}
             }
         }
-        if let Ok(kind) = classify(request) {
+        if let Some(kind) = kind {
             self.count(kind, u64::from(answer.is_ok()));
-            let mut what = format!("{request:?}");
-            what.truncate(200);
-            let outcome = answer.as_ref().map_or_else(ToString::to_string, |_| "done".to_owned());
-            self.notes
-                .lock()
-                .trace
-                .push(format!("{}, sent at {sent_ms} ms: {what}: {outcome}", self.node.name()));
+            self.trace(&answer.as_ref().map_or_else(ToString::to_string, |_| "done".to_owned()));
         }
         answer
     }

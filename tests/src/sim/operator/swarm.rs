@@ -85,7 +85,17 @@ impl Swarm {
     }
 
     pub(super) fn node_kinds(&self) -> Vec<NodeKind> {
-        NodeKind::ALL.iter().copied().filter(|kind| self.has(kind.accepted(), 3)).collect()
+        let mut kinds: Vec<_> =
+            NodeKind::ALL.iter().copied().filter(|kind| self.has(kind.accepted(), 3)).collect();
+        // These are accepted only after another one.
+        for (kind, before) in
+            [(NodeKind::Join, NodeKind::Leave), (NodeKind::RevokeToken, NodeKind::CreateToken)]
+        {
+            if kinds.contains(&kind) {
+                kinds.extend([before, kind]);
+            }
+        }
+        kinds
     }
 
     /// Each with a weight of its own, since some states take several requests of one kind.
