@@ -84,7 +84,7 @@ impl TablesFile {
 
     /// Makes a transaction durable.
     pub(crate) fn commit(&self, transaction: WriteTransaction) -> Result<(), StoreError> {
-        // Before, because its writer may have stopped halfway; after, because redb is not told of a failed write.
+        // Before, because its writer may have stopped halfway; after, because redb does not see a failed write.
         self.failure.check()?;
         transaction.commit().map_err(|error| self.failed("committing", error))?;
         self.failure.check()

@@ -3,7 +3,7 @@
 //! Once redb has seen an I/O error, it refuses reads too. So it never sees that of a write:
 //!
 //! ```text
-//! unsafe: a write fails -> redb is told that it worked -> later writes reach the file -> a commit lacks a page
+//! unsafe: a write fails -> redb sees a success -> later writes reach the file -> a commit lacks a page
 //! safe:   a write fails -> the store has failed -> this and all later writes stay in memory -> no commit is reported
 //! ```
 //!
@@ -52,7 +52,7 @@ impl DetachableFile {
         }
     }
 
-    /// Releases the file and its lock, whoever still holds the database.
+    /// Releases the file and its lock, although views may still hold the database.
     pub(super) fn close(&self) {
         *self.state.write() = Attachment::Closed;
     }
@@ -69,7 +69,7 @@ impl DetachableFile {
             Attachment::Closed => return Err(closed()),
         };
         let Err(error) = changed else { return Ok(()) };
-        // First, so that whoever commits finds the failure once any write has stayed in memory.
+        // First, so that a commit finds the failure once any write has stayed in memory.
         self.failure.note(StoreError::io("using", &self.path, error));
         let mut state = self.state.write();
         if let Attachment::Open(file) = &*state {

@@ -1,4 +1,4 @@
-//! Whether the disk of a replica has failed or hangs.
+//! Whether the disk of a replica has failed, hangs or is nearly full.
 
 use std::sync::Weak;
 use std::time::Duration;
@@ -47,6 +47,13 @@ impl Replica {
     /// How long the last sync of the log took, if that is a quarter of the election timeout or more.
     pub(crate) fn slow_sync(&self) -> Option<Duration> {
         self.raft()?.times.last_sync().filter(|took| *took >= runtime::ms(self.config.election_ms / 4))
+    }
+
+    /// Whether the volume would be short of space even with an empty log. It needs room for a log of three segments and a
+    /// checkpoint of as much, and at least for what is written between two checks.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        let needed = (6 * self.config.segment_bytes()).max(24 << 20);
+        self.store.free_bytes().is_some_and(|free| free.saturating_add(self.log.size_bytes()) < needed)
     }
 
     pub(super) fn check_disk(&self) -> Result<(), WriteError> {

@@ -329,7 +329,7 @@ impl Replica {
             self.check_disk()?;
             let (store, owner) = (Arc::clone(&self.store), self.incarnation);
             let limit = u64::from(self.config.record_bytes_max);
-            let is_nearly_full = super::log_purge::is_nearly_full(self);
+            let is_nearly_full = self.is_nearly_full();
             let written =
                 runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
             return written.await.unwrap_or(Err(WriteError::Stopped));

@@ -82,13 +82,6 @@ fn is_short_of_space(replica: &Replica) -> bool {
     replica.store.free_bytes().is_some_and(|free| bytes > margin && free < 2 * (bytes + margin))
 }
 
-/// Whether the volume would be short of space even with an empty log. It needs room for a log of three segments and a
-/// checkpoint of as much, and at least for what is written between two checks.
-pub(crate) fn is_nearly_full(replica: &Replica) -> bool {
-    let needed = (6 * replica.config.segment_bytes()).max(24 << 20);
-    replica.store.free_bytes().is_some_and(|free| free.saturating_add(replica.log.size_bytes()) < needed)
-}
-
 /// The index up to which the log may be purged: at most that of the checkpoint, and so that about `keep_bytes`
 /// remain. Entries are assumed to be of equal size, which only affects how much is kept.
 fn purgeable(log: &RaftLog, checkpointed: u64, keep_bytes: u64) -> Option<u64> {

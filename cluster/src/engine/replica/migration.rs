@@ -77,7 +77,7 @@ async fn rewrite(
             Some(next) => cursor = Some(next),
             None => break,
         }
-        // A held view keeps the space of all that is rewritten meanwhile. In key order the pass can go on in a newer one.
+        // A held view keeps the space of all that is rewritten meanwhile. In key order the pass can continue in a newer one.
         let is_continued =
             |copy: &Arc<TableView>| copy.is_ordered() && copy.def().shape.version == record_version;
         let newest = replica.store.view();

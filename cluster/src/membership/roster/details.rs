@@ -8,7 +8,6 @@ use tabularaft_store::{Incarnation, feature_level};
 
 use crate::base::progress::Progress;
 use crate::engine::replica::Replica;
-use crate::engine::replica::log_purge::is_nearly_full;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::membership::roster::status_details::NodeDetails;
@@ -95,7 +94,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         settings: Some(node.membership.join_checks.values()),
         drained_at: replica.and_then(|replica| drain_order(node, replica)),
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
-        is_nearly_full: replica.is_some_and(is_nearly_full),
+        is_nearly_full: replica.is_some_and(Replica::is_nearly_full),
         unix_ms: Some(crate::base::runtime::unix_ms()),
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),

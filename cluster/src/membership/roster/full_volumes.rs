@@ -11,7 +11,6 @@ use tabularaft_schema::NodeId;
 use super::details::{self, Reported};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
-use crate::engine::replica::log_purge::is_nearly_full;
 use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::engine::write::VoterSpace;
 
@@ -70,7 +69,7 @@ async fn ask_voters(replica: &Replica) -> VoterSpace {
         reports.into_iter().filter_map(|report| Some((report.of?.node, report))).collect();
 
     let has_space = |node| match node == own {
-        true => !is_nearly_full(replica),
+        true => !replica.is_nearly_full(),
         false => reports.get(&node).is_none_or(|report| !report.is_nearly_full),
     };
     let reported_bytes =

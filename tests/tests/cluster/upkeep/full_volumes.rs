@@ -72,7 +72,7 @@ async fn scattered_deletions_and_a_compaction_make_room_again_and_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "`cargo xtask trials` runs it"]
-async fn deletions_under_a_held_view_are_refused_in_time_and_go_on_after_a_compaction() {
+async fn deletions_under_a_held_view_are_refused_in_time_and_continue_after_a_compaction() {
     let Some(disk) = SmallDisk::mount(100) else { return skipped_without(NO_MOUNT) };
     let (node, notes) = start(disk.path()).await;
     fill(&notes).await;
