@@ -30,6 +30,21 @@ fn clusters_keep_their_promises_while_things_go_wrong() {
     }
 }
 
+/// About a minute without optimisation.
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn a_random_operator_breaks_no_promise() {
+    let run = |seed| {
+        let outcome = Plan::new(seed).with_operator().run();
+        outcome.unwrap_or_else(|failure| panic!("{}\n{failure}", failure.trace.join("\n")))
+    };
+    let reports: Vec<Report> = (0..9).map(run).collect();
+    let checked: u64 =
+        reports.iter().map(|report| report.tally.of("checked: record that had to be there")).sum();
+    assert!(checked > 500, "the model has excused nearly everything: {checked}");
+    assert_eq!(run(0), reports[0], "a seed repeats its run");
+}
+
 /// The whole search, of 300 seeds for each bug, is `cargo xtask sim --mutations`.
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]

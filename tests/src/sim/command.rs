@@ -115,7 +115,7 @@ fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> 
             }
             continue;
         }
-        if MUTATIONS.iter().chain(&OPERATOR_MUTATIONS).all(|(known, _)| *known != bug) {
+        if !OPERATOR_MUTATIONS.contains(&bug) && MUTATIONS.iter().all(|(known, _)| *known != bug) {
             println!("{bug:?}: found with the first seed: {}", service_trials::catch(first_seed, bug)?);
             continue;
         }

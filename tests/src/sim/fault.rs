@@ -107,7 +107,7 @@ pub(super) enum Fault {
     EndSequencer(Host),
     /// The disk completes work only this often, in milliseconds.
     DiskPeriod(Host, u64),
-    /// So many bytes of the volume are left.
+    /// This many bytes of the volume are left.
     SmallVolume(Host, u64),
 }
 

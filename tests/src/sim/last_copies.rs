@@ -52,7 +52,7 @@ pub(super) fn cluster(nodes: usize, config: NodeConfig) -> World {
     world
 }
 
-/// Adds 50 kB to the log so many times.
+/// Adds 50 kB to the log this many times.
 pub(super) fn fill_log(world: &mut World, host: Host, times: usize) {
     for _ in 0..times {
         let word = RamWord::new("filler", "x".repeat(50_000));

@@ -78,5 +78,5 @@ pub(crate) use tabularaft_testing::sim::{
 pub use command::command;
 pub use event_counts::EventCounts;
 pub use history::History;
-pub use mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, hunt};
+pub use mutations::{MUTATIONS, SEEDS_MAX, hunt};
 pub use plan::{Failure, Plan, Report};

@@ -30,21 +30,21 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::MemoryDropped, Some(7)),
 ];
 
-/// The same for the bugs that only runs with an operator find.
-pub const OPERATOR_MUTATIONS: [(Mutation, Option<u64>); 5] = [
-    (Mutation::VoteWithoutTables, None),
-    (Mutation::DisksNotAwaited, None),
-    (Mutation::DeadEngineUnnoticed, None),
-    (Mutation::SlowDisksGivenUp, None),
-    (Mutation::LogPinned, None),
+/// The bugs that only runs with an operator find.
+pub(super) const OPERATOR_MUTATIONS: [Mutation; 5] = [
+    Mutation::VoteWithoutTables,
+    Mutation::DisksNotAwaited,
+    Mutation::DeadEngineUnnoticed,
+    Mutation::SlowDisksGivenUp,
+    Mutation::LogPinned,
 ];
 
 /// Those bugs, and the ones that the trials of durability and of services find.
 pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
     MUTATIONS
         .into_iter()
-        .chain(OPERATOR_MUTATIONS)
         .map(|(bug, _)| bug)
+        .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
         .chain(WEAKENED.map(|(bug, ..)| bug))
 }
@@ -57,7 +57,7 @@ pub(super) fn mutation_named(name: &str) -> Option<Mutation> {
 /// The first failure that a bug leads to within these seeds, at a seed that passes without the bug.
 #[must_use]
 pub fn hunt(bug: Mutation, mut seeds: Range<u64>) -> Option<Failure> {
-    let has_operator = OPERATOR_MUTATIONS.iter().any(|(known, _)| *known == bug);
+    let has_operator = OPERATOR_MUTATIONS.contains(&bug);
     seeds.find_map(|seed| {
         let plan = Plan { has_operator, ..Plan::new(seed) };
         let failure = plan.clone().with_bug(bug).run().err()?;

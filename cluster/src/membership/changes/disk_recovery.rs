@@ -12,8 +12,12 @@
 //! So such a node rejoins like one whose machine crashed (see `membership::crash_rejoin`). A write that failed for
 //! lack of space has lost nothing that was acknowledged, and the node resumes where it was.
 
+use tabularaft_store::StoreError;
+use tabularaft_store::log::LogError;
+
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
+use crate::engine::error::StartError;
 use crate::engine::replica::Replica;
 use crate::engine::replica::disk_failure::{DiskFailure, failed};
 use crate::membership::changes::incarnation::start_replica;
@@ -38,13 +42,14 @@ pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
 }
 
 async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: DiskFailure) {
-    if node.upgrade().is_none_or(|node| node.storage.is_diskless()) {
-        return;
-    }
     if let Some(replica) = replica.upgrade() {
         // A leader transfers its leadership if it can. The paused replica still serves local reads, and reports
         // the failure.
         replica.pause().await;
+    }
+    if let Some(node) = node.upgrade().filter(|node| node.storage.is_diskless()) {
+        // Its store has failed in memory, and there is nothing to open again.
+        return node.runtimes().report_failure("store");
     }
     tracing::error!(why = disk_failure.why, "this node is excluded from Raft until it can write again");
     let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
@@ -55,9 +60,22 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
         let uses_ballast = runtime::now() >= failed_at + BALLAST_AFTER;
         match start_over(&node, &replica, &disk_failure, uses_ballast).await {
             Ok(()) => return,
+            Err(error) if error.downcast_ref().is_some_and(is_damage) => {
+                // No attempt can succeed. The next start refuses with the same error, which names the way out.
+                tracing::error!(%error, "the data of this node is damaged");
+                return node.runtimes().report_failure("disk recovery");
+            }
             Err(error) => tracing::warn!(%error, "this node still cannot write"),
         }
     }
+}
+
+fn is_damage(error: &StartError) -> bool {
+    matches!(
+        error,
+        StartError::Log(LogError::Corrupt { .. } | LogError::MissingSegment { .. })
+            | StartError::Store(StoreError::Damaged { .. })
+    )
 }
 
 /// Begins another incarnation if the disk takes writes again. Does nothing if the node was stopped meanwhile,

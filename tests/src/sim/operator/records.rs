@@ -73,7 +73,7 @@ pub(in crate::sim) async fn prepare(node: Node, modes: [CopyMode; 2]) -> Attempt
     Ok(())
 }
 
-/// A synced write of so many bytes.
+/// A synced write of this many bytes.
 pub(in crate::sim) async fn probe(node: Node, bytes: u64) -> Attempt {
     node.table::<Filler>()?.insert(&Filler { id: 0, text: "x".repeat(bytes as usize) }).await?;
     Ok(())

@@ -19,7 +19,7 @@ use crate::sim::random::Random;
 
 /// The name of the periodic job that the nodes of some runs have.
 pub(super) const JOB: &str = "sweep";
-const LOCK: &str = "door";
+const LOCK: &str = "billing";
 
 /// Draws the arguments of one command.
 pub(super) struct Arguments {

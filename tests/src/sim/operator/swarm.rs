@@ -16,7 +16,7 @@ impl Swarm {
         Self { seed }
     }
 
-    /// Whether this seed has something that one in so many seeds has.
+    /// Whether this seed has something that one in this many seeds has.
     fn has(&self, what: &str, one_in: u64) -> bool {
         Random::new(self.seed, what).once_in(one_in)
     }

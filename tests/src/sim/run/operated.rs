@@ -18,9 +18,9 @@ use crate::sim::operator::{Attempt, Operator, Session, Swarm, prepare, probe};
 use crate::sim::random::Random;
 
 /// For how long the status must say the same to be relied on. A disk counts as hung after 5 s.
-const CLAIM_MS: u64 = 8_000;
+const ASSURANCE_MS: u64 = 8_000;
 /// How long the status may take to begin saying it.
-const CLAIM_BEGINS_MS: u64 = 3_000;
+const ASSURANCE_BEGINS_MS: u64 = 3_000;
 const ASK_EVERY_MS: u64 = 500;
 /// How long a command may take, and how long writes may stop after the loss of a node.
 const PATIENCE_MS: u64 = 40_000;
@@ -103,11 +103,13 @@ impl Run {
         else {
             return Ok(());
         };
-        let claim =
-            random.pick(&[Claim::Status, Claim::Metric, Claim::SafeToStop]).copied().expect("there are some");
-        let asked = if claim == Claim::SafeToStop { victim } else { asked };
+        let assurance = random
+            .pick(&[Assurance::Status, Assurance::Metric, Assurance::SafeToStop])
+            .copied()
+            .expect("there are some");
+        let asked = if assurance == Assurance::SafeToStop { victim } else { asked };
         // The only member may always stop.
-        if !self.holds_for_long(asked, claim)? || self.stage.situation().members.len() == 1 {
+        if !self.holds_for_long(asked, assurance)? || self.stage.situation().members.len() == 1 {
             return Ok(());
         }
         self.stage.tally.count("checked: node that was stopped because the status allowed it");
@@ -116,7 +118,7 @@ impl Run {
         for machine in self.stage.world.machines() {
             machine.disk.leave_free(None);
         }
-        self.stage.apply(&if claim == Claim::SafeToStop {
+        self.stage.apply(&if assurance == Assurance::SafeToStop {
             Fault::Shutdown(victim)
         } else {
             Fault::Kill(victim)
@@ -139,24 +141,24 @@ impl Run {
             }
         }
         Err(format!(
-            "{claim:?} at machine {asked} let machine {victim} stop, and writes have stopped: {}",
+            "{assurance:?} at machine {asked} let machine {victim} stop, and writes have stopped: {}",
             self.stage.diagnosis()
         ))
     }
 
-    fn holds_for_long(&mut self, host: Host, claim: Claim) -> Result<bool, String> {
+    fn holds_for_long(&mut self, host: Host, assurance: Assurance) -> Result<bool, String> {
         let began_ms = self.stage.world.now_ms();
         let mut since_ms = began_ms;
-        while since_ms < began_ms + CLAIM_BEGINS_MS {
+        while since_ms < began_ms + ASSURANCE_BEGINS_MS {
             for _ in 0..ASK_EVERY_MS {
                 self.operator.as_mut().expect("the run has one").load(&self.stage);
                 self.step()?;
             }
-            let holds = self.command(host, |session| claim.is_made(session))?.unwrap_or(false);
+            let holds = self.command(host, |session| assurance.is_given(session))?.unwrap_or(false);
             if !holds || self.operator.as_ref().is_some_and(Operator::changes_members) {
                 since_ms = self.stage.world.now_ms();
             }
-            if self.stage.world.now_ms() >= since_ms + CLAIM_MS {
+            if self.stage.world.now_ms() >= since_ms + ASSURANCE_MS {
                 return Ok(true);
             }
         }
@@ -208,14 +210,14 @@ impl Run {
 
 /// Where a node says that a voter may stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Claim {
+enum Assurance {
     Status,
     Metric,
     SafeToStop,
 }
 
-impl Claim {
-    async fn is_made(self, session: Session) -> Attempt<bool> {
+impl Assurance {
+    async fn is_given(self, session: Session) -> Attempt<bool> {
         Ok(match self {
             Self::Status => session.node.status().await?.may_fail > Some(0),
             Self::Metric => session.node.metrics().failures_tolerated > Some(0),

@@ -80,10 +80,10 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
     };
     let has_problem = |node: &NodeStatus| details.node(&node.name).is_some_and(|its| its.problem.is_some());
     // A node that copies a table serves its others, and is named below.
-    let is_ailing = |node: &NodeStatus| has_problem(node) && !is_copying(node);
+    let is_unready = |node: &NodeStatus| has_problem(node) && !is_copying(node);
     let all = status.nodes.len();
     let running =
-        status.nodes.iter().filter(|node| node.state == NodeState::Running && !is_ailing(node)).count();
+        status.nodes.iter().filter(|node| node.state == NodeState::Running && !is_unready(node)).count();
     let serve = match (running, all) {
         (1, 1) => "The only member serves".to_owned(),
         _ if running == all => format!("All {all} members serve"),
@@ -102,7 +102,7 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
         more => format!("{more} voters may fail"),
     };
     let is_absent = |node: &NodeStatus| !matches!(node.state, NodeState::Running | NodeState::Joining);
-    let level = match status.nodes.iter().any(|node| is_absent(node) || is_ailing(node))
+    let level = match status.nodes.iter().any(|node| is_absent(node) || is_unready(node))
         || !status.warnings.is_empty()
     {
         true => "warn",

@@ -173,13 +173,13 @@ async fn tell_readiness(node: &Node, url: Option<String>) -> Infallible {
 
 /// Keeps systemd's status line in step with `/readyz`.
 async fn tell_health(node: &Node, ready: String) -> Infallible {
-    let mut told = ready.clone();
+    let mut reported = ready.clone();
     loop {
         let problem = node.health().checks.into_iter().find_map(|check| check.problem);
         let line = problem.map_or_else(|| ready.clone(), |why| format!("not ready: {}", escaped(&why)));
-        if line != told {
+        if line != reported {
             tell_systemd(NotifyState::Status(&line));
-            told = line;
+            reported = line;
         }
         tokio::time::sleep(LOOK_AGAIN).await;
     }
