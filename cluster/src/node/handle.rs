@@ -132,6 +132,9 @@ impl Node {
     }
 }
 
+/// The time that is left for the last attempt of a write that was rejected.
+pub(crate) const LAST_ATTEMPT: Duration = Duration::from_millis(100);
+
 impl NodeShared {
     pub(crate) async fn create(&self, def: TableDef) -> Result<bool, TableError> {
         def.name.check_not_reserved()?;
@@ -166,7 +169,9 @@ impl NodeShared {
         deadline: Instant,
     ) -> Result<Committed, WriteError> {
         let may_pass = |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_retryable());
-        runtime::retry_until(deadline, runtime::ms(20), may_pass, || async {
+        // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
+        let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
+        runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {
             let replica = self.replica().ok_or(WriteError::Stopped)?;
             replica.write(request.clone(), deadline).await
         })

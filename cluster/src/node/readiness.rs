@@ -50,7 +50,8 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
 /// Waits for what a restarted node can do without its peers: the only voter applies its whole log, and the only member
 /// also starts its ram tables and builds its indexes. It ends early if the node fails, as its health then says.
 pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica) {
-    let sets = replica.electorate().sets;
+    // Raft may not have published its voters yet.
+    let Some(sets) = replica.crash_state.remembered.get().map(|voters| &voters.newest) else { return };
     if sets.is_empty() || !sets.iter().all(|voters| voters.keys().eq([&replica.node()])) {
         return;
     }

@@ -129,6 +129,7 @@ fn a_bit_flipped_in_an_old_entry_is_reported_when_it_is_read() {
     // The file is changed in place, since the log holds it open.
     let file = fs::OpenOptions::new().write(true).open(segment(dir.path(), 1)).unwrap();
     std::os::unix::fs::FileExt::write_at(&file, b"P", at as u64).unwrap();
+    assert_eq!(log.read(4..6, usize::MAX).unwrap().len(), 2);
     match log.read(2..5, usize::MAX) {
         Err(LogError::Corrupt { file, offset, .. }) => {
             assert_eq!(file, segment(dir.path(), 1));
@@ -136,7 +137,7 @@ fn a_bit_flipped_in_an_old_entry_is_reported_when_it_is_read() {
         }
         other => panic!("{other:?}"),
     }
-    assert_eq!(log.read(4..6, usize::MAX).unwrap().len(), 2);
+    assert!(matches!(log.failure().as_deref(), Some(LogError::Corrupt { .. })), "the log has stopped");
 }
 
 #[test]

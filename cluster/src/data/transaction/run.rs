@@ -18,6 +18,7 @@ use crate::engine::error::{ReadError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::write::hot::{Bypass, Lease};
 use crate::engine::write::{Op, RecordKey, Rejection, Request};
+use crate::node::handle::LAST_ATTEMPT;
 use crate::node::shared::NodeShared;
 
 /// How often a closure may ask for leases on more records than at its last run; after that it runs without them.
@@ -43,7 +44,7 @@ enum Verdict {
     /// Something that was read has changed.
     Conflict(Conflict),
     /// The leader has no loaded copy of a table yet, or a table has changed its shape since the view.
-    TooEarly,
+    TooEarly(Rejection),
 }
 
 /// Runs the closure until what it read is still valid at the moment of its writes.
@@ -97,8 +98,10 @@ pub(super) async fn run<T>(
                 run.keys.extend(bypass.map(Bypass::has_met).unwrap_or_default());
                 run.after(&replica, conflict).await?;
             }
-            Verdict::TooEarly if runtime::now() < run.deadline => runtime::sleep(runtime::ms(20)).await,
-            Verdict::TooEarly => return Err(WriteError::NoLeader.into()),
+            Verdict::TooEarly(_) if runtime::now() + LAST_ATTEMPT < run.deadline => {
+                runtime::sleep(runtime::ms(20)).await
+            }
+            Verdict::TooEarly(why) => return Err(WriteError::Rejected(why).into()),
         }
     }
 }
@@ -175,9 +178,9 @@ impl Run<'_> {
         }
         match submitted.outcome().await.map_err(|error| replica.explain(error)) {
             Ok(committed) => Ok(Verdict::Accepted(committed.index.max(index))),
-            Err(WriteError::Rejected(Rejection::TableLoading { .. } | Rejection::RecordVersion { .. })) => {
-                Ok(Verdict::TooEarly)
-            }
+            Err(WriteError::Rejected(
+                why @ (Rejection::TableLoading { .. } | Rejection::RecordVersion { .. }),
+            )) => Ok(Verdict::TooEarly(why)),
             Err(WriteError::Rejected(rejection)) => match Conflict::of(rejection) {
                 Ok(conflict) => Ok(Verdict::Conflict(conflict)),
                 Err(rejection) => Err(WriteError::Rejected(rejection).into()),

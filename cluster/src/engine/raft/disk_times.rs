@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
 
 /// The pause after a vote grows with its sync up to this. A disk that took longer has hung, and may be fast now.
 const VOTE_SYNC_MAX: Duration = Duration::from_secs(3);
@@ -56,6 +57,9 @@ impl DiskTimes {
 
     /// Whether a candidacy now would only end an election that still waits for disks.
     pub(crate) fn is_electing(&self) -> bool {
+        if simulation::has(Mutation::SlowDisksGivenUp) {
+            return false;
+        }
         let state = self.0.lock();
         state.is_saving_vote || state.electing_until.is_some_and(|until| runtime::now() < until)
     }

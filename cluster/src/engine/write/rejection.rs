@@ -78,7 +78,9 @@ pub enum Rejection {
         why: String,
     },
     /// The leader has no loaded copy of the table yet.
-    #[error("table {table} is still being loaded on the leader")]
+    #[error(
+        "table {table} is still being loaded on the leader; `store-admin cluster status` says what it waits for"
+    )]
     TableLoading {
         /// The table's name.
         table: String,

@@ -312,6 +312,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             "recoveries",
             "warnings",
             "feature_level",
+            "on_few_disks",
         ];
         assert_eq!(names, wanted);
         assert_eq!(json["nodes"][0]["version"], "0.1.0");
