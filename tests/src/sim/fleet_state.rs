@@ -3,7 +3,9 @@
 mod apply;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use tabularaft::schema::Table;
 use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{Node, NodeName, ReadError};
 
@@ -31,6 +33,8 @@ pub(super) struct FleetState {
     random: Random,
     /// The id of the cluster that all nodes belong to in the end.
     pub(super) cluster: u128,
+    /// The newest state that any node has shown, for the times at which none runs.
+    pub(super) known: Known,
     /// Processes that were noticed to have failed, by the number of their start.
     failed: BTreeSet<(Host, u64)>,
     /// When each machine was last asked to join.
@@ -38,6 +42,15 @@ pub(super) struct FleetState {
     pub(super) data_dirs: DataDirs,
     ram_copies: RamCopies,
     copy_modes: CopyModes,
+}
+
+#[derive(Default)]
+pub(super) struct Known {
+    /// The term and the index of the last applied entry.
+    pub(super) at: (u64, u64),
+    pub(super) tables: Vec<Arc<Table>>,
+    pub(super) members: BTreeSet<Host>,
+    pub(super) voters: BTreeSet<Host>,
 }
 
 impl FleetState {
@@ -49,6 +62,7 @@ impl FleetState {
             tally: EventCounts::default(),
             random,
             cluster: 0,
+            known: Known::default(),
             failed: BTreeSet::new(),
             asked: BTreeMap::new(),
             data_dirs: DataDirs::default(),
@@ -61,6 +75,23 @@ impl FleetState {
     pub(super) fn begin(&mut self) {
         let standing = self.world.nodes().find_map(|(_, node)| node.standing());
         self.cluster = standing.map_or(0, |standing| standing.cluster);
+    }
+
+    /// Brings [`FleetState::known`] up to date.
+    pub(super) fn learn(&mut self) {
+        let Some(view) = self.newest().and_then(Node::store_view) else { return };
+        let at = view.applied().map_or((0, 0), |at| (at.term, at.index));
+        if at > self.known.at {
+            let hosts = 0..self.world.machines().len();
+            let members =
+                hosts.filter(|host| view.system().member_named(&self.name(*host)).is_some()).collect();
+            self.known = Known {
+                at,
+                tables: view.schema().tables().cloned().collect(),
+                members,
+                voters: self.voters(),
+            };
+        }
     }
 
     /// The current roles of the machines.
@@ -229,7 +260,14 @@ impl FleetState {
             if is_due && self.node(host).is_some() {
                 self.asked.insert(host, now_ms);
                 self.note(&format!("machine {host} is asked to join"));
-                self.join(host);
+                // Its peer may have left at the moment at which it joined that one.
+                let has_company =
+                    self.node(host).is_some_and(|node| node.standing().is_some() && node.members().len() > 1);
+                if has_company && !self.is_there(host) {
+                    self.leave(host);
+                } else {
+                    self.join(host);
+                }
             }
         }
     }

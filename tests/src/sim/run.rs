@@ -258,6 +258,7 @@ impl Run {
             if self.operator.is_none() || now_ms.is_multiple_of(COMPARE_CALM_EVERY_MS) {
                 self.watchdog.look(&self.stage.world)?;
             }
+            self.stage.learn();
             self.stage.count_ram_copies();
             if let Some(operator) = &mut self.operator {
                 operator.look(&mut self.stage)?;

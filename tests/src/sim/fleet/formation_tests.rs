@@ -156,8 +156,14 @@ fn a_node_that_left_unregisters_and_stays_away_even_after_a_restart_until_it_is_
         (1, DiscoveryPhase::Paused)
     );
     assert!(fleet.run(0, async |node| node.other_clusters()).is_empty());
+    assert!(
+        fleet.run(2, async |node| node.is_ready() && !node.health().is_ready()),
+        "it works, and wants no clients"
+    );
     fleet.node(2).resume_discovery();
     fleet.until_up(4);
+    fleet.pass(1_000);
+    assert!(fleet.run(2, async |node| node.health().is_ready()));
 }
 
 /// EK-30

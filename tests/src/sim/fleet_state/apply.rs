@@ -22,6 +22,7 @@ const COPIES: [(&str, CopyMode); 6] = [
 impl FleetState {
     /// Applies a fault, if that is possible.
     pub(in crate::sim) fn apply(&mut self, fault: &Fault) {
+        self.learn();
         self.note(&format!("{fault:?}"));
         if let Some(kind) = fault.kind() {
             self.tally.count(kind);
@@ -91,17 +92,14 @@ impl FleetState {
     }
 
     pub(super) fn restart(&mut self, host: Host) {
-        let others = || self.situation().members.into_iter().filter(|peer| *peer != host);
-        // After a blackout the members may not be known yet, but the machines are.
-        let any = usize::from(host == 0);
-        let peer = others().find(|peer| self.is_there(*peer)).or_else(|| others().next()).unwrap_or(any);
-        // The first machine founds the cluster once; if it loses its data after that, it joins as any other.
-        let founds = host == 0 && self.cluster == 0;
+        let others = || self.known.members.iter().copied().filter(|peer| *peer != host);
+        // The only member gets no peer: it would give up its cluster for that of the peer.
+        let peer = others().find(|peer| self.is_there(*peer)).or_else(|| others().next());
         let machine = self.world.machine(host);
         machine.disk.keep_power();
         machine.power_up();
         if !machine.has_process() {
-            self.world.start(host, (!founds).then_some(peer));
+            self.world.start(host, peer);
         }
     }
 
@@ -211,7 +209,7 @@ impl FleetState {
         }
     }
 
-    fn leave(&mut self, host: Host) {
+    pub(super) fn leave(&mut self, host: Host) {
         self.copy_modes.forget(host);
         let polls = self.patience();
         let leaving =

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::{OnExisting, RestoreOptions};
+use tabularaft::{BackupReport, OnExisting, RestoreOptions};
 
-use super::records::Attempt;
+use super::records::{Attempt, family_of};
 use super::session::Session;
 
 /// How long a node gets to catch up by itself.
@@ -37,6 +37,13 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
         std::fs::rename(&session.file, saved)?;
     } else if session.node.is_leader() {
         let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+        // Only a table of which the status warns may lose writes, and only those that the copy lacks.
+        let is_warned =
+            warnings.iter().any(|warning| warning.starts_with(&format!("table {table} is on the disks of")));
+        let saved_upto = BackupReport::of_file(&saved)?.log_index;
+        if let Some(family) = family_of(table).filter(|_| is_warned) {
+            session.model(family, |model| model.expose(session.clock.now_ms(), saved_upto));
+        }
         session.client().restore(&saved, &options, |_| {}).await?;
         session.count("advice followed: backup and restore", 1);
     }

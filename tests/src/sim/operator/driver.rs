@@ -154,7 +154,7 @@ impl Operator {
     }
 
     fn arguments(&mut self, stage: &FleetState) -> Arguments {
-        let members = stage.situation().members;
+        let members = &stage.known.members;
         let machines = stage.world.machines().iter();
         Arguments {
             random: Random::new(self.seed, &format!("session {}", self.sessions)),
@@ -255,7 +255,9 @@ impl Operator {
                 has_spare || diskless != Some(*host)
             }
             // These end the process at a later time.
-            Fault::Misadvertise(host) | Fault::EndSequencer(host) => diskless != Some(*host),
+            Fault::Misadvertise(host) | Fault::EndSequencer(host) => {
+                diskless != Some(*host) && situation.sound.contains(host)
+            }
             Fault::KillAll | Fault::Blackout | Fault::BlackoutOfVoters => has_spare || diskless.is_none(),
             // The model does not follow data directories that are replaced.
             Fault::CopyData(_)
@@ -277,10 +279,11 @@ impl Operator {
         for line in notes.trace.drain(..) {
             stage.note(&line);
         }
-        for (table, safe_upto) in self.exposure.look(stage) {
+        for table in self.exposure.look(stage) {
+            let table = table.def.name.as_str();
             // A table that is being restored has its name behind a prefix.
             if let Some(family) = FAMILIES.into_iter().find(|family| table.contains(family)) {
-                notes.models.entry(family).or_default().expose(now_ms, safe_upto);
+                notes.models.entry(family).or_default().expose(now_ms, 0);
             } else if table.starts_with("ram") {
                 stage.ledger.lose_ram();
             }

@@ -12,6 +12,7 @@ use tabularaft::{BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptio
 
 use super::model::Promise;
 use super::session::{Session, is_refusal};
+use crate::sim::random::Random;
 
 /// A command that fails is no fault of the product: any request may be refused.
 pub(in crate::sim) type Attempt<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
@@ -64,13 +65,30 @@ pub(super) fn table_name(family: Family, number: u64) -> TableName {
     format!("{family}{number}").parse().expect("it is a name")
 }
 
-/// Creates a table of each family, in these modes.
-pub(in crate::sim) async fn prepare(node: Node, modes: [CopyMode; 2]) -> Attempt {
+/// Creates a table of each family. `is_mixed`: each member holds it in a random mode.
+pub(in crate::sim) async fn prepare(node: Node, is_mixed: bool, mut random: Random) -> Attempt {
     node.create_table::<Filler>().await?;
-    for (family, copy) in FAMILIES.into_iter().zip(modes) {
-        node.create(TableDef { name: table_name(family, 0), copy, ..Item::table_def().clone() }).await?;
+    for family in FAMILIES {
+        let name = table_name(family, 0);
+        node.create(TableDef {
+            name: name.clone(),
+            copy: any_mode(&mut random),
+            ..Item::table_def().clone()
+        })
+        .await?;
+        for member in node.members().iter().filter(|_| is_mixed) {
+            node.copy_table(&name, member, any_mode(&mut random)).await?;
+        }
     }
     Ok(())
+}
+
+pub(super) fn any_mode(random: &mut Random) -> CopyMode {
+    match random.below(4) {
+        0 => CopyMode::Disc,
+        1 => CopyMode::DiscOnly,
+        _ => CopyMode::Ram,
+    }
 }
 
 /// A synced write of this many bytes.

@@ -13,7 +13,7 @@ use tabularaft::{
 };
 
 use super::kind::{NodeKind, TableKind};
-use super::records::{Attempt, FAMILIES, Item, NextItem, table_name};
+use super::records::{Attempt, FAMILIES, Item, NextItem, any_mode, table_name};
 use super::session::Session;
 use crate::sim::random::Random;
 
@@ -48,7 +48,7 @@ impl Arguments {
     }
 
     fn mode(&mut self) -> CopyMode {
-        self.one_of(&[CopyMode::Ram, CopyMode::Ram, CopyMode::Disc, CopyMode::DiscOnly])
+        any_mode(&mut self.random)
     }
 
     fn word(&mut self) -> String {

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-use tabularaft::CopyMode;
+
 use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
 
 use super::{LOOK_EVERY_MS, Run};
@@ -69,8 +69,9 @@ impl Run {
             self.start_surely(host)?;
         }
         self.operator = Some(Operator::new(self.plan.seed));
-        let second = if random.once_in(2) { CopyMode::Ram } else { CopyMode::DiscOnly };
-        self.command(0, |session| prepare(session.node, [CopyMode::Disc, second]))?
+        let is_mixed = random.once_in(2);
+        let modes = Random::new(self.plan.seed, "modes");
+        self.command(0, |session| prepare(session.node, is_mixed, modes))?
             .map_err(|why| format!("the tables are not created: {why}"))?;
         for condition in swarm.conditions(self.hosts().len(), self.election_ms) {
             self.stage.apply(&condition);
@@ -108,8 +109,8 @@ impl Run {
             .copied()
             .expect("there are some");
         let asked = if assurance == Assurance::SafeToStop { victim } else { asked };
-        // The only member may always stop.
-        if !self.holds_for_long(asked, assurance)? || self.stage.situation().members.len() == 1 {
+
+        if !self.holds_for_long(asked, assurance)? || self.may_stop_as_a_whole() {
             return Ok(());
         }
         self.stage.tally.count("checked: node that was stopped because the status allowed it");
@@ -144,6 +145,13 @@ impl Run {
             "{assurance:?} at machine {asked} let machine {victim} stop, and writes have stopped: {}",
             self.stage.diagnosis()
         ))
+    }
+
+    /// The only member is always safe to stop, and so is each member of a cluster that is prepared for its shutdown.
+    fn may_stop_as_a_whole(&self) -> bool {
+        let Some(view) = self.stage.newest().and_then(|node| node.store_view()) else { return true };
+        let members = &view.system().members;
+        members.len() == 1 || members.values().any(|member| member.status.is_shutting_down())
     }
 
     fn holds_for_long(&mut self, host: Host, assurance: Assurance) -> Result<bool, String> {
