@@ -135,6 +135,15 @@ fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> 
     }
     let option = |option| Op::Schema(SchemaChange::SetOption { table: found.clone(), option });
     let mut ops: Vec<Op> = options.iter().copied().map(option).collect();
+    // The nodes keep their own copy modes: one of them may be the only one that puts the table on a disk.
+    for (node, mode) in view.schema().table(takes.as_str()).into_iter().flat_map(|table| table.copies.clone())
+    {
+        let table = found.clone();
+        ops.push(Op::Schema(match mode {
+            Some(mode) => SchemaChange::SetCopy { table, node, mode },
+            None => SchemaChange::DeleteCopy { table, node },
+        }));
+    }
     let change = match there {
         Some(_) => SchemaChange::ReplaceTable { table: found, replaces: takes.clone() },
         None => SchemaChange::RenameTable { from: found, to: takes.clone() },

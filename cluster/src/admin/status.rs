@@ -24,7 +24,7 @@ use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::membership::changes::{Candidate, why_no_vote};
 use crate::membership::roster::details::{self, Reported};
-use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
+use crate::membership::roster::status_details::StatusDetails;
 use crate::membership::roster::{placement, settings_drift};
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
@@ -78,14 +78,16 @@ pub(super) async fn cluster(node: &Arc<NodeShared>) -> Result<(ClusterStatus, St
 
 /// The tables that wait for a member, and the first of those that are on few disks.
 fn table_warnings(reports: &[Reported], on_few_disks: &BTreeMap<TableName, String>) -> Vec<String> {
-    let waiting: BTreeSet<&String> = reports.iter().flat_map(|member| &member.waiting).collect();
+    let waiting: BTreeSet<&String> =
+        reports.iter().flat_map(|member| &member.waiting).map(|table| &table.why).collect();
     let more = on_few_disks.len().saturating_sub(TABLE_WARNINGS_MAX);
     let rest = (more > 0).then(|| format!("{more} more tables are on too few disks; `--json` lists all"));
     waiting.into_iter().chain(on_few_disks.values().take(TABLE_WARNINGS_MAX)).cloned().chain(rest).collect()
 }
 
 /// What is wrong with a member that answers.
-fn health_note(details: &NodeDetails) -> Option<String> {
+fn health_note(reported: &Reported, is_one_of_the_voters: bool) -> Option<String> {
+    let details = &reported.details;
     let text = |ms| duration_text(Duration::from_millis(ms));
     if let Some(waited) = details.fsync_pending_ms.map(text) {
         return Some(format!("an fsync of its log has been pending for {waited}; it acknowledges no write"));
@@ -93,7 +95,10 @@ fn health_note(details: &NodeDetails) -> Option<String> {
     let problem = details.problem.as_ref().map(|why| format!("it is not ready: {why}"));
     let slow =
         details.slow_fsync_ms.map(|ms| format!("its disk is slow: an fsync of its log took {}", text(ms)));
-    problem.into_iter().chain(slow).reduce(both)
+    let setting = (reported.declines_vote && is_one_of_the_voters).then(|| {
+        "it has `voter = false`, and will not start again unless you change that or demote it".to_owned()
+    });
+    problem.into_iter().chain(slow).chain(setting).reduce(both)
 }
 
 fn both(first: String, second: String) -> String {
@@ -139,8 +144,11 @@ async fn of_member(
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
         let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
         let note = note(replica, *id, member, report.description().is_some(), &voters);
-        let note =
-            reported(member).and_then(|it| health_note(&it.details)).into_iter().chain(note).reduce(both);
+        let note = reported(member)
+            .and_then(|it| health_note(it, voters.len() > 1 && voters.contains(id)))
+            .into_iter()
+            .chain(note)
+            .reduce(both);
         NodeStatus { note, ..node_status(*id, member, role, report, committed_for_lag) }
     });
     let mut nodes: Vec<NodeStatus> = nodes.collect();

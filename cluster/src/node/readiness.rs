@@ -96,13 +96,8 @@ pub(crate) fn not_loaded(replica: &Replica, tables: &[&str]) -> Vec<TableName> {
 /// Why a node is not ready, with more detail than its health may show.
 pub(crate) async fn reason(verdict: &Verdict, replica: &Replica) -> String {
     let Some(why) = verdict.why_not_current() else {
-        let loading = "tables are still being loaded";
-        return replica
-            .loading
-            .waiting
-            .lock()
-            .first()
-            .map_or_else(|| loading.to_owned(), |why| format!("{loading}: {why}"));
+        let waiting = replica.loading.waiting.lock().values().next().map(|first| format!(": {}", first.why));
+        return format!("tables are still being loaded{}", waiting.unwrap_or_default());
     };
     let is_unled = verdict.quorum.as_deref() == Some(why);
     let one_way = if is_unled { one_way_leader(replica).await } else { None };

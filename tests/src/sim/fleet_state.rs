@@ -192,6 +192,9 @@ impl FleetState {
         for (host, why) in &failed {
             self.note(&format!("machine {host} failed: {why}"));
             self.rebuild_without_identity(*host, why);
+            if why.contains("start it with voter = true") {
+                self.world.learners.remove(host);
+            }
         }
         failed.into_iter().map(|(host, _)| host).collect()
     }

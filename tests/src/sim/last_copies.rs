@@ -148,6 +148,11 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     world.start(HOLDER, None);
     assert!(!world.wait(5_000, |world| records(world, 0).is_some()));
     assert_warns(&mut world, "`store-admin backup FILE --table disc_word --read local`");
+    let refused = in_time(&mut world, 0, |node| async move { node.demote(&name(1)).await }).unwrap_err();
+    assert!(
+        refused.to_string().contains("missing: n3@localhost"),
+        "the holder counts for no quorum: {refused}"
+    );
 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
@@ -157,19 +162,37 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
     in_time(&mut world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
     await_records(&mut world, 3, 1);
+    // The nodes have kept their modes.
+    assert_warns(&mut world, "disc_word is on the disks of 1 of 3 voters");
 }
 
 #[test]
 fn only_a_forced_removal_gives_the_last_copy_up() {
     let mut world = waiting_cluster(|world| stop(world, HOLDER));
+    world.machine(HOLDER).disk.wipe();
+    world.start(HOLDER, Some(0));
+    let is_refused = |world: &World| {
+        world.machines()[HOLDER].start_error().is_some_and(|why| why.contains("lacks the data"))
+    };
+    assert!(world.wait(5_000, is_refused));
     in_time(&mut world, 0, |node| async move {
         let refused = node.copy_table(&table(), &name(HOLDER), CopyMode::Ram).await.unwrap_err();
-        assert!(refused.to_string().contains("load"), "{refused}");
+        assert!(refused.to_string().contains("waits for"), "{refused}");
         let refused = node.remove(&name(HOLDER), RemoveOptions::default()).await.unwrap_err();
         assert!(refused.to_string().contains("last copy of table disc_word"), "{refused}");
         node.remove(&name(HOLDER), RemoveOptions { live: false, force: true }).await.unwrap();
     });
     await_records(&mut world, 2, 0);
+}
+
+#[test]
+fn copies_to_different_modes_at_once_both_end() {
+    let mut world = cluster(3, fast());
+    let (first, second) = in_time(&mut world, 0, |node| async move {
+        let copy = async |mode| node.copy_table(&table(), &name(1), mode).await;
+        tokio::join!(copy(CopyMode::Ram), copy(CopyMode::DiscOnly))
+    });
+    assert!(first.is_ok() || second.is_ok(), "{first:?} {second:?}");
 }
 
 /// The spare fourth node gives up the table, and then a voter leaves.

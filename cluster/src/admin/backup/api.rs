@@ -84,7 +84,8 @@ impl Node {
     /// the cluster of the backup. The whole file is checked before anything is done; the tables appear
     /// atomically and complete, or not at all.
     ///
-    /// Every node holds a restored table as its definition says. Owned tables and tables with local content are
+    /// Every node holds a restored table as its definition says, unless it had a mode of its own for the table that is
+    /// replaced. Owned tables and tables with local content are
     /// created empty where they are missing.
     ///
     /// # Cancel safety

@@ -43,6 +43,7 @@ pub(crate) async fn copy_table(
     let view = replica.store.view();
     let id = replica.table_id(table)?;
     let target = member(&replica, to)?;
+    refuse_waiting(&replica, table)?;
     let held_before = view.schema().mode_on(table.as_str(), to).is_some();
     drop(view);
     if let Some(from) = from {
@@ -107,8 +108,9 @@ pub(crate) async fn set_default_copy(
     mode: CopyMode,
     on_progress: &OnProgress<'_>,
 ) -> Result<(), TableError> {
-    node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
     let replica = node.replica().ok_or(WriteError::Stopped)?;
+    refuse_waiting(&replica, table)?;
+    node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
     let view = replica.store.view();
     let Some(id) = view.schema().table(table.as_str()).map(|table| table.id) else { return Ok(()) };
     let mut holders = replica.peers.members();
@@ -126,6 +128,12 @@ pub(crate) async fn set_default_copy(
         on_progress(progress(&held));
     }
     Ok(())
+}
+
+/// No copy of a table can be made while it waits for a member.
+fn refuse_waiting(replica: &Replica, table: &TableName) -> Result<(), TableError> {
+    let why = replica.loading.waiting.lock().get(table).map(|waiting| waiting.why.clone());
+    why.map_or(Ok(()), |why| Err(TableError::Copy(why)))
 }
 
 /// A voter holds every table, since it may become the leader and decide on any of them. Every node holds the
@@ -189,6 +197,10 @@ async fn loaded(
 ) -> Result<DescribedTable, TableError> {
     let mut give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
     loop {
+        if replica.tasks.have_ended() {
+            let why = "this node has restarted its store; `store-admin table info` shows the copy".to_owned();
+            return Err(WriteError::Unknown { why }.into());
+        }
         if replica.store.view().schema().table_by_id(table).and_then(|table| table.mode_on(&target.name))
             != Some(mode)
         {

@@ -1,13 +1,15 @@
 //! Snapshots for followers that need purged log entries: the leader offers a held view, the follower copies its
 //! content.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{NetworkError, StreamingError, Unreachable};
 use openraft::raft::SnapshotResponse;
 use openraft::storage::{Snapshot, SnapshotMeta};
-use tabularaft_store::{LogIndex, Position, Store};
+use tabularaft_schema::{CopyMode, NodeId, TableId};
+use tabularaft_store::{LogIndex, Position, Store, View};
 
 use super::handle::RaftHandle;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
@@ -15,7 +17,7 @@ use super::state_machine::{SnapshotData, SnapshotOf};
 use super::types::{TypeConfig, Vote, log_id, position};
 use crate::base::runtime;
 use crate::engine::rpc::client::Peers;
-use crate::engine::rpc::message::{self, GROUP};
+use crate::engine::rpc::message::{self, Answer, Call, GROUP};
 use crate::engine::transfer::view_leases::ViewLeases;
 use crate::engine::transfer::{BulkAnswer, BulkCall, OfferedTable, OpenedCopy, copies_on_disk};
 use crate::transport::fault_log::Report;
@@ -44,6 +46,10 @@ pub(super) async fn offer(
     let SnapshotData::Held(view) = snapshot.snapshot else {
         return Err(failed("a received snapshot cannot be forwarded to another node"));
     };
+    if would_lose_copy(&peers, &view, target, &address).await {
+        runtime::sleep(REFUSAL_PAUSE).await;
+        return Err(failed("it may have the last copy of a table that this node has not loaded"));
+    }
     let Some(token) = offering.sources.hold(Arc::clone(&view)) else {
         return Err(failed("too many concurrent copies are being made from this node"));
     };
@@ -75,6 +81,21 @@ pub(super) async fn offer(
         Ok(other) => Err(failed(&format!("it answered {other:?}"))),
         Err(error) => Err(StreamingError::Unreachable(Unreachable::new(&error))),
     }
+}
+
+/// Whether the follower may have a table on disk that the view lacks. It checks that itself too, but releases up to
+/// 0.1.1 do not.
+async fn would_lose_copy(peers: &Peers, view: &View, target: NodeId, address: &str) -> bool {
+    let Some(member) = view.system().members.get(&target) else { return false };
+    let on_its_disk =
+        view.schema().tables().filter(|table| table.mode_on(&member.name).is_some_and(CopyMode::is_on_disk));
+    let is_lacking = |id: &TableId| view.table(*id).is_none_or(|copy| !copy.is_ready());
+    let lacking: BTreeSet<TableId> = on_its_disk.map(|table| table.id).filter(is_lacking).collect();
+    if lacking.is_empty() {
+        return false;
+    }
+    let Ok(Answer::Describe(its)) = peers.call(address, &Call::Describe).await else { return true };
+    its.tables.iter().any(|held| lacking.contains(&held.id) && held.mode.is_on_disk() && !held.loading)
 }
 
 /// Releases the view when the offer ends, however it ends.

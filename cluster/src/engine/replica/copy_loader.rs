@@ -24,8 +24,6 @@ use crate::transport::fault_log::Report;
 const POLL_MS: u64 = 50;
 /// All members are asked at once. While none has the wanted tables, the interval doubles, up to this.
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
-/// For how many tables the status says whom they wait for.
-const EXPLAINED_MAX: usize = 10;
 
 /// A copy that has to be loaded.
 struct Wanted {
@@ -82,16 +80,16 @@ impl Reconcile for CopyLoader {
 impl CopyLoader {
     /// Reports the tables that wait for a member's disk, and looks up their last changes while the log has them.
     async fn explain(&mut self, replica: &Replica, wanted: &[Wanted], sources: &[Source]) {
-        let mut reasons = Vec::new();
+        let mut reasons = BTreeMap::new();
         let mut floors = BTreeMap::new();
         for wanted in wanted {
             let Some(why) = why_waiting(&wanted.table, sources, wanted.floor) else { continue };
-            reasons.push(why);
+            reasons.insert(wanted.table.def.name.clone(), why);
             if !self.unchanged_since.contains_key(&wanted.key()) {
                 floors.insert(wanted.table.id, wanted.floor);
             }
         }
-        reasons.truncate(EXPLAINED_MAX);
+
         *replica.loading.waiting.lock() = reasons;
         if floors.is_empty() {
             return;
@@ -144,7 +142,7 @@ impl CopyLoader {
         if silent.any(|id| follows(replica, id) || (is_in_grace && !has_stopped(replica, id))) {
             return;
         }
-        tracing::warn!(table = %table.def.name, "no live copy of this ram table is left, it starts again empty");
+        tracing::warn!(table = %table.def.name, "no live copy of this table is left, it starts again empty");
         let request = Request::one(Op::Restart { table: table.id });
         if let Err(error) = replica.write_as_leader(request).await {
             tracing::debug!(%error, "the table was not restarted");

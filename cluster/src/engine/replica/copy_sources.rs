@@ -5,6 +5,7 @@ use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
 use tabularaft_store::LogIndex;
 
 use super::Replica;
+use super::progress::Waiting;
 use crate::base::text::joined;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
@@ -53,8 +54,8 @@ impl Source {
     }
 }
 
-/// For the operator: the member that a table waits for, and the way out. A copy must have reached `needed`.
-pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -> Option<String> {
+/// Whether a table waits for a member's disk, because no copy has reached the index `needed`.
+pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -> Option<Waiting> {
     let name = &table.def.name;
     let newest =
         sources.iter().filter(|source| source.has_loaded(table.id)).max_by_key(|source| source.applied());
@@ -62,18 +63,24 @@ pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -
         return None;
     }
     let absent = sources.iter().filter(|source| source.description.is_none() && source.keeps_on_disk(table));
-    let absent: Vec<&NodeName> = absent.map(|source| &source.member.name).collect();
+    let absent: Vec<NodeName> = absent.map(|source| source.member.name.clone()).collect();
     if let Some(first) = absent.first() {
-        return Some(format!(
+        let why = format!(
             "table {name} waits for its copy on the disk of {}: start that node; if its disk is lost, `store-admin \
              cluster remove {first} --force` gives that copy up",
             joined(&absent, " or ")
-        ));
+        );
+        return Some(Waiting { why, absent });
     }
-    let holder = &newest.filter(|newest| newest.keeps_on_disk(table))?.member.name;
-    Some(format!(
-        "table {name} waits for {holder}, whose copy may lack the newest writes; if that node does not catch up, run \
-         `store-admin backup FILE --table {name} --read local` there, and `store-admin restore FILE --replace` at the \
-         leader"
-    ))
+    let holder = newest.filter(|newest| newest.keeps_on_disk(table))?.description.as_ref()?;
+    // The holder may have missed a renaming too.
+    let known_as = &holder.tables.iter().find(|held| held.id == table.id)?.name;
+    let into = if known_as == name.as_str() { String::new() } else { format!(" --into {known_as}={name}") };
+    let why = format!(
+        "table {name} waits for {}, whose copy may lack the newest writes; if that node does not catch up, run \
+         `store-admin backup FILE --table {known_as} --read local` there, and `store-admin restore FILE \
+         --replace{into}` at the leader",
+        holder.name
+    );
+    Some(Waiting { why, absent })
 }

@@ -16,7 +16,7 @@ pub(crate) mod log_purge;
 pub(crate) mod migration;
 pub(crate) mod own_member;
 pub(crate) mod owner_cleanup;
-mod progress;
+pub(crate) mod progress;
 pub(crate) mod read_index;
 pub(crate) mod readable;
 pub(crate) mod reconcile;

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use parking_lot::Mutex;
-use tabularaft_schema::{NodeName, TableId};
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{NodeName, TableId, TableName};
 
 use crate::base::progress::Progress;
 
@@ -11,8 +12,16 @@ use crate::base::progress::Progress;
 #[derive(Default)]
 pub(crate) struct Loading {
     tables: Mutex<HashMap<TableId, Entry>>,
-    /// For the first tables that wait for a member: which one, and the way out.
-    pub(crate) waiting: Mutex<Vec<String>>,
+    pub(crate) waiting: Mutex<BTreeMap<TableName, Waiting>>,
+}
+
+/// A table that no running member can give to this node. It travels as JSON.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Waiting {
+    /// For the operator: the member that it waits for, and the way out.
+    pub(crate) why: String,
+    /// The members that hold it on disk, and do not answer.
+    pub(crate) absent: Vec<NodeName>,
 }
 
 #[derive(Default)]

@@ -69,10 +69,13 @@ pub(super) async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
 
 /// Whether the member is about to stop; `None` if it cannot acknowledge entries.
 async fn stops(replica: &Replica, member: &KnownMember) -> Option<bool> {
+    let purged = replica.log.bounds().purged;
     let presence =
         presence_of(replica, member.id, &member.address).await.filter(|its| !its.crash_recovering)?;
     let reported = details::of_other(replica, member.clone(), replica.config.patience_ms(ANSWER_MS)).await;
-    (!reported.is_out_of_raft).then_some(presence.stopping)
+    // It acknowledges nothing until it has copied all tables, and refuses that while it has the last copy of one.
+    let needs_snapshot = presence.last < purged;
+    (!reported.is_out_of_raft && !needs_snapshot).then_some(presence.stopping)
 }
 
 /// Whether the learner has the newest log, and has loaded every table.

@@ -102,6 +102,7 @@ pub(crate) fn join_cluster<'a>(
         let on_disk = if reason == Reason::Rejoin {
             last_copy::check_rejoin(node, peer).await?
         } else {
+            last_copy::check_join(node, peer).await?;
             BTreeSet::new()
         };
         let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports, on_disk };

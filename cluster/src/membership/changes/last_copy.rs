@@ -8,8 +8,10 @@ use crate::engine::error::JoinError;
 use crate::engine::raft::RaftError;
 use crate::engine::replica::Replica;
 use crate::engine::replica::copy_sources::Source;
+use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::transfer::{CopyError, copies_on_disk};
+use crate::membership::roster::details::Reported;
 use crate::node::shared::NodeShared;
 
 /// At the leader: fails if the member that goes has, or may have, records that no other member has loaded.
@@ -27,9 +29,10 @@ pub(super) async fn check_going(replica: &Replica, node: NodeId) -> Result<(), R
         let may_have_it =
             going.has_loaded(table.id) || (going.description.is_none() && going.keeps_on_disk(&table));
         if may_have_it && !sources.iter().any(|other| other.member.id != node && other.has_loaded(table.id)) {
+            let live = if going.description.is_some() { " --live" } else { "" };
             return Err(RaftError::Failed(format!(
                 "it may have the last copy of table {}; let it run until the others have loaded the table, or give \
-                 the records up with `store-admin cluster remove {} --force`",
+                 the records up with `store-admin cluster remove {} --force{live}`",
                 table.def.name, going.member.name
             )));
         }
@@ -44,10 +47,7 @@ pub(super) async fn check_going(replica: &Replica, node: NodeId) -> Result<(), R
 /// The peer has not loaded one of them. The copy checks that again, but by then the node has lost its id.
 pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<BTreeSet<TableId>, JoinError> {
     let Some(replica) = node.replica() else { return Ok(BTreeSet::new()) };
-    let peers = node.peers_without_id(replica.peers.cluster_id());
-    let answer = peers.call(peer, &Call::Describe).await;
-    peers.close().await;
-    let Ok(Answer::Describe(theirs)) = answer else {
+    let Ok(Answer::Describe(theirs)) = ask(node, peer, &Call::Describe).await else {
         return Err(JoinError::NotReady(format!("{peer} does not say which tables it has")));
     };
     let view = replica.store.view();
@@ -58,4 +58,27 @@ pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<BTreeS
         return Err(JoinError::NotReady(why.to_string()));
     }
     Ok(on_disk)
+}
+
+/// Refuses a node without the cluster's data the place of a member whose disk a table waits for. Its volume may
+/// only have failed to mount.
+pub(super) async fn check_join(node: &NodeShared, peer: &str) -> Result<(), JoinError> {
+    if node.storage.is_diskless() {
+        return Ok(());
+    }
+    let Ok(Answer::Details { json, .. }) = ask(node, peer, &Call::Details).await else { return Ok(()) };
+    let waiting = serde_json::from_str(&json).map(|its: Reported| its.waiting).unwrap_or_default();
+    match waiting.iter().find(|table| table.absent.contains(&node.name)) {
+        Some(table) => {
+            Err(JoinError::NotReady(format!("this node lacks the data of its name, and {}", table.why)))
+        }
+        None => Ok(()),
+    }
+}
+
+async fn ask(node: &NodeShared, peer: &str, call: &Call) -> Result<Answer, PeerError> {
+    let peers = node.peers_without_id(None);
+    let answer = peers.call(peer, call).await;
+    peers.close().await;
+    answer
 }

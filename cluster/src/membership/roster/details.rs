@@ -8,6 +8,7 @@ use tabularaft_store::{Incarnation, feature_level};
 
 use crate::base::progress::Progress;
 use crate::engine::replica::Replica;
+use crate::engine::replica::progress::Waiting;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::membership::roster::status_details::NodeDetails;
@@ -17,6 +18,7 @@ use tabularaft_schema::TableName;
 
 /// The only release that does not understand [`Call::Details`].
 const FIRST_RELEASE: &str = "0.1.0";
+const WAITING_TABLES_MAX: usize = 10;
 
 /// A member's answer. It travels as JSON: add fields, never change one.
 #[derive(Serialize, Deserialize)]
@@ -42,9 +44,12 @@ pub(crate) struct Reported {
     /// Whether it acknowledges no entry, because its disk or its Raft has failed.
     #[serde(default)]
     pub(crate) is_out_of_raft: bool,
-    /// The members that its tables wait for, with the way out.
+    /// The first of its tables that wait for a member.
     #[serde(default)]
-    pub(crate) waiting: Vec<String>,
+    pub(crate) waiting: Vec<Waiting>,
+    /// Whether its settings have `voter = false`.
+    #[serde(default)]
+    pub(crate) declines_vote: bool,
 }
 
 impl Reported {
@@ -69,6 +74,7 @@ impl Reported {
             is_diskless: false,
             is_out_of_raft: false,
             waiting: Vec::new(),
+            declines_vote: false,
         }
     }
 }
@@ -98,7 +104,12 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         unix_ms: Some(crate::base::runtime::unix_ms()),
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),
-        waiting: replica.map(|replica| replica.loading.waiting.lock().clone()).unwrap_or_default(),
+        waiting: replica
+            .map(|replica| {
+                replica.loading.waiting.lock().values().take(WAITING_TABLES_MAX).cloned().collect()
+            })
+            .unwrap_or_default(),
+        declines_vote: !node.config.voter,
     }
 }
 

@@ -23,20 +23,25 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
         session.node.shutdown().await;
         return Ok(());
     }
-    let Some(warning) = warnings.iter().find(|warning| warning.contains("`store-admin backup FILE")) else {
-        return Ok(());
+    let is_mine = |warning: &&String| {
+        session.node.is_leader() || warning.contains(&format!("waits for {},", session.node.name()))
     };
+    let mut outdated = warnings.iter().filter(|warning| warning.contains("`store-admin backup FILE"));
+    let Some(warning) = outdated.find(is_mine) else { return Ok(()) };
     tokio::time::sleep(PATIENCE).await;
     if !session.client().status().await?.warnings.contains(warning) {
         return Ok(());
     }
     let table = warning.split(' ').nth(1).ok_or("the warning names no table")?;
+    let known_as =
+        warning.split(' ').skip_while(|word| *word != "--table").nth(1).ok_or("the backup has no table")?;
     let saved = session.file.with_file_name(table);
     if warning.contains(&format!("waits for {},", session.node.name())) {
-        session.save(vec![table.parse()?], ReadMode::Local).await?;
+        session.save(vec![known_as.parse()?], ReadMode::Local).await?;
         std::fs::rename(&session.file, saved)?;
     } else if session.node.is_leader() {
-        let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+        let into = [(known_as.parse()?, table.parse()?)].into();
+        let options = RestoreOptions { into, on_existing: OnExisting::Replace, ..RestoreOptions::default() };
         // Only a table of which the status warns may lose writes, and only those that the copy lacks.
         let is_warned =
             warnings.iter().any(|warning| warning.starts_with(&format!("table {table} is on the disks of")));

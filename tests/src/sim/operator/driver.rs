@@ -205,7 +205,12 @@ impl Operator {
                 .as_ref()
                 .and_then(|view| view.system().member_named(node.name()))
                 .map(|(_, it)| it.status);
-            node.is_ready() && !status.is_some_and(MemberStatus::is_shutting_down)
+            let stops = node
+                .health()
+                .checks
+                .iter()
+                .any(|check| check.problem.as_deref() == Some("this node is stopping"));
+            node.is_ready() && !stops && !status.is_some_and(MemberStatus::is_shutting_down)
         };
         self.running.is_empty()
             && stage.world.machines().iter().all(|machine| machine.with_node(serves) == Some(true))
@@ -275,6 +280,8 @@ impl Operator {
     pub(in crate::sim) fn look(&mut self, stage: &mut FleetState) -> Result<(), String> {
         self.running.retain(|(_, task)| !task.is_finished());
         let now_ms = stage.world.now_ms();
+        // As the status advises for a node with `voter = false` that was promoted.
+        stage.world.learners.retain(|host| !stage.known.voters.contains(host));
         let mut notes = self.notes.lock();
         for line in notes.trace.drain(..) {
             stage.note(&line);

@@ -63,8 +63,9 @@ impl Swarm {
         let far = self.has("slow link", 3).then(|| random.below(machines as u64) as Host);
         let mut conditions = Vec::new();
         for host in 0..machines {
+            // Work waits for half of the period on average.
             if self.has_slow_disks() && !random.once_in(5) {
-                conditions.push(Fault::DiskPeriod(host, random.between(election_ms * 2 / 3, election_ms)));
+                conditions.push(Fault::DiskPeriod(host, random.between(election_ms, election_ms * 3 / 2)));
             }
             if self.has("small volumes", 6) && !random.once_in(4) {
                 conditions.push(Fault::SmallVolume(host, random.between(1 << 20, 32 << 20)));

@@ -97,8 +97,8 @@ pub struct RemoveArgs {
     /// Remove the node even if it is running; `cluster leave` at that node is the better way
     #[arg(long)]
     pub live: bool,
-    /// Remove the node even if too few of the other voters answer; the voters that do not answer become
-    /// learners
+    /// Remove the node even if too few of the other voters answer, or it has the last copy of a table; the voters
+    /// that do not answer become learners
     #[arg(long)]
     pub force: bool,
 }

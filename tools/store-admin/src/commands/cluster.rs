@@ -3,7 +3,7 @@
 use tabularaft::RemoveOptions;
 use tabularaft::admin::gateway::status_json;
 
-use super::copy_table::warn_of_few_disks;
+use super::copy_table::{warn_of_disk_that_left, warn_of_few_disks};
 use crate::args::{ClusterCommand, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
@@ -110,7 +110,12 @@ async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {
 
 async fn leave(global: &GlobalArgs) -> Outcome {
     let client = connect(global).await?;
+    // Afterwards this node knows nothing of the cluster.
+    let before = client.detailed_status().await;
     with_bar("leave", global, async |progress| client.leave(progress).await).await?;
+    if let Ok((status, details)) = before {
+        warn_of_disk_that_left(&status, &details);
+    }
     output::print(&format!("the node at {} left its cluster and serves alone\n", global.node))?;
     if client.discovery_status().await?.phase == tabularaft::discovery::DiscoveryPhase::Off {
         return Ok(());

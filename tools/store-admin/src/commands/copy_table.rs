@@ -1,8 +1,10 @@
 //! `copy-table`, `move-copy`, `del-copy`
 
+use std::collections::BTreeSet;
+
 use tabularaft::TableName;
-use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::Outcome as Operation;
+use tabularaft::admin::{AdminClient, ClusterStatus, NodeRole, NodeStatus, StatusDetails};
 
 use crate::args::{CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
 use crate::failure::{Failure, Outcome};
@@ -72,6 +74,32 @@ pub(super) async fn warn_of_few_disks(client: &AdminClient, table: Option<&Table
     for (name, warning) in &details.on_few_disks {
         if table.is_none_or(|table| table == name) {
             output::warn(warning);
+        }
+    }
+}
+
+/// The same after a leave, from the status that the node gave before it.
+pub(super) fn warn_of_disk_that_left(status: &ClusterStatus, details: &StatusDetails) {
+    let on_disk = |node: &NodeStatus| -> BTreeSet<TableName> {
+        let has_disk = details.node(&node.name).is_some_and(|its| its.disk_free_bytes.is_some());
+        node.tables
+            .iter()
+            .filter(|copy| has_disk && copy.mode.is_on_disk())
+            .map(|copy| copy.table.clone())
+            .collect()
+    };
+    let Some(own) = status.nodes.iter().find(|node| node.name == status.node) else { return };
+    let stays =
+        |node: &&NodeStatus| node.name != own.name && node.role == NodeRole::Voter && node.applied.is_some();
+    let voters: Vec<_> = status.nodes.iter().filter(stays).map(on_disk).collect();
+    for table in on_disk(own).iter().filter(|table| table.check_not_reserved().is_ok()) {
+        let disks = voters.iter().filter(|tables| tables.contains(table)).count();
+        if !voters.is_empty() && disks <= voters.len() / 2 {
+            output::warn(&format!(
+                "table {table} is left on the disks of {disks} of {} running voters, and may not survive a restart of \
+                 all nodes; see `store-admin cluster status` at a member",
+                voters.len()
+            ));
         }
     }
 }
