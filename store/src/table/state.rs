@@ -46,6 +46,10 @@ pub(crate) struct TableState {
 }
 
 /// Where the records are.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "there is one for each table, and a box would cost each read a step"
+)]
 pub(crate) enum Body {
     Memory { records: MemoryTable, changed: DirtyKeys },
     Disk(DiskRecords),

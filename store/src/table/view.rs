@@ -52,6 +52,10 @@ pub enum CopyState {
 
 /// Where the records are. Cloning shares everything.
 #[derive(Clone)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "there is one for each table, and a box would cost each read a step"
+)]
 pub(crate) enum Records {
     Memory(MemoryTable),
     Disk(DiskRecords),
