@@ -16,6 +16,7 @@ use crate::transport::Lane;
 
 const POLL_MS: u64 = 20;
 const SETTLE_POLL_MS: u64 = 5;
+const SETTLE_PATIENCE: Duration = Duration::from_secs(60);
 const PROBE_MS: u64 = 700;
 
 /// Which voters are present, as seen from this node.
@@ -48,14 +49,17 @@ pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) 
 }
 
 /// Waits for what a restarted node can do without its peers: the only voter applies its whole log, and the only member
-/// also starts its ram tables and builds its indexes. It ends early if the node fails, as its health then says.
+/// also starts its ram tables and builds its indexes. It ends early if the node fails, or gets no further for
+/// a minute; its health then says why.
 pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica) {
     // Raft may not have published its voters yet.
     let Some(sets) = replica.crash_state.remembered.get().map(|voters| &voters.newest) else { return };
     if sets.is_empty() || !sets.iter().all(|voters| voters.keys().eq([&replica.node()])) {
         return;
     }
-    loop {
+    let mut applied = replica.applied.clone();
+    let mut give_up_at = runtime::after(SETTLE_PATIENCE);
+    while runtime::now() < give_up_at {
         let verdict = health::of(node);
         let has_failed = verdict.process.is_some() || verdict.disk.is_some() || replica.tasks.have_ended();
         let has_peers = replica.store.view().system().members.len() > 1;
@@ -67,6 +71,9 @@ pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica) {
         };
         if is_settled || has_failed {
             return;
+        }
+        if applied.borrow_and_update().has_changed() || builds_indexes(&replica.store.view()) {
+            give_up_at = runtime::after(SETTLE_PATIENCE);
         }
         runtime::sleep(runtime::ms(SETTLE_POLL_MS)).await;
     }

@@ -74,7 +74,9 @@ fn copy(world: &mut World, to: Host, mode: CopyMode) {
 }
 
 fn stop(world: &mut World, host: Host) {
-    in_time(world, host, |node| async move { node.shutdown().await });
+    if node(world, host).is_some() {
+        in_time(world, host, |node| async move { node.shutdown().await });
+    }
     world.machine(host).kill();
 }
 
@@ -164,6 +166,21 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     await_records(&mut world, 3, 1);
     // The nodes have kept their modes.
     assert_warns(&mut world, "disc_word is on the disks of 1 of 3 voters");
+}
+
+#[test]
+fn the_status_names_a_learner_that_cannot_give_its_copy() {
+    let mut world = waiting_cluster(|world| {
+        in_time(world, 0, |node| async move { node.demote(&name(HOLDER)).await }).unwrap();
+        // Killed nodes write no checkpoint, so the learner's copy is newer than what they start with.
+        for host in 0..3 {
+            world.machine(host).kill();
+        }
+    });
+    outrun_holder(&mut world);
+    world.start(HOLDER, None);
+    assert!(!world.wait(5_000, |world| records(world, 0).is_some()));
+    assert_warns(&mut world, "waits for n3@localhost, whose copy");
 }
 
 #[test]

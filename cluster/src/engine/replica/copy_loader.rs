@@ -1,7 +1,7 @@
 //! Loads the copies that a restart or a change of the schema left without content: ram tables, and new copies.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -15,7 +15,7 @@ use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
-use crate::engine::raft::{Hearing, RaftHandle, last_changes};
+use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
 
 use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
 use crate::engine::write::{Op, Request};
@@ -47,6 +47,8 @@ pub(crate) struct CopyLoader {
     /// A copy of this index or later will do, because the table has not changed from there to its floor. So a member
     /// can give its disc copy although it has been away for longer than the log is kept.
     unchanged_since: BTreeMap<(TableId, LogIndex), LogIndex>,
+    /// The tables that no member gave at the last attempt. A learner gives none until it has caught up.
+    withheld: BTreeSet<TableId>,
     asking: Asking,
 }
 
@@ -83,7 +85,14 @@ impl CopyLoader {
         let mut reasons = BTreeMap::new();
         let mut floors = BTreeMap::new();
         for wanted in wanted {
-            let Some(why) = why_waiting(&wanted.table, sources, wanted.floor) else { continue };
+            let needed = if self.withheld.remove(&wanted.table.id)
+                && !is_on_a_voter(replica, &wanted.table, sources)
+            {
+                LogIndex(u64::MAX)
+            } else {
+                wanted.floor
+            };
+            let Some(why) = why_waiting(&wanted.table, sources, needed) else { continue };
             reasons.insert(wanted.table.def.name.clone(), why);
             if !self.unchanged_since.contains_key(&wanted.key()) {
                 floors.insert(wanted.table.id, wanted.floor);
@@ -108,6 +117,10 @@ impl CopyLoader {
             return self.restart_if_lost(replica, table, sources).await;
         }
         self.lost_since.remove(&table.id);
+        if holders.is_empty() {
+            return;
+        }
+
         let needed = self.unchanged_since.get(&wanted.key()).copied().unwrap_or(wanted.floor);
         let preferred = replica.loading.preferred(table.id);
         let is_preferred = |source: &Source| Some(&source.member.name) == preferred.as_ref();
@@ -123,6 +136,7 @@ impl CopyLoader {
                 );
             }
         }
+        self.withheld.insert(table.id);
     }
 
     /// Called when no member that answers has the table's records. Those that may have them in memory get some time to
@@ -197,6 +211,11 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
     let mut wanted: Vec<Wanted> = loading.collect();
     wanted.sort_by_key(|Wanted { table, .. }| (Reverse(table.def.options.load_order), table.id));
     wanted
+}
+
+fn is_on_a_voter(replica: &Replica, table: &Table, sources: &[Source]) -> bool {
+    let voters = voters_of(&replica.store.view());
+    sources.iter().any(|source| voters.contains_key(&source.member.id) && source.has_loaded(table.id))
 }
 
 /// Whether this member answers the leader's heartbeats. It is alive then, however long its description takes.

@@ -72,7 +72,8 @@ pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -
         );
         return Some(Waiting { why, absent });
     }
-    let holder = newest.filter(|newest| newest.keeps_on_disk(table))?.description.as_ref()?;
+    // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
+    let holder = newest?.description.as_ref()?;
     // The holder may have missed a renaming too.
     let known_as = &holder.tables.iter().find(|held| held.id == table.id)?.name;
     let into = if known_as == name.as_str() { String::new() } else { format!(" --into {known_as}={name}") };

@@ -1,7 +1,7 @@
 //! The phases of a run that has an operator.
 //!
 //! ```text
-//! forming -> faults and requests -> the faults stay, and the status is put to the test -> healing -> checks
+//! forming -> faults and requests -> the faults stay, and the status is put to the test -> healing -> restart -> checks
 //! ```
 
 use std::sync::atomic::Ordering;
@@ -26,6 +26,8 @@ const ASK_EVERY_MS: u64 = 500;
 const PATIENCE_MS: u64 = 40_000;
 /// For how long slow disks must keep one leader.
 const TENURE_MS: u64 = 8_000;
+/// Longer than an election and `ram_grace_ms`.
+const LATE_MS: u64 = 6_000;
 
 impl Run {
     pub(super) fn all_with_operator(&mut self) -> Result<(), String> {
@@ -43,6 +45,9 @@ impl Run {
                 self.stage.apply(&Fault::DiskPeriod(host, 1));
             }
             self.heal()?;
+        }
+        if swarm.diskless().is_none() && random.once_in(3) {
+            self.restart_unevenly(&mut random)?;
         }
         self.end()?;
         for host in self.hosts() {
@@ -171,6 +176,19 @@ impl Run {
             }
         }
         Ok(false)
+    }
+
+    /// Restarts all machines, and a random minority of them long after the others.
+    fn restart_unevenly(&mut self, random: &mut Random) -> Result<(), String> {
+        let machines = self.hosts().len() as u64;
+        let late: Vec<Host> = (0..(machines - 1) / 2).map(|_| random.below(machines) as Host).collect();
+        self.stage.apply(&Fault::KillAll);
+        self.pass(LOOK_EVERY_MS)?;
+        for host in self.hosts().filter(|host| !late.contains(host)) {
+            self.stage.apply(&Fault::Restart(host));
+        }
+        self.pass(LATE_MS)?;
+        self.heal()
     }
 
     /// Slow disks are the only fault that is left. One leader must take write after write.
