@@ -345,14 +345,19 @@ impl Replica {
 
     /// As [`Replica::write_for_task`], for what this node has decided because it leads. Writes are forwarded, and the
     /// reason may not hold under the next leader: that one may have given a vote to the member that this one removes.
-    pub(crate) async fn write_as_leader(&self, mut request: Request) -> Result<Committed, WriteError> {
+    pub(crate) async fn write_as_leader(&self, request: Request) -> Result<Committed, WriteError> {
+        self.write_for_task(self.in_this_term(request)?).await
+    }
+
+    /// Makes a request fail under any later leader.
+    pub(crate) fn in_this_term(&self, mut request: Request) -> Result<Request, WriteError> {
         let Leadership::Leading { term } = *self.leadership.borrow() else {
             return Err(WriteError::NoLeader);
         };
         if !simulation::has(Mutation::TermUnchecked) {
             request.guards.push(Guard::Term(term));
         }
-        self.write_for_task(request).await
+        Ok(request)
     }
 
     /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.

@@ -1,5 +1,7 @@
 //! How a leader writes a change of the members, and what it answers to the node that has asked for it.
 
+use std::time::Instant;
+
 use tabularaft_store::LogIndex;
 
 use crate::base::runtime;
@@ -8,7 +10,8 @@ use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
 use crate::engine::write::{Op, Request};
 
-const WRITE_MS: u64 = 10_000;
+/// A change of the members waits for the writes before it, which takes several syncs of what may be a slow disk.
+const WRITE_MS: u64 = 15_000;
 
 /// Maps [`RaftError::NotLeader`] to a redirect, and any other error to a failure.
 pub(crate) fn answer_of(replica: &Replica, outcome: Result<Answer, RaftError>) -> Answer {
@@ -26,20 +29,24 @@ pub(super) fn leading(replica: &Replica) -> Result<&RaftHandle, RaftError> {
 /// Writes all operations in one entry of this leader. They are based on the voters as it knows them.
 pub(super) async fn write_in_term(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
     let leadership = replica.leadership.borrow().clone();
-    match replica.write_as_leader(Request::transaction(Vec::new(), ops, None)).await {
+    let request = replica
+        .in_this_term(Request::transaction(Vec::new(), ops, None))
+        .map_err(|_| RaftError::NotLeader)?;
+    match replica.write(request, deadline(replica)).await {
         Ok(done) => Ok(done.index),
-        Err(_) if !leadership.is_leading() || *replica.leadership.borrow() != leadership => {
-            Err(RaftError::NotLeader)
-        }
+        Err(_) if *replica.leadership.borrow() != leadership => Err(RaftError::NotLeader),
         Err(error) => Err(RaftError::Failed(error.to_string())),
     }
 }
 
 /// Writes all operations in one entry, under whichever leader.
 pub(super) async fn write(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
-    let deadline = runtime::now() + runtime::ms(WRITE_MS);
-    let done = replica.write(Request::transaction(Vec::new(), ops, None), deadline).await;
+    let done = replica.write(Request::transaction(Vec::new(), ops, None), deadline(replica)).await;
     done.map(|done| done.index).map_err(|error| RaftError::Failed(error.to_string()))
+}
+
+fn deadline(replica: &Replica) -> Instant {
+    runtime::now() + replica.config.patience(runtime::ms(WRITE_MS))
 }
 
 pub(crate) fn not_leader(replica: &Replica) -> Answer {
