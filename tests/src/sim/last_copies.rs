@@ -171,6 +171,9 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
 #[test]
 fn the_status_names_a_learner_that_cannot_give_its_copy() {
     let mut world = waiting_cluster(|world| {
+        // Otherwise the log would give the records back.
+        outrun_holder(world);
+        world.wait(2_000, |_| false);
         in_time(world, 0, |node| async move { node.demote(&name(HOLDER)).await }).unwrap();
         // Killed nodes write no checkpoint, so the learner's copy is newer than what they start with.
         for host in 0..3 {
