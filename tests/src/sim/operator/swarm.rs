@@ -7,6 +7,9 @@ use crate::sim::fault::Fault;
 use crate::sim::network::Host;
 use crate::sim::random::Random;
 
+/// With slower disks, nodes that join at once exceed the time for their admission: see `docs/reference/limits.md`.
+const DISK_PERIOD_MS_MAX: u64 = 1_200;
+
 pub(in crate::sim) struct Swarm {
     seed: u64,
 }
@@ -65,7 +68,8 @@ impl Swarm {
         for host in 0..machines {
             // Work waits for half of the period on average.
             if self.has_slow_disks() && !random.once_in(5) {
-                conditions.push(Fault::DiskPeriod(host, random.between(election_ms, election_ms * 3 / 2)));
+                let period_ms = random.between(election_ms, election_ms * 3 / 2);
+                conditions.push(Fault::DiskPeriod(host, period_ms.min(DISK_PERIOD_MS_MAX)));
             }
             if self.has("small volumes", 6) && !random.once_in(4) {
                 conditions.push(Fault::SmallVolume(host, random.between(1 << 20, 32 << 20)));
