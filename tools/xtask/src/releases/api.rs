@@ -43,7 +43,8 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
         for name in ["tabularaft-store", "tabularaft"] {
             hooked.check(old.package(name)?, &[HOOKS], &old_folder)?;
         }
-        document(&hooked, &old_folder)?;
+        // They were also built without the optional dependencies, such as `jiff`.
+        document(&hooked.completed_by(today), &old_folder)?;
         fs::write(&finished, "").map_err(|error| error.to_string())?;
     }
     document(today, &folder.join("api-today"))?;

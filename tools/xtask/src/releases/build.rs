@@ -86,7 +86,7 @@ impl Build {
         self.packages.iter().filter(|package| package.get("publish").is_some_and(Value::is_null))
     }
 
-    /// Adds the libraries of another build that this one lacks: dependencies that today's tree no longer has.
+    /// Adds the libraries of another build that this one lacks, such as dependencies that today's tree no longer has.
     pub(super) fn completed_by(&self, other: &Self) -> Self {
         let is_lacking = |library: &&Library| self.library(&library.name, &library.version).is_none();
         let libraries =
