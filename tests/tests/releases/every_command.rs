@@ -70,8 +70,26 @@ const MEMBERS: &str = "
     node undrain
     cluster transfer-leader";
 
+/// The commands that the first release lacks. `cluster upgrade` ends the way back to it.
+pub(crate) const SINCE_LEVEL_TWO: &str = "
+    cluster upgrade
+    completion bash
+    config check node.toml
+    config show --json
+    secret begin-rotation a.secret
+    secret end-rotation a.secret
+    singletons reset invoices --json
+    token create reader --role read
+    token list --json
+    token revoke reader
+    cluster events --json
+    support gather support.json
+    node compact";
+
 #[derive(Default)]
 pub(crate) struct Session {
+    /// Further command lines, for a release that has them.
+    pub(crate) more: &'static str,
     /// The command lines that were run.
     pub(crate) lines: Vec<String>,
     /// The fields of all JSON that they have printed.
@@ -92,7 +110,7 @@ impl Session {
         });
         self.watch(first, "services watch echo", &start, "echo");
         self.watch(first, "watch --members", &start, "app@fleet");
-        for line in [COORDINATION, TABLES, MEMBERS]
+        for line in [COORDINATION, TABLES, MEMBERS, self.more]
             .iter()
             .flat_map(|lines| lines.lines())
             .filter(|line| !line.is_empty())

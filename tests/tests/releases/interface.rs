@@ -7,7 +7,7 @@ use std::process::Command;
 
 use tabularaft_tests::releases::{assert_kept, program};
 
-use crate::every_command::Session;
+use crate::every_command::{SINCE_LEVEL_TWO, Session};
 use crate::mixed::{cluster_of, released, todays};
 
 /// `store-admin` and the broker: the release's, today's, and the arguments that make each read `probe.toml` and fail.
@@ -115,17 +115,23 @@ fn every_setting_is_kept() {
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn every_json_field_of_store_admin_is_kept() {
+    let all = commands(&released(), "");
+    let more = if all.contains("command cluster upgrade") { SINCE_LEVEL_TWO } else { "" };
     let [old, new] = [(released(), "RELEASE_APPLICATION"), (todays(), "TODAYS_APPLICATION")].map(
         |(store_admin, application)| {
-            let (nodes, mut session) = (cluster_of(&store_admin, ""), Session::default());
+            let nodes = cluster_of(&store_admin, "");
+            let mut session = Session { more, ..Session::default() };
             session.run(&nodes[0], &program(application));
             session
         },
     );
     assert_kept("JSON fields", &old.fields, &new.fields);
 
-    let all = commands(&released(), "");
-    let all = all.iter().filter_map(|line| line.strip_prefix("command "));
+    // These have tests of their own: one needs the data of an older build, the other a program with a changed record type.
+    let all = all
+        .iter()
+        .filter_map(|line| line.strip_prefix("command "))
+        .filter(|command| !["migrate", "table contract"].contains(command));
     let is_used =
         |command: &&str| old.lines.iter().any(|line| format!("{line} ").starts_with(&format!("{command} ")));
     assert_eq!(
