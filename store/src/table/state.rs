@@ -46,10 +46,7 @@ pub(crate) struct TableState {
 }
 
 /// Where the records are.
-#[expect(
-    clippy::large_enum_variant,
-    reason = "there is one for each table, and a box would cost each read a step"
-)]
+#[expect(clippy::large_enum_variant, reason = "a box would slow reads")]
 pub(crate) enum Body {
     Memory { records: MemoryTable, changed: DirtyKeys },
     Disk(DiskRecords),

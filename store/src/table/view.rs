@@ -52,10 +52,7 @@ pub enum CopyState {
 
 /// Where the records are. Cloning shares everything.
 #[derive(Clone)]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "there is one for each table, and a box would cost each read a step"
-)]
+#[expect(clippy::large_enum_variant, reason = "a box would slow reads")]
 pub(crate) enum Records {
     Memory(MemoryTable),
     Disk(DiskRecords),
