@@ -82,6 +82,8 @@ async fn after_all_nodes_were_killed_the_first_message_already_reaches_the_resto
 
     cluster[2].spawn();
     cluster[2].until("it says why it waits", async || cluster[2].log().contains("the listeners wait")).await;
+    // A slow first start has left the same line in the log.
+    cluster[2].until("it answers", async || cluster[2].readyz().await.is_some()).await;
     assert_eq!(cluster[2].readyz().await, Some(503));
     assert!(Client::try_open(cluster[2].mqtt).await.is_err(), "it listens without a quorum");
     cluster[1].spawn();
