@@ -15,8 +15,8 @@ use crate::admin::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TokenInfo, TokenRequest};
 use crate::admin::records;
 use crate::admin::response::replica;
-use crate::base::runtime;
 use crate::base::text::hex;
+use crate::base::{runtime, simulation};
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::engine::error::WriteError;
 use crate::engine::rpc::message::{Answer, Call};
@@ -115,8 +115,7 @@ async fn create(node: &NodeShared, name: String, role: TokenRole) -> Result<Stri
             "a cluster has at most {TOKENS_MAX} tokens; revoke one first"
         )));
     }
-    let random = Secret::generate().map_err(AdminError::internal)?;
-    let token = format!("{PREFIX}{name}.{}", URL_SAFE_NO_PAD.encode(random.bytes()));
+    let token = format!("{PREFIX}{name}.{}", URL_SAFE_NO_PAD.encode(random_part()?));
     let record =
         TokenRecord { name, role: role.to_string(), hash: hash(&token), created_unix_ms: runtime::unix_ms() };
     create_system_table(node, TokenRecord::table_def()).await?;
@@ -161,4 +160,12 @@ async fn spread(node: &NodeShared, index: LogIndex) {
         }
     });
     runtime::within(node.config.patience(SPREAD_TIMEOUT), join_all(applied)).await;
+}
+
+fn random_part() -> Result<Vec<u8>, AdminError> {
+    // A simulation makes the same tokens in each run of a seed.
+    if let Some(simulated) = simulation::random_u64() {
+        return Ok(simulated.to_le_bytes().repeat(4));
+    }
+    Ok(Secret::generate().map_err(AdminError::internal)?.bytes().to_vec())
 }
