@@ -13,6 +13,7 @@ use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, DescribedTable, DigestOf};
 use crate::engine::write::Rejection;
+use crate::engine::write::copy_rules::why_voter_keeps;
 use crate::node::shared::NodeShared;
 
 const POLL_MS: u64 = 50;
@@ -142,13 +143,10 @@ fn may_be_without(replica: &Replica, target: &KnownMember, table: &TableName) ->
     if replica.store.view().schema().table(table.as_str()).is_some_and(|table| table.def.is_system()) {
         return Err(WriteError::from(Rejection::SystemTable { table: table.to_string() }).into());
     }
-    let on = &target.name;
+
     let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
     if voters.contains(&target.id) {
-        return Err(TableError::Copy(format!(
-            "{on} votes, and a voter holds every table; `copy-table {table} --to {on} --copy disc-only` frees its memory, \
-             or let the node leave and join again with `voter = false` in its configuration"
-        )));
+        return Err(TableError::Copy(why_voter_keeps(table, &target.name)));
     }
     Ok(())
 }

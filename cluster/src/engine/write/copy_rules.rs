@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, SchemaChange};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName};
 use tabularaft_store::View;
 use tokio::sync::OwnedMutexGuard;
 
@@ -16,17 +16,32 @@ pub(super) async fn lock_placement(raft: &RaftHandle, request: &Request) -> Opti
     Some(Arc::clone(&raft.placement).lock_owned().await)
 }
 
+/// Refuses to delete the copy of a voter.
+pub(super) fn check_voters(raft: &RaftHandle, view: &View, request: &Request) -> Result<(), Rejection> {
+    for op in &request.ops {
+        let Op::Schema(SchemaChange::DeleteCopy { table, node }) = op else { continue };
+        let Some((id, _)) = view.system().member_named(node) else { continue };
+        // A change of voters that has timed out holds no lock, is not in the view, and may still be committed.
+        if voters_of(view).contains_key(&id) || raft.membership().voters.contains(&id) {
+            return Err(Rejection::Schema(why_voter_keeps(table, node)));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn why_voter_keeps(table: &TableName, node: &NodeName) -> String {
+    format!(
+        "{node} votes, and a voter holds every table; `copy-table {table} --to {node} --copy disc-only` frees \
+         its memory, or run `store-admin cluster demote {node}` first, or let the node leave and join again \
+         with `voter = false` in its configuration"
+    )
+}
+
+/// Refuses to give up a copy on disk while the leader still loads the table.
 pub(super) fn check(view: &View, change: &SchemaChange) -> Result<(), Rejection> {
     let (table, node) = match change {
-        SchemaChange::DeleteCopy { table, node } => {
-            if view.system().member_named(node).is_some_and(|(id, _)| voters_of(view).contains_key(&id)) {
-                return Err(Rejection::Schema(format!(
-                    "{node} votes, and a voter holds every table; run `store-admin cluster demote {node}` first"
-                )));
-            }
-            (table, Some(node))
-        }
-        SchemaChange::SetCopy { table, node, mode: CopyMode::Ram } => (table, Some(node)),
+        SchemaChange::DeleteCopy { table, node }
+        | SchemaChange::SetCopy { table, node, mode: CopyMode::Ram } => (table, Some(node)),
         SchemaChange::SetDefaultCopy { table, mode: CopyMode::Ram } => (table, None),
         _ => return Ok(()),
     };

@@ -5,7 +5,7 @@
 //! caller -> proposer (any node, batches) -> leader's sequencer -> Raft log -> apply -> publish view -> wake the caller
 //! ```
 
-mod copy_rules;
+pub(crate) mod copy_rules;
 mod decide;
 #[cfg(test)]
 mod decide_tests;

@@ -217,6 +217,8 @@ impl Sequencer {
                 // An earlier attempt is in flight: the caller gets no reply, and asks again.
                 return Ok(());
             }
+            // Before the view for the decision is taken, so that it shows a change of voters that held the lock.
+            let _placement = copy_rules::lock_placement(&self.raft, &request).await;
             if state.decider.space.end_step() {
                 self.apply_all(state, open).await?;
                 // Only after the checkpoint is it known how much space is left.
@@ -228,7 +230,7 @@ impl Sequencer {
             } else if open.bytes >= ENTRY_BYTES {
                 self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
             }
-            let _placement = copy_rules::lock_placement(&self.raft, &request).await;
+
             let (exclusive, releases) = (request.is_exclusive(), request.releases);
             outcomes.push(self.decide(state, open, id, completed_below, request));
             if let Some(lock) = releases {
@@ -284,7 +286,9 @@ impl Sequencer {
         let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
         decider.space.follow(*self.voter_space.lock(), &self.store);
         let first_effect = effects.len();
-        match decider.decide(&open.view, open.entry, id.incarnation, &request, effects) {
+        let decided = copy_rules::check_voters(&self.raft, &open.view, &request)
+            .and_then(|()| decider.decide(&open.view, open.entry, id.incarnation, &request, effects));
+        match decided {
             // The guards of a request that only reads hold, which needs no entry.
             Ok(results) if request.ops.is_empty() => {
                 PendingOutcome::Final(RequestOutcome::Committed(Committed { index: LogIndex(0), results }))
