@@ -8,7 +8,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use tabularaft_discovery::LocalNode;
 use tabularaft_schema::NodeName;
-use tabularaft_store::Incarnation;
+use tabularaft_store::{Incarnation, Store, View};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::reason::StopCause;
@@ -17,7 +17,7 @@ use crate::base::runtimes::{Runtimes, Tasks};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
 use crate::engine::config::node::NodeConfig;
-use crate::engine::error::MembershipError;
+use crate::engine::error::{MembershipError, ReadError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::{Introduction, Peers};
 use crate::membership::state::MembershipState;
@@ -52,6 +52,8 @@ pub(crate) struct NodeShared {
     pub(crate) coordination: Coordination,
     pub(crate) admin: crate::admin::AdminState,
     pub(crate) replica: ArcSwapOption<Replica>,
+    /// The store of the former replica, which answers reads until the next replica has loaded the same data.
+    pub(crate) former_store: ArcSwapOption<Store>,
     pub(crate) listeners: Mutex<Vec<Listener>>,
 }
 
@@ -83,6 +85,27 @@ impl NodeShared {
     /// As [`NodeShared::replica`], without a reference count: for reads in the caller's thread.
     pub(crate) fn replica_guard(&self) -> arc_swap::Guard<Option<Arc<Replica>>> {
         self.replica.load()
+    }
+
+    /// The newest state, for a local read.
+    pub(crate) fn newest_view(&self) -> Result<Arc<View>, ReadError> {
+        let of_replica = || self.replica_guard().as_ref().map(|replica| replica.store.view());
+        let of_former = || self.former_store.load().as_ref().map(|store| store.view());
+        // The restart may end between the first two looks.
+        of_replica().or_else(of_former).or_else(of_replica).ok_or(ReadError::Stopped)
+    }
+
+    /// Lets local reads continue after the current replica has stopped, until the next one runs.
+    pub(crate) fn keep_readable(&self) {
+        if let Some(replica) = self.replica() {
+            self.former_store.store(Some(Arc::clone(&replica.store)));
+        }
+    }
+
+    pub(crate) fn set_replica(&self, replica: &Arc<Replica>) {
+        // In this order, so that a read finds one of the two.
+        self.replica.store(Some(Arc::clone(replica)));
+        self.former_store.store(None);
     }
 
     pub(crate) fn introduction(&self, incarnation: Incarnation, cluster_id: Option<u128>) -> Introduction {

@@ -72,6 +72,7 @@ pub(crate) async fn listen(
         admin: crate::admin::AdminState::new(&runtimes.own),
         record_types: RecordTypes::default(),
         replica: ArcSwapOption::empty(),
+        former_store: ArcSwapOption::empty(),
         listeners: Mutex::new(vec![listener]),
     });
     *admission.node.lock() = Arc::downgrade(&inner);

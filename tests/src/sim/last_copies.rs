@@ -1,5 +1,7 @@
 //! Tables that some members lack, or hold only in memory.
 
+use std::collections::BTreeSet;
+
 use tabularaft::admin::ClusterStatus;
 use tabularaft::admin::protocol::ReadMode;
 use tabularaft::simulation::{self, Mutation};
@@ -263,4 +265,40 @@ fn the_only_member_is_current_when_its_start_returns() {
         assert_eq!(records(&world, 0), Some(count), "{key}");
         assert_eq!(node(&world, 0).unwrap().table::<RamWord>().unwrap().count(), Ok(0), "{key}");
     }
+}
+
+#[test]
+fn a_learner_never_both_loses_a_copy_and_gets_a_vote() {
+    let mut outcomes = BTreeSet::new();
+    for head_start_ms in (0..160).step_by(10) {
+        let mut world = cluster(3, fast());
+        in_time(&mut world, 0, |node| async move { node.demote(&name(2)).await }).unwrap();
+        // A change of voters then takes long enough for the deletion to arrive in its middle.
+        world.lag(0, 8);
+        let promoted = world.machine(0).spawn(|node| async move { node.promote(&name(2)).await }).unwrap();
+        world.wait(head_start_ms, |_| false);
+        let deleted =
+            in_time(&mut world, 2, |node| async move { node.delete_copy(&table(), &name(2)).await });
+        assert!(world.wait(10_000, |_| promoted.is_finished()));
+        let votes = node(&world, 0).unwrap().voters().len() == 3;
+        assert_ne!(votes, deleted.is_ok(), "after {head_start_ms} ms: {deleted:?}");
+        outcomes.insert(votes);
+    }
+    assert_eq!(outcomes.len(), 2, "each of the two requests wins at some time");
+}
+
+#[test]
+fn reads_continue_while_a_compaction_restarts_the_store() {
+    let mut world = cluster(3, fast());
+    fill_log(&mut world, 1, 1);
+    let compacting = node(&world, 1).unwrap().clone();
+    let compacted = world.machine(1).spawn(|node| async move { node.compact().await.unwrap() }).unwrap();
+    let mut reads_without_store = 0;
+    assert!(world.wait(30_000, |_| {
+        assert!(compacting.table::<DiscWord>().unwrap().contains("first").unwrap());
+        assert_eq!(compacting.table::<RamWord>().unwrap().iter().unwrap().count(), 1);
+        reads_without_store += usize::from(compacting.store_view().is_none());
+        compacted.is_finished()
+    }));
+    assert!(reads_without_store > 0);
 }

@@ -87,8 +87,7 @@ impl<R> Clone for Table<R> {
 
 impl<R: Record> Table<R> {
     pub(crate) fn open(node: Arc<NodeShared>, name: &TableName) -> Result<Self, ReadError> {
-        let replica = node.replica().ok_or(ReadError::Stopped)?;
-        let view = replica.store.view();
+        let view = node.newest_view()?;
         let table = view.schema().table(name.as_str()).ok_or_else(|| ReadError::NoSuchTable(name.clone()))?;
         node.record_types.check(R::declaration(), view.schema(), table)?;
         let (own, timeout) = (node.record_types.open(name, R::declaration()), node.config.write_timeout());

@@ -231,8 +231,7 @@ impl<R: Record> Table<R> {
     }
 
     fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {
-        let replica = self.node.replica().ok_or(ReadError::Stopped)?;
-        let view = replica.store.view();
+        let view = self.node.newest_view()?;
         let copy = Arc::clone(self.copy_in(&view)?);
         Ok(Records::new(view, &copy, bounds))
     }
@@ -242,14 +241,21 @@ impl<R: Record> Table<R> {
         read: impl FnOnce(&TableView) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
         let replica = self.node.replica_guard();
-        let Some(replica) = replica.as_ref() else { return Err(ReadError::Stopped) };
-        read(self.copy_in(&replica.store.read())?)
+        let current;
+        let former;
+        let copy = if let Some(replica) = replica.as_ref() {
+            current = replica.store.read();
+            self.copy_in(&current)?
+        } else {
+            former = self.newest_copy()?;
+            &former
+        };
+        read(copy)
     }
 
     /// The newest state of the copy, to be kept as long as needed.
     pub(crate) fn newest_copy(&self) -> Result<Arc<TableView>, ReadError> {
-        let replica = self.node.replica().ok_or(ReadError::Stopped)?;
-        self.copy_in(&replica.store.view()).map(Arc::clone)
+        self.copy_in(&*self.node.newest_view()?).map(Arc::clone)
     }
 
     /// This node's copy of the table in this view, to be read.

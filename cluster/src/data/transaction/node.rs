@@ -110,7 +110,6 @@ impl Node {
     /// # drop(before); node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
     /// ```
     pub fn view(&self) -> Result<ReadView, ReadError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
-        Ok(ReadView::at(&self.inner, replica.store.view()))
+        Ok(ReadView::at(&self.inner, self.inner.newest_view()?))
     }
 }

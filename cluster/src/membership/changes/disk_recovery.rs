@@ -102,6 +102,7 @@ async fn start_over(
     })
     .await??;
     if node.replica().is_some() {
+        node.keep_readable();
         node.stop_replica().await;
     }
     let own = Arc::clone(node);

@@ -66,7 +66,7 @@ pub(crate) fn start_replica<'a>(
             tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
             replica.note_removal(removal.reason);
         }
-        node.replica.store(Some(Arc::clone(&replica)));
+        node.set_replica(&replica);
         if replica.removal().is_some() {
             return Ok(replica);
         }

@@ -230,7 +230,7 @@ async fn join_as_learner(
     node.lifecycle.emit(Lifecycle::Admitted { node: id });
     let entered = async {
         let replica = copied(node, joining, id, at).await?;
-        node.replica.store(Some(Arc::clone(&replica)));
+        node.set_replica(&replica);
         node.start_raft(&replica, true).await.map_err(|error| rolled_back("starting raft", &error))?;
         node.lifecycle.emit(Lifecycle::CatchingUp);
         be_added(node, &replica, joining).await?;

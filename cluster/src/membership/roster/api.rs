@@ -165,8 +165,9 @@ impl Node {
     }
 
     /// Gives the free space in this node's database file back to the file system. The node restarts its store
-    /// for that, as a new incarnation with the same data, and serves nothing meanwhile. The other nodes keep
-    /// serving. Views and iterators from before get [`ReadError::Stopped`] for records that are only on disk.
+    /// for that, as a new incarnation with the same data, and answers only local reads of ram and disc tables
+    /// meanwhile. The other nodes keep serving. Reads during the restart, and views and iterators from before it, get
+    /// [`ReadError::Stopped`] for records that are only on disk.
     ///
     /// # Errors
     ///
@@ -272,6 +273,7 @@ async fn restart(
         let prepared = node.lifecycle.prepare(Reason::Restart).await;
         prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
         change(&node);
+        node.keep_readable();
         run_again(&node).await;
         node.membership.formation.wake.notify_one();
         if let Some(replica) = node.replica() {
