@@ -92,7 +92,9 @@ impl CopyLoader {
             } else {
                 wanted.floor
             };
-            let Some(why) = why_waiting(&wanted.table, sources, needed) else { continue };
+            let Some(why) = why_waiting(&replica.store.view(), &wanted.table, sources, needed) else {
+                continue;
+            };
             reasons.insert(wanted.table.def.name.clone(), why);
             if !self.unchanged_since.contains_key(&wanted.key()) {
                 floors.insert(wanted.table.id, wanted.floor);

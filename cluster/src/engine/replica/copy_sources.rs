@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
-use tabularaft_store::LogIndex;
+use tabularaft_store::{LogIndex, View};
 
 use super::Replica;
 use super::progress::Waiting;
@@ -55,7 +55,12 @@ impl Source {
 }
 
 /// Whether a table waits for a member's disk, because no copy has reached the index `needed`.
-pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -> Option<Waiting> {
+pub(super) fn why_waiting(
+    view: &View,
+    table: &Table,
+    sources: &[Source],
+    needed: LogIndex,
+) -> Option<Waiting> {
     let name = &table.def.name;
     let newest =
         sources.iter().filter(|source| source.has_loaded(table.id)).max_by_key(|source| source.applied());
@@ -65,23 +70,41 @@ pub(super) fn why_waiting(table: &Table, sources: &[Source], needed: LogIndex) -
     let absent = sources.iter().filter(|source| source.description.is_none() && source.keeps_on_disk(table));
     let absent: Vec<NodeName> = absent.map(|source| source.member.name.clone()).collect();
     if let Some(first) = absent.first() {
-        let why = format!(
-            "table {name} waits for its copy on the disk of {}: start that node; if its disk is lost, `store-admin \
-             cluster remove {first} --force` gives that copy up",
-            joined(&absent, " or ")
-        );
+        let gives_up = format!("`store-admin cluster remove {first} --force` gives that copy up");
+        // Such a node returns to its former data under its former id, and does not answer as this member.
+        let is_half_joined = view.system().member_named(first).is_some_and(|(_, member)| member.start == 0);
+        let why = if is_half_joined {
+            format!(
+                "table {name} waits for {first}, whose join was interrupted: start that node; if it does not \
+                 rejoin, {}; if its disk is lost, {gives_up}",
+                how_to_rescue(name.as_str(), name.as_str())
+            )
+        } else {
+            format!(
+                "table {name} waits for its copy on the disk of {}: start that node; if its disk is lost, \
+                 {gives_up}",
+                joined(&absent, " or ")
+            )
+        };
         return Some(Waiting { why, absent });
     }
     // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
     let holder = newest?.description.as_ref()?;
     // The holder may have missed a renaming too.
     let known_as = &holder.tables.iter().find(|held| held.id == table.id)?.name;
-    let into = if known_as == name.as_str() { String::new() } else { format!(" --into {known_as}={name}") };
     let why = format!(
-        "table {name} waits for {}, whose copy may lack the newest writes; if that node does not catch up, run \
-         `store-admin backup FILE --table {known_as} --read local` there, and `store-admin restore FILE \
-         --replace{into}` at the leader",
-        holder.name
+        "table {name} waits for {}, whose copy may lack the newest writes; if that node does not catch up, {}",
+        holder.name,
+        how_to_rescue(known_as, name.as_str())
     );
     Some(Waiting { why, absent })
+}
+
+/// How the cluster gets the table `name` from a node that knows it as `known_as`.
+fn how_to_rescue(known_as: &str, name: &str) -> String {
+    let into = if known_as == name { String::new() } else { format!(" --into {known_as}={name}") };
+    format!(
+        "run `store-admin backup FILE --table {known_as} --read local` there, and `store-admin restore FILE \
+         --replace{into}` at the leader"
+    )
 }

@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Does the part of each advice that is to be done at this node.
 pub(super) async fn follow(mut session: Session) -> Attempt {
     session.is_advised = true;
-    let warnings = session.client().status().await?.warnings;
+    let warnings = warnings_at(&session).await?;
     if warnings
         .iter()
         .any(|warning| warning.contains("prepared for a shutdown of the cluster until it restarts"))
@@ -29,7 +29,7 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
     let mut outdated = warnings.iter().filter(|warning| warning.contains("`store-admin backup FILE"));
     let Some(warning) = outdated.find(is_mine) else { return Ok(()) };
     tokio::time::sleep(PATIENCE).await;
-    if !session.client().status().await?.warnings.contains(warning) {
+    if !warnings_at(&session).await?.contains(warning) {
         return Ok(());
     }
     let table = warning.split(' ').nth(1).ok_or("the warning names no table")?;
@@ -53,4 +53,16 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
         session.count("advice followed: backup and restore", 1);
     }
     Ok(())
+}
+
+/// The warnings of this node, and the advice for it that the operator has last read at the leader.
+async fn warnings_at(session: &Session) -> std::io::Result<Vec<String>> {
+    let mut warnings = session.client().status().await.map_err(std::io::Error::other)?.warnings;
+    let notes = session.file.with_file_name("warnings of the leader");
+    if session.node.is_leader() {
+        std::fs::write(notes, warnings.join("\n"))?;
+    } else if let Ok(noted) = std::fs::read_to_string(notes) {
+        warnings.extend(noted.lines().filter(|line| line.contains(" waits for ")).map(str::to_owned));
+    }
+    Ok(warnings)
 }
