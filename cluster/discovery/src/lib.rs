@@ -28,6 +28,7 @@ mod kubernetes;
 mod lists;
 mod multicast;
 mod open;
+mod system;
 #[doc(hidden)]
 pub mod text_file;
 

@@ -14,4 +14,5 @@ pub mod simulation;
 #[cfg(not(any(test, feature = "test-hooks")))]
 #[allow(dead_code, unreachable_pub, reason = "a simulation alone uses the rest")]
 pub(crate) mod simulation;
+pub(crate) mod system;
 pub(crate) mod text;

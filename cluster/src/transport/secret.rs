@@ -1,7 +1,7 @@
 //! The secret that all nodes of a cluster share.
 
 use std::fmt;
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,9 +12,11 @@ use base64::engine::general_purpose::STANDARD;
 use rand::TryRng;
 use rand::rngs::SysRng;
 use tabularaft_discovery::text_file;
+use tabularaft_store::os::system::private_file;
 use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 
+use crate::base::system;
 use crate::base::text::hex;
 
 /// The size of a secret in bytes.
@@ -181,7 +183,7 @@ impl Secret {
     /// The file exists already or cannot be written.
     pub fn save_new(&self, path: impl AsRef<Path>) -> Result<(), SecretError> {
         let path = path.as_ref();
-        let written = private_file(path).and_then(|mut file| {
+        let written = private_file().create_new(true).open(path).and_then(|mut file| {
             for one in self.each() {
                 let line =
                     Zeroizing::new(format!("{PREFIX}{}\n", *Zeroizing::new(STANDARD.encode(one.bytes))));
@@ -244,7 +246,7 @@ impl std::str::FromStr for Secret {
 
 /// A keyed hash of `purpose`, which reveals nothing of the key.
 fn derived_key(key: &[u8; SECRET_BYTES], purpose: &str) -> [u8; 32] {
-    use blake2::digest::Mac;
+    use blake2::digest::{KeyInit as _, Mac as _};
     blake2::Blake2sMac256::new(key.into()).chain_update(purpose).finalize().into_bytes().into()
 }
 
@@ -261,25 +263,12 @@ impl fmt::Debug for Secret {
 }
 
 /// Checks the opened file, not the path, so that the file cannot be replaced in between.
-#[cfg(unix)]
 fn check_private(path: &Path, file: &File) -> Result<(), SecretError> {
-    use std::os::unix::fs::PermissionsExt;
-
     let metadata = file.metadata().map_err(|error| SecretError::Read { path: path.to_owned(), error })?;
-    let mode = metadata.permissions().mode() & 0o777;
+    let Some(mode) = system::mode_of(&metadata) else {
+        tracing::warn!(file = %path.display(), "on this system nothing checks who may read the secret");
+        return Ok(());
+    };
     // Kubernetes lets a pod that is not root read a Secret through the group of the file.
     if mode & 0o027 == 0 { Ok(()) } else { Err(SecretError::Exposed { path: path.to_owned(), mode }) }
-}
-
-#[cfg(not(unix))]
-fn check_private(_path: &Path, _file: &File) -> Result<(), SecretError> {
-    Ok(())
-}
-
-fn private_file(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.open(path)
 }

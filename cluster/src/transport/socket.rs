@@ -1,6 +1,6 @@
 //! The operating system's sockets, behind a trait, so that a simulation can put its own network there.
 
-use std::{any::Any, io, net::SocketAddr, time::Duration};
+use std::{any::Any, io, net::SocketAddr, sync::Once, time::Duration};
 
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
@@ -11,6 +11,7 @@ use tokio::{
 
 use super::network::{Accept, ByteStream};
 use super::{TransportConfig, TransportError};
+use crate::base::system;
 
 /// How long a connection may be idle before the kernel sends keepalive probes. If a reply was lost with its link,
 /// the caller waits this long after the link is restored: the other side has closed the connection meanwhile, and
@@ -23,7 +24,6 @@ const KEEPALIVE_PROBES: u32 = 3;
 /// A connection whose sent data is not acknowledged for this long counts as broken. Otherwise the kernel
 /// retransmits after pauses that double, and a link that was down for a minute might be unusable for another
 /// minute after it is restored.
-#[cfg(target_os = "linux")]
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
 
 /// A connected socket.
@@ -58,7 +58,7 @@ pub(crate) async fn connect(targets: &[SocketAddr], config: &TransportConfig) ->
         return network.connect(*target).await.map(simulated_stream);
     }
     let stream = tabularaft_discovery::dial::first_to_answer(targets, TcpStream::connect).await?;
-    tune(&stream)?;
+    tune(&SockRef::from(&stream));
     Ok(tcp_stream(stream))
 }
 
@@ -83,16 +83,24 @@ pub(crate) async fn listen(addr: &str, config: &TransportConfig) -> Result<Accep
 
 /// Small frames are sent at once. A machine that lost its power cannot close its sockets, so it is detected by
 /// keepalive probes while the connection is idle, and otherwise by the missing acknowledgement.
-fn tune(stream: &TcpStream) -> io::Result<()> {
-    stream.set_nodelay(true)?;
+///
+/// A connection works without any of these options, and not every system has all of them.
+fn tune(socket: &SockRef<'_>) {
+    static WARNED: Once = Once::new();
     let keepalive = TcpKeepalive::new()
         .with_time(KEEPALIVE_AFTER)
         .with_interval(KEEPALIVE_INTERVAL)
         .with_retries(KEEPALIVE_PROBES);
-    let socket = SockRef::from(stream);
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_MAX))?;
-    socket.set_tcp_keepalive(&keepalive)
+    let options = [
+        socket.set_tcp_nodelay(true),
+        socket.set_tcp_keepalive(&keepalive),
+        system::limit_unacknowledged(socket, UNACKNOWLEDGED_MAX),
+    ];
+    if let Some(error) = options.into_iter().find_map(Result::err) {
+        WARNED.call_once(
+            || tracing::warn!(%error, "a TCP option is missing, so a broken link is noticed later"),
+        );
+    }
 }
 
 impl Acceptor {
@@ -108,7 +116,7 @@ impl Acceptor {
         match self {
             Self::Tcp(listener) => {
                 let (stream, remote) = listener.accept().await?;
-                tune(&stream)?;
+                tune(&SockRef::from(&stream));
                 Ok((tcp_stream(stream), remote))
             }
             Self::Simulated(accept, _) => {
@@ -139,4 +147,17 @@ fn tcp_stream(stream: TcpStream) -> Stream {
 fn simulated_stream(stream: Box<dyn ByteStream>) -> Stream {
     let (read, write) = tokio::io::split(stream);
     tokio::io::join(Box::new(read), Box::new(write))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_socket_without_tcp_options_keeps_working() {
+        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        assert!(SockRef::from(&socket).set_tcp_nodelay(true).is_err());
+        tune(&SockRef::from(&socket));
+        assert!(SockRef::from(&socket).keepalive().unwrap(), "the options after a missing one are set");
+    }
 }

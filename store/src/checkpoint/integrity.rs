@@ -18,6 +18,7 @@ use super::failure::StoreFailure;
 use super::trial::Trial;
 use crate::error::StoreError;
 use crate::os::files::DiskFile;
+use crate::os::page_cache;
 
 /// Opens the database in a file; fails if any part of its current content has changed since it was written.
 pub(super) fn open(
@@ -143,7 +144,7 @@ fn newest_commit_counts(path: &Path, file: &dyn DiskFile) -> Result<bool, StoreE
 /// failed sync.
 fn choose_commit(path: &Path, file: &Arc<dyn DiskFile>, cache_bytes: usize) -> Result<(), StoreError> {
     let failed = |error| StoreError::io("opening", path, error);
-    file.sync_data().and_then(|()| file.drop_cache()).map_err(failed)?;
+    file.sync_data().and_then(|()| page_cache::match_disk(file.as_ref())).map_err(failed)?;
     let mut flags = [0];
     file.read_exact_at(&mut flags, FLAGS_AT as u64).map_err(failed)?;
     let flags = flags.map(|flags| flags ^ SECOND_COUNTS);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::error::DataDirError;
 use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
+use crate::os::page_cache;
 
 // Persistent: add, never change or reuse.
 const LOCK: &str = "LOCK";
@@ -83,6 +84,7 @@ impl DataDir {
     }
 
     /// Drops the page cache of the databases, which must be closed, so that the next reads come from the disk.
+    /// On a system that cannot drop it, the files are written again.
     ///
     /// # Errors
     /// As the operating system's.
@@ -90,7 +92,7 @@ impl DataDir {
         for folder in [&self.path, &self.path.join(LOCAL)] {
             let names = if self.files.is_dir(folder)? { self.files.names(folder)? } else { Vec::new() };
             for name in names.iter().filter(|name| name.to_string_lossy().ends_with(DATABASE_ENDING)) {
-                self.files.open(&folder.join(name), Opening::Existing)?.drop_cache()?;
+                page_cache::match_disk(self.files.open(&folder.join(name), Opening::Existing)?.as_ref())?;
             }
         }
         Ok(())

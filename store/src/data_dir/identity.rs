@@ -1,6 +1,5 @@
 //! The identity of a node, which it needs when it restarts.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -289,14 +288,20 @@ impl Identity {
 }
 
 /// The id of this boot of the machine, from the kernel: the same for all processes, containers included, until the
-/// kernel restarts. Where the kernel has none (anything but Linux) it is `"unknown"`, which
+/// kernel restarts. Where the kernel has none (on Windows) it is `"unknown"`, which
 /// [`Identity::machine_crashed`] never takes for the same boot: such a node goes through the reboot cycle after
 /// every unclean stop. That is slower, and safe.
 #[must_use]
 pub fn current_boot_id() -> String {
-    let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let boot_id = crate::os::system::boot_id().unwrap_or_default();
     let boot_id = boot_id.trim();
-    if boot_id.is_empty() { UNKNOWN_BOOT_ID.to_owned() } else { boot_id.to_owned() }
+    if boot_id.is_empty() {
+        tracing::warn!(
+            "this system has no boot id, so each unclean stop of a node counts as a power failure"
+        );
+        return UNKNOWN_BOOT_ID.to_owned();
+    }
+    boot_id.to_owned()
 }
 
 /// 128-bit numbers as 32 hexadecimal digits: JSON numbers do not reach that far.

@@ -1,13 +1,11 @@
 //! Simulated power loss, for crash tests: the files as they would be had the machine stopped.
 
-use std::fs::{self, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use super::entry::SyncedMark;
 use super::segment;
-use crate::os::files::OsFiles;
+use crate::os::files::{FileSystem as _, Opening, OsFiles};
 
 /// Disks write whole sectors: one survives or it does not.
 const SECTOR_BYTES: u64 = 512;
@@ -42,8 +40,8 @@ fn lose(dir: &Path, mark: SyncedMark, survives: impl Fn(u64) -> bool) -> io::Res
     // way.
     segment::list(dir, &OsFiles).map_err(io::Error::other)?;
     let path = segment::path(dir, mark.segment, segment::SUFFIX);
-    let file = OpenOptions::new().write(true).open(&path)?;
-    let bytes = fs::metadata(&path)?.len();
+    let file = OsFiles.open(&path, Opening::Existing)?;
+    let bytes = file.len()?;
     let mut start = mark.offset;
     while start < bytes {
         let end = ((start / SECTOR_BYTES + 1) * SECTOR_BYTES).min(bytes);

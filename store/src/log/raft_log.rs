@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -47,7 +47,8 @@ struct Owner {
 }
 
 struct OnDisk {
-    writer: Arc<Mutex<Writer>>,
+    /// The thread owns it, so its files are closed when the thread ends.
+    writer: Weak<Mutex<Writer>>,
     thread: Box<dyn Running>,
 }
 
@@ -83,7 +84,7 @@ impl RaftLog {
         let work = WriterThread { shared: Arc::clone(&shared), writer: Arc::clone(&writer) };
         let started = threads.start("raft-log", Box::new(work));
         let thread = started.map_err(|error| LogError::io(dir, "start a thread for", 0, error))?;
-        let disk = OnDisk { writer, thread };
+        let disk = OnDisk { writer: Arc::downgrade(&writer), thread };
         Ok((
             Self { owner: Arc::new(Owner { shared, purge_limit: PurgeLimit::default(), disk: Some(disk) }) },
             recovered,
@@ -194,7 +195,11 @@ impl RaftLog {
         let all_cached = found.iter().all(|entry| entry.payload.is_some());
         let segments = if all_cached { Default::default() } else { state.segments.clone() };
         drop(state);
-        reader::load(found, &segments).inspect_err(|error| self.owner.shared.fail(error.clone()))
+        reader::load(found, &segments).inspect_err(|error| {
+            if !matches!(error, LogError::Closed) {
+                self.owner.shared.fail(error.clone());
+            }
+        })
     }
 
     /// The position of the entry at an index, or of the purge if that is its index. Never reads the disk.
@@ -253,6 +258,8 @@ impl RaftLog {
             Err(error) => return Err(error),
         }
         self.owner.join();
+        // Windows does not move a folder in which a file is open, and handles of the log may live on.
+        self.lock().segments.clear();
         match &self.lock().failure {
             Some(cause) => Err(LogError::Poisoned { cause: Arc::clone(cause) }),
             None => Ok(()),
@@ -275,7 +282,7 @@ impl RaftLog {
     fn submit(&self, change: Change, done: OnDone) -> Result<(), LogError> {
         let Some(disk) = &self.owner.disk else { return self.owner.shared.submit_in_memory(change, done) };
         if let Some(group) = self.owner.shared.submit(change, done, disk.thread.as_ref())? {
-            disk.writer.lock().write_in_callers_thread(group);
+            disk.writer.upgrade().ok_or(LogError::Closed)?.lock().write_in_callers_thread(group);
         }
         Ok(())
     }

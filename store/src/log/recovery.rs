@@ -13,6 +13,7 @@ use super::segment::{self, Marks, SEGMENT_HEADER_BYTES, Segment, SegmentHeader};
 use super::table::{EntryTable, PayloadLocation};
 use super::{LogEntry, LogError, LogOptions, tail_marker};
 use crate::entry::position::Position;
+use crate::os::page_cache;
 
 /// One segment as recovery or the writer knows it.
 #[derive(Debug)]
@@ -89,7 +90,8 @@ fn load(dir: &Path, number: u64, options: &LogOptions) -> Result<LoadedSegment, 
     let segment = segment::open(dir, number, options.files.as_ref())?;
     if options.machine_crashed {
         // The disk may have failed, and not the machine: then the cache holds what the disk does not.
-        segment.file.drop_cache().map_err(|error| LogError::io(&segment.path, "read", 1, error))?;
+        page_cache::match_disk(segment.file.as_ref())
+            .map_err(|error| LogError::io(&segment.path, "read", 1, error))?;
     }
     let bytes =
         options.files.read(&segment.path).map_err(|error| LogError::io(&segment.path, "read", 0, error))?;

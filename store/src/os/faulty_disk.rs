@@ -30,6 +30,7 @@ struct State {
     write_delay: Duration,
     sync_delay: Duration,
     is_full: bool,
+    keeps_cache: bool,
     free_bytes: Option<u64>,
     lookups_until_failure: u64,
     writes_until_failure: u64,
@@ -83,6 +84,11 @@ impl FaultyDisk {
     /// Switches "no space left" on or off, for all that needs space.
     pub fn set_full(&self, full: bool) {
         self.state().is_full = full;
+    }
+
+    /// From now on the page cache cannot be dropped, as on macOS and Windows.
+    pub fn keep_cache(&self) {
+        self.state().keeps_cache = true;
     }
 
     /// What the volume reports as free. No write fails because of it.
@@ -304,6 +310,9 @@ impl DiskFile for FaultyFile {
     }
 
     fn drop_cache(&self) -> io::Result<()> {
+        if self.disk.state().keeps_cache {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         self.file.drop_cache()
     }
 

@@ -5,11 +5,12 @@
 
 use std::ffi::OsString;
 use std::fmt;
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, FileExt, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
+
+use super::system;
 
 /// How a file is opened. It is always open for reading and for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -210,10 +211,10 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
         0
     }
 
-    /// Drops the cached content, so that the next read returns what is on the disk. May do nothing.
+    /// Drops the cached content, so that the next read returns what is on the disk.
     ///
     /// # Errors
-    /// As the operating system's.
+    /// [`io::ErrorKind::Unsupported`] if there is a cache that cannot be dropped, or as the operating system's.
     fn drop_cache(&self) -> io::Result<()> {
         Ok(())
     }
@@ -227,19 +228,18 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     }
 }
 
-/// Files hold records, so only their owner may read them.
-const OWNER_ALONE: u32 = 0o600;
-
 /// The files of the operating system.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct OsFiles;
 
 impl FileSystem for OsFiles {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
-        let (create, truncate) = (opening != Opening::Existing, opening == Opening::Emptied);
-        let mut options = OpenOptions::new();
-        let file =
-            options.read(true).write(true).create(create).truncate(truncate).mode(OWNER_ALONE).open(path)?;
+        // Files hold records, so only their owner may read them.
+        let file = system::private_file()
+            .read(true)
+            .create(opening != Opening::Existing)
+            .truncate(opening == Opening::Emptied)
+            .open(path)?;
         Ok(Arc::new(OsFile(file)))
     }
 
@@ -264,12 +264,11 @@ impl FileSystem for OsFiles {
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
-        let volume = rustix::fs::statvfs(dir)?;
-        Ok(volume.f_bavail.saturating_mul(volume.f_frsize))
+        system::free_bytes(dir)
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(0o700).create(dir)
+        system::create_private_dir(dir)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -289,7 +288,7 @@ impl FileSystem for OsFiles {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        File::open(dir)?.sync_all()
+        system::sync_dir(dir)
     }
 }
 
@@ -310,11 +309,11 @@ impl DiskFile for OsFile {
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        self.0.read_exact_at(bytes, offset)
+        system::read_exact_at(&self.0, bytes, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        system::write_all_at(&self.0, bytes, offset)
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
@@ -322,20 +321,7 @@ impl DiskFile for OsFile {
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
-        use rustix::fs::{FallocateFlags, fallocate};
-        use rustix::io::Errno;
-        match fallocate(&self.0, FallocateFlags::empty(), 0, bytes) {
-            Ok(()) => Ok(()),
-            // This file system cannot reserve space. A sparse file behaves the same, but may fill up while it is written.
-            Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => {
-                if self.0.metadata()?.len() < bytes {
-                    self.0.set_len(bytes)
-                } else {
-                    Ok(())
-                }
-            }
-            Err(error) => Err(error.into()),
-        }
+        system::reserve(&self.0, bytes)
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -347,20 +333,11 @@ impl DiskFile for OsFile {
     }
 
     fn hole_bytes_before(&self, end: u64) -> u64 {
-        use rustix::fs::{SeekFrom, seek};
-        let mut bytes = 0;
-        let mut at = 0;
-        while let Some(hole) = seek(&self.0, SeekFrom::Hole(at)).ok().filter(|hole| *hole < end) {
-            // It fails if no data follows.
-            at = seek(&self.0, SeekFrom::Data(hole)).unwrap_or(end).clamp(hole + 1, end);
-            bytes += at - hole;
-        }
-        bytes
+        system::hole_bytes_before(&self.0, end)
     }
 
     fn drop_cache(&self) -> io::Result<()> {
-        rustix::fs::fadvise(&self.0, 0, None, rustix::fs::Advice::DontNeed)?;
-        Ok(())
+        system::drop_cache(&self.0)
     }
 
     fn try_lock(&self) -> io::Result<bool> {
@@ -376,6 +353,7 @@ impl DiskFile for OsFile {
 mod tests {
     use super::*;
 
+    #[cfg(unix)]
     #[test]
     fn a_link_to_nothing_is_not_taken_for_a_free_name() {
         let dir = tempfile::tempdir().unwrap();

@@ -93,6 +93,8 @@ async fn a_node_whose_sync_failed_comes_back_as_one_that_may_have_forgotten() {
     let cluster = TestCluster::start(3).await;
     cluster.create::<DiscWord>().await;
     let leader = cluster.wait_leader().await;
+    // The second node to fail runs as on a system that cannot drop the page cache.
+    cluster[(leader + 1) % 3].disk().keep_cache();
     for at in [leader, (leader + 1) % 3] {
         let id = cluster[at].node().incarnation().unwrap().node;
         write(&cluster, at, &format!("before {at}")).await;

@@ -256,3 +256,22 @@ async fn a_reboot_after_a_clean_stop_is_no_crash() {
     cluster.wait_ready().await;
     assert_eq!(cluster[2].node().incarnation().unwrap().node, 3);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_boot_id_each_kill_counts_as_a_crash_of_the_machine() {
+    let mut cluster = TestCluster::start(3).await;
+    cluster.create::<DiscWord>().await;
+    cluster[2].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("kept", "yes")).await.unwrap();
+    cluster[2].disk().keep_cache();
+    // In the second round the stored boot id equals the present one.
+    for _ in 0..2 {
+        let former = cluster[2].node().incarnation().unwrap().node;
+        cluster.kill(2).await;
+        cluster.start_with(2, |builder| builder.boot_id("unknown")).await.unwrap();
+        let node = cluster[2].node();
+        let votes_anew =
+            || node.incarnation().is_some_and(|it| it.node != former && node.voters().contains(&it.node));
+        eventually("it votes under another id", PATIENCE, votes_anew).await;
+        assert!(node.table::<DiscWord>().unwrap().contains("kept").unwrap());
+    }
+}

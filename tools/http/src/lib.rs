@@ -29,6 +29,7 @@ mod net;
 mod problem;
 mod routes;
 mod shared;
+mod system;
 
 pub use monitoring::scrape::prometheus_text;
 pub use net::server::{Server, ServerError};

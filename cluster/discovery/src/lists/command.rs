@@ -4,12 +4,12 @@ use std::io;
 use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 use crate::address::{excerpt, parse_lines};
 use crate::config::CommandConfig;
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
+use crate::system;
 use crate::text_file::{decode, read_all};
 
 pub(crate) struct CommandList(pub(crate) CommandConfig);
@@ -31,15 +31,13 @@ impl Discovery for CommandList {
 
 impl CommandList {
     async fn run(&self, node: &LocalNode) -> io::Result<String> {
-        let mut group = Command::new("sh")
-            .args(["-c", &self.0.line])
+        let mut group = system::shell(&self.0.line)
             .env("TABULARAFT_DISCOVERY_CLUSTER", &node.cluster_name)
             .env("TABULARAFT_DISCOVERY_NODE", &node.name)
             .env("TABULARAFT_DISCOVERY_ADDRESS", &node.address)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            .process_group(0)
             .spawn()
             .map(ProcessGroup)?;
         let (stdout, stderr) = group.0.stdout.take().zip(group.0.stderr.take()).expect("both are pipes");
@@ -61,8 +59,8 @@ struct ProcessGroup(Child);
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
         // A child has an id only until it has been waited for, so the id cannot be that of another process.
-        if let Some(leader) = self.0.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
-            let _ = kill_process_group(leader, Signal::KILL);
+        if let Some(shell) = self.0.id() {
+            system::kill_with_children(shell);
         }
     }
 }

@@ -4,7 +4,7 @@
 //! datagrams have one size, so a forged source address amplifies nothing. An answer repeats the question's nonce.
 
 use blake2::Blake2sMac256;
-use blake2::digest::Mac as _;
+use blake2::digest::{KeyInit as _, Mac as _};
 
 use crate::address::port_of;
 use crate::discovery::LocalNode;

@@ -15,6 +15,7 @@ use super::datagram::{DATAGRAM_BYTES, Kind, decode, encode};
 use crate::address::{MAX_ADDRESSES, checked_list, checked_port};
 use crate::config::MulticastConfig;
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
+use crate::system;
 
 /// One byte more than a datagram, so that a longer one is not cut to a valid one.
 const BUFFER_BYTES: usize = DATAGRAM_BYTES + 1;
@@ -98,8 +99,7 @@ impl Multicast {
         let socket = Socket::new(Domain::IPV4, Type::DGRAM, None)?;
         socket.set_reuse_address(true)?;
         socket.set_nonblocking(true)?;
-        // Bound to the group, the socket gets no unicast datagrams from other networks.
-        socket.bind(&self.group().into())?;
+        socket.bind(&system::multicast_binding(self.group()).into())?;
         socket.join_multicast_v4(&self.config.group, &self.interface(node))?;
         UdpSocket::from_std(socket.into())
     }

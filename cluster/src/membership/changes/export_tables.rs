@@ -1,12 +1,13 @@
 //! Local records, and what becomes of them when their node joins a cluster.
 
 use std::error::Error;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use tabularaft_schema::TableName;
+use tabularaft_store::os::files::{FileSystem as _, OsFiles};
+use tabularaft_store::os::system::private_file;
 use tabularaft_store::{TableView, View};
 
 /// What happens to records that a node has when it joins a cluster.
@@ -48,7 +49,7 @@ pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, S
     }
     // A file survives a power loss only with its name, and so does a directory that was just created.
     for dir in dir.ancestors().take(2) {
-        File::open(dir).and_then(|opened| opened.sync_all()).map_err(|error| failed(dir, &error))?;
+        OsFiles.sync_dir(dir).map_err(|error| failed(dir, &error))?;
     }
     Ok(files)
 }
@@ -67,7 +68,7 @@ fn write_file(
     write: impl FnOnce(&mut BufWriter<File>) -> Result<(), Box<dyn Error>>,
 ) -> Result<(), (PathBuf, String)> {
     let written = || -> Result<(), Box<dyn Error>> {
-        let mut out = BufWriter::new(OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?);
+        let mut out = BufWriter::new(private_file().create_new(true).open(path)?);
         write(&mut out)?;
         Ok(out.into_inner()?.sync_all()?)
     };

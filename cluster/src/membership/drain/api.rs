@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
 use super::safety;
-use crate::base::runtime;
+use crate::base::{runtime, system};
 use crate::engine::error::MembershipError;
 use crate::membership::roster::{details, leadership};
 use crate::node::handle::Node;
@@ -112,6 +112,7 @@ impl Node {
     }
 
     /// Waits for SIGTERM or SIGINT, and shuts the node down; or waits until it has stopped for another reason.
+    /// On Windows the signals are Ctrl-Break and Ctrl-C.
     ///
     /// # Errors
     ///
@@ -121,16 +122,7 @@ impl Node {
     ///
     /// As [`Node::shutdown`], once a signal has come.
     pub async fn run_until_signal(&self) -> std::io::Result<StopCause> {
-        use tokio::signal::unix::{SignalKind, signal};
-        let (mut terminate, mut interrupt) =
-            (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-        tokio::select! {
-            // Each arm only waits.
-            biased;
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-            _ = self.when_stopped() => {}
-        }
+        runtime::unless(system::stop_signal()?, self.when_stopped()).await;
         self.shutdown().await;
         Ok(self.when_stopped().await)
     }

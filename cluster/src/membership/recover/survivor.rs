@@ -1,12 +1,11 @@
 //! A stopped node that is left when the majority is permanently lost.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
+use tabularaft_store::os::system::private_file;
 use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
 
 use super::plan::Known;
@@ -123,7 +122,7 @@ fn write_record(dir: &Path, record: &Recovery, plan: &Plan) -> std::io::Result<(
         "cluster_id": format!("{:032x}", record.cluster_id),
         "plan": plan,
     });
-    let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    let mut file = private_file().create(true).truncate(true).open(path)?;
     file.write_all(format!("{text:#}\n").as_bytes())?;
     file.sync_all()
 }

@@ -65,7 +65,11 @@ fn bind(address: SocketAddr) -> std::io::Result<(TcpSocket, SocketAddr)> {
 /// Raises the soft limit as far as the system allows.
 fn descriptors_max() -> u64 {
     let maximum = getrlimit(Resource::Nofile).maximum;
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    if setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).is_err() {
+        // macOS has no hard limit, but may refuse a soft one above its `OPEN_MAX`.
+        let current = getrlimit(Resource::Nofile).current.map(|current| current.max(10_240));
+        let _ = setrlimit(Resource::Nofile, Rlimit { current, maximum });
+    }
     getrlimit(Resource::Nofile).current.unwrap_or(1 << 20)
 }
 
@@ -132,7 +136,8 @@ impl Listener {
     }
 
     async fn handshake(&self, stream: TcpStream) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
-        stream.set_nodelay(true).map_err(|_| Reason::ConnectionLost)?;
+        // A connection works without this option.
+        let _ = stream.set_nodelay(true);
         let acceptor = self.tls.read().clone();
         let (mut stream, user) = match &acceptor {
             Some(acceptor) => tls::accept(acceptor, stream).await?,

@@ -9,7 +9,7 @@ use serde::Serialize;
 use tabularaft::admin::monitoring::Histogram;
 use tabularaft::{Metrics, Node};
 
-use crate::monitoring::process;
+use crate::system;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const SAMPLES_MAX: usize = 300;
@@ -64,7 +64,7 @@ fn sample(before: &Metrics, now: &Metrics, seconds: f64) -> Sample {
         write_p50: quantile(&before.write_duration, &now.write_duration, 0.5),
         write_p99: quantile(&before.write_duration, &now.write_duration, 0.99),
         sync_p99: quantile(&before.log_sync_duration, &now.log_sync_duration, 0.99),
-        resident_bytes: process::resident_bytes(),
+        resident_bytes: system::process_figures().resident_bytes,
         record_bytes: now.record_bytes,
     }
 }

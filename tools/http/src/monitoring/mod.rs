@@ -1,5 +1,5 @@
 //! The routes for Prometheus and for probes.
 
 pub(crate) mod probes;
-pub(crate) mod process;
+
 pub(crate) mod scrape;

@@ -17,9 +17,9 @@ use tabularaft::Metrics;
 use tabularaft::admin::AdminError;
 use tabularaft::admin::monitoring::{MetricFamily, MetricValue};
 
-use super::process;
 use crate::problem::Answer;
 use crate::shared::Shared;
+use crate::system;
 
 pub(crate) async fn metrics(State(shared): State<Shared>) -> Answer<impl IntoResponse> {
     // Listing the descriptors of a process with many connections takes a while.
@@ -87,9 +87,13 @@ struct Process;
 impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let gauges = [
-            ("process_resident_memory_bytes", "The resident memory.", process::resident_bytes()),
-            ("process_open_fds", "The open file descriptors.", process::open_files()),
-            ("process_max_fds", "Their limit.", process::files_max()),
+            (
+                "process_resident_memory_bytes",
+                "The resident memory.",
+                system::process_figures().resident_bytes,
+            ),
+            ("process_open_fds", "The open file descriptors.", system::open_files()),
+            ("process_max_fds", "Their limit.", system::process_figures().files_max),
         ];
         for (name, help, value) in gauges {
             if let Some(value) = value {
@@ -101,7 +105,7 @@ impl Collector for Process {
                 )?)?;
             }
         }
-        let Some(seconds) = process::cpu_seconds() else { return Ok(()) };
+        let Some(seconds) = system::process_figures().cpu_seconds else { return Ok(()) };
         let help = "The processor time in user and system mode.";
         ConstCounter::new(seconds).encode(encoder.encode_descriptor(
             "process_cpu_seconds",

@@ -131,7 +131,8 @@ impl OverHttp {
     async fn connect(&self) -> Result<Box<dyn Stream>, Failure> {
         let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
         let stream = TcpStream::connect((self.host(), port)).await?;
-        stream.set_nodelay(true)?;
+        // A connection works without this option.
+        let _ = stream.set_nodelay(true);
         let Some(tls) = &self.tls else { return Ok(Box::new(stream)) };
         let secured = tls.connect(ServerName::try_from(self.host().to_owned())?, stream).await;
         Ok(Box::new(

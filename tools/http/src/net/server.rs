@@ -17,6 +17,7 @@ use tabularaft::Node;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
+use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -25,6 +26,7 @@ use super::settings::Settings;
 use super::tls::server_config;
 use crate::problem::Problem;
 use crate::routes::router;
+use crate::system;
 
 /// Half of the usual limit of file descriptors. Further connections wait until one ends.
 const CONNECTIONS_MAX: usize = 512;
@@ -33,7 +35,7 @@ const KEPT_ALIVE_MAX: usize = 448;
 /// For the TLS handshake, and for the head of each request. So an idle connection ends after this time too.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 const HEAD_BYTES_MAX: usize = 64 << 10;
-/// The kernel ends a connection whose client has read nothing for this long.
+/// A connection ends if its client has read nothing for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -142,16 +144,25 @@ struct Client {
 }
 
 async fn connection(stream: TcpStream, tls: Option<Arc<ServerConfig>>, client: Client) {
-    // These fail only for a connection that has ended.
+    // A connection works without this option.
     let _ = stream.set_nodelay(true);
-    let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(STALL_TIMEOUT));
-    let Some(tls) = tls else { return requests(Box::new(stream), client).await };
+    let stream = match system::limit_stall(&stream, STALL_TIMEOUT) {
+        Ok(()) => Box::new(stream),
+        Err(_) => with_write_timeout(stream),
+    };
+    let Some(tls) = tls else { return requests(stream, client).await };
     match tokio::time::timeout(HEAD_TIMEOUT, TlsAcceptor::from(tls).accept(stream)).await {
         Ok(Ok(stream)) => requests(Box::new(stream), client).await,
         failed => {
             tracing::debug!(peer = %client.peer, error = ?failed.map(Result::err), "a TLS handshake has failed")
         }
     }
+}
+
+fn with_write_timeout(stream: impl Stream + 'static) -> Box<dyn Stream> {
+    let mut stream = TimeoutWriter::new(stream);
+    stream.set_timeout(Some(STALL_TIMEOUT));
+    Box::new(Box::pin(stream))
 }
 
 /// A connection with or without TLS.
@@ -173,5 +184,17 @@ async fn requests(stream: Box<dyn Stream>, Client { peer, routes, is_kept_alive 
         .max_buf_size(HEAD_BYTES_MAX);
     if let Err(error) = builder.serve_connection(TokioIo::new(stream), service).await {
         tracing::debug!(%peer, %error, "an HTTP connection has failed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_client_is_dropped_without_the_help_of_the_kernel() {
+        let (stream, _client) = tokio::io::duplex(1);
+        let error = super::with_write_timeout(stream).write_all(b"unread").await.unwrap_err();
+        assert_eq!(error.kind(), std::io::ErrorKind::TimedOut);
     }
 }
