@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
+use crate::engine::error::JoinError;
 use crate::engine::replica::Replica;
+use crate::engine::rpc::member_outcome::Joined;
 use crate::node::shared::NodeShared;
 
 pub(crate) struct Wiring {
@@ -12,6 +14,8 @@ pub(crate) struct Wiring {
     pub(crate) spawn_tasks: fn(&Arc<NodeShared>, &Arc<Replica>, &[When]),
     /// Begins the next incarnation on the same data, for the tasks of an incarnation that has to end.
     pub(crate) run_again: fn(&Arc<NodeShared>) -> BoxFuture<'_, bool>,
+    /// Joins again through this peer under a new id, for the tasks of an incarnation that must not continue.
+    pub(crate) rejoin: for<'a> fn(&'a Arc<NodeShared>, &'a str) -> Joining<'a>,
     /// Stops all parts of the node in order. With `true` the node also leaves its cluster.
     pub(crate) stop: fn(&NodeShared, bool) -> BoxFuture<'_, ()>,
     /// Releases the node's locks.
@@ -21,6 +25,8 @@ pub(crate) struct Wiring {
     /// Makes services, locks and singletons check the node's state again.
     pub(crate) wake_coordination: fn(&NodeShared),
 }
+
+type Joining<'a> = BoxFuture<'a, Result<Joined, JoinError>>;
 
 /// When a task runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -25,12 +25,12 @@ use crate::engine::replica::{Replica, failover, supervisor};
 use crate::membership::changes::address_exchange::AddressExchange;
 use crate::membership::changes::admissions::Admissions;
 use crate::membership::changes::deleted_records::DeletedRecords;
-use crate::membership::changes::disk_recovery;
 use crate::membership::changes::diverged_copy;
 use crate::membership::changes::incarnation::run_again;
 use crate::membership::changes::incarnation_check::IncarnationCheck;
 use crate::membership::changes::removal_watch::RemovalWatch;
 use crate::membership::changes::remove::MemberChanges;
+use crate::membership::changes::{LocalData, disk_recovery, join};
 use crate::membership::roster::autopilot::Autopilot;
 use crate::membership::roster::full_volumes::FullVolumes;
 use crate::membership::roster::hung_disk::HungDisk;
@@ -38,6 +38,7 @@ use crate::membership::roster::own_status::OwnStatus;
 use crate::membership::roster::placement::Placement;
 use crate::membership::roster::settings_drift;
 use crate::membership::roster::upgrade::LevelOnDisk;
+use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 use crate::node::wiring::{When, Wiring};
 use crate::server::stop;
@@ -85,6 +86,7 @@ const TASKS: [(&str, When, Run); 32] = [
 pub(super) static WIRING: Wiring = Wiring {
     spawn_tasks,
     run_again: |node| run_again(node).boxed(),
+    rejoin: |node, peer| join(node, peer, LocalData::Discard, Reason::Rejoin).boxed(),
     stop: |node, leaves| stop::stop(node, leaves).boxed(),
     end_lock_session: |node| crate::coordination::locks::keeper::end_session(node).boxed(),
     finish_calls: |node| node.coordination.services.calls.finish().boxed(),

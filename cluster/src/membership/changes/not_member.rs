@@ -13,9 +13,9 @@ use crate::base::simulation;
 use crate::engine::error::JoinError;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::IncarnationStatus;
-use crate::membership::changes::{self, LocalData};
+
 use crate::node::lifecycle::Lifecycle;
-use crate::node::reason::Reason;
+
 use crate::node::shared::NodeShared;
 
 /// How long such a node waits for another change of its membership to end. Then it gives up until notified again.
@@ -40,7 +40,7 @@ pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
     drop(rejoins);
     let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move {
-        let joined = changes::join(&node, &peer, LocalData::Discard, Reason::Rejoin).await;
+        let joined = (node.wiring.rejoin)(&node, &peer).await;
         let mut rejoins = node.membership.rejoins.lock();
         match joined {
             Ok(_) => {

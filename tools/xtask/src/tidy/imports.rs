@@ -53,6 +53,15 @@ fn paths(file: &SourceFile) -> Vec<String> {
     let words = code.split(|c: char| !c.is_alphanumeric() && !matches!(c, '_' | ':' | '$'));
     let is_path =
         |word: &&str| (word.starts_with("crate::") || word.starts_with("super::")) && !word.ends_with(':');
+    // A path through an imported module: `changes::join`, after `use crate::changes`.
+    let through_import = |word: &str| {
+        let (first, rest) = word.split_once("::")?;
+        let mut imported = paths.iter().map(|path| path.trim_end_matches("::self"));
+        let module = imported.find(|path| path.rsplit("::").next() == Some(first))?;
+        Some(format!("{module}::{rest}"))
+    };
+    let indirect: Vec<String> = words.clone().filter_map(through_import).collect();
+    paths.extend(indirect);
     paths.extend(words.filter(is_path).map(str::to_owned));
     paths
 }
@@ -124,6 +133,16 @@ mod tests {
             ("cluster/src/a/c.rs", ""),
         ]);
         assert_eq!(imports(&tree)["cluster/src/x.rs"], ["cluster/src/a/b.rs", "cluster/src/a/c.rs"].into());
+    }
+
+    #[test]
+    fn a_path_through_an_imported_folder_is_an_import() {
+        let tree = Tree::of(&[
+            ("cluster/src/x.rs", "use crate::a::{self};\nfn f() { a::run(); }\n"),
+            ("cluster/src/a/mod.rs", "pub(crate) use b::run;\n"),
+            ("cluster/src/a/b.rs", ""),
+        ]);
+        assert!(imports(&tree)["cluster/src/x.rs"].contains("cluster/src/a/b.rs"));
     }
 
     #[test]
