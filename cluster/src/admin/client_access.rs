@@ -7,8 +7,8 @@ use tabularaft_schema::NodeName;
 
 use super::auth::caller::TokenRole;
 use super::client::AdminClient;
+use super::client_layouts::is_unknown_request;
 use super::error::AdminError;
-use super::layouts::is_unknown_request;
 use super::monitoring::{Event, NodeReport};
 use super::protocol::{AdminReply, AdminRequest, TokenInfo, TokenRequest};
 

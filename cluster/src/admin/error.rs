@@ -1,6 +1,7 @@
 //! Errors of administrative requests.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::TableName;
 
 /// Why an administrative request failed, in words for the operator.
 ///
@@ -80,4 +81,8 @@ impl AdminError {
     pub fn unreachable(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Unreachable, message)
     }
+}
+
+pub(crate) fn reshaped(table: &TableName) -> String {
+    format!("table {table} has changed its shape meanwhile; run the command again")
 }

@@ -1,90 +1,110 @@
-//! Conditions on records, checked by the node so that only matching records are sent.
+//! Turns the conditions of a scan, which are text, into a filter of the query planner.
 
 use std::sync::Arc;
 
 use tabularaft_schema::__private::FieldPath;
-use tabularaft_schema::{IndexDef, IndexKeys, IndexOn, IndexValues, Layout, RecordError, TableDef, Value};
-use tabularaft_store::IndexView;
+use tabularaft_schema::{
+    Condition, Filter, IndexDef, IndexKeys, IndexOn, IndexValues, Layout, RecordError, Subject, TableDef,
+    Value,
+};
+use tabularaft_store::TableView;
 
 use super::error::AdminError;
-use super::protocol::FieldFilter;
+use super::scans::{Comparison, FieldFilter, Relation};
+use crate::data::query::compiled::Compiled;
+use crate::data::query::key_order::{self, KeyOrderPlan};
 
 /// All conditions of a scan, ready to be checked against each record.
 #[derive(Debug)]
 pub(crate) struct RecordFilter {
-    conditions: Vec<Condition>,
+    fields: Compiled,
+    listed: Vec<Listed>,
 }
 
+/// An index over `on`, which need not exist, would list the record under this value.
 #[derive(Debug)]
-pub(super) enum Condition {
-    /// The field has this value.
-    Field { path: FieldPath, wanted: Value },
-    /// An index over `on` would list the record under this encoded value.
-    Indexed { on: IndexOn, keys: IndexKeys, wanted: Vec<u8> },
+struct Listed {
+    on: IndexOn,
+    keys: IndexKeys,
+    value: Value,
+    encoded: Vec<u8>,
 }
 
 impl RecordFilter {
-    /// Reads the conditions of a scan of the table `def`.
-    ///
-    /// # Errors
-    /// [`Invalid`](super::AdminErrorKind::Invalid) if a field does not exist or its value is of another type.
+    /// Fails if a field does not exist, or a value is of another type.
     pub(crate) fn new(
         def: &TableDef,
         layout: &Arc<Layout>,
-        filters: &[FieldFilter],
+        equalities: &[FieldFilter],
+        comparisons: &[Comparison],
     ) -> Result<Self, AdminError> {
-        let read = |filter| {
-            Condition::new(def, layout, filter)
-                .map_err(|why| AdminError::invalid(format!("table {}: {why}", def.name)))
-        };
-        Ok(Self { conditions: filters.iter().map(read).collect::<Result<_, _>>()? })
-    }
-
-    /// The value that a field must have, if there is one.
-    pub(super) fn value_of(&self, field: &str) -> Option<&Value> {
-        self.conditions.iter().find_map(|condition| match condition {
-            Condition::Field { path, wanted } if path.name() == field => Some(wanted),
-            _ => None,
-        })
-    }
-
-    /// The encoded value by which this index finds all records that pass, if there is one.
-    pub(super) fn value_in(&self, index: &IndexView) -> Option<Vec<u8>> {
-        let (on, keys) = (&index.def().on, index.keys()?);
-        if matches!(on, IndexOn::Field(_) | IndexOn::Fields(_)) {
-            let mut parts = Vec::new();
-            for (path, of) in on.paths().iter().zip(keys.parts()) {
-                parts.extend(of.stored().key_of_value(self.value_of(path)?).ok()?.into_bytes());
+        let invalid = |why: String| AdminError::invalid(format!("table {}: {why}", def.name));
+        let mut tests = Vec::new();
+        let mut listed = Vec::new();
+        for FieldFilter { on, equals } in equalities {
+            match on {
+                IndexOn::Field(field) => tests.push(test(layout, field, None, equals).map_err(invalid)?),
+                _ => listed.push(Listed::new(def, layout, on, equals).map_err(invalid)?),
             }
-            return if on.paths().len() == 1 {
-                Some(parts)
-            } else {
-                Some(keys.value_type().key_of_value(&parts.into()).ok()?.into_bytes())
-            };
         }
-        self.conditions.iter().find_map(|condition| match condition {
-            Condition::Indexed { on: ours, wanted, .. } if ours == on => Some(wanted.clone()),
-            _ => None,
-        })
+        for Comparison { field, relation, value } in comparisons {
+            tests.push(test(layout, field, Some(*relation), value).map_err(invalid)?);
+        }
+        let (conjuncts, paths) = tests.into_iter().unzip();
+        Ok(Self { fields: Compiled::of_stored(conjuncts, paths), listed })
+    }
+
+    pub(crate) fn plan<'v>(&self, copy: &'v TableView) -> KeyOrderPlan<'v> {
+        let mut conjuncts = self.fields.conjuncts.clone();
+        for index in copy.indexes().iter().map(|index| index.def()) {
+            if let Some(listed) = self.listed.iter().find(|listed| listed.on == index.on) {
+                conjuncts.push(Filter::Test(
+                    Subject::Index(index.name.clone()),
+                    Condition::Eq(listed.value.clone()),
+                ));
+            }
+        }
+        key_order::plan(copy, conjuncts)
     }
 
     /// Whether the encoded record meets all conditions. A record that does not fit its table meets none.
     pub(crate) fn passes(&self, def: &TableDef, record: &[u8]) -> bool {
-        self.conditions.iter().all(|condition| condition.holds(def, record))
+        self.fields.passes_in(&def.shape, None, record)
+            && self.listed.iter().all(|listed| listed.holds(def, record))
     }
 }
 
-impl Condition {
-    fn new(def: &TableDef, layout: &Arc<Layout>, filter: &FieldFilter) -> Result<Self, String> {
-        let FieldFilter { on, equals } = filter;
-        let said = |error: RecordError| error.within(on.field().unwrap_or_default()).to_string();
-        if let IndexOn::Field(name) = on {
-            let path = layout.path(name)?;
-            let hint = path.of().item().map(|_| format!("; each:{name}=ITEM finds the records with an item"));
-            let wanted =
-                path.of().parse_text(equals).map_err(|error| said(error) + &hint.unwrap_or_default())?;
-            return Ok(Self::Field { path, wanted });
+/// The test of a field; without a relation, for equality.
+fn test(
+    layout: &Layout,
+    field: &str,
+    relation: Option<Relation>,
+    text: &str,
+) -> Result<(Filter, FieldPath), String> {
+    let path = layout.path(field)?;
+    let of = path.of();
+    let hint = of.item().map(|_| format!("; each:{field}=ITEM finds the records with an item"));
+    let value =
+        of.parse_text(text).map_err(|error| error.within(field).to_string() + &hint.unwrap_or_default())?;
+    let on_field = |condition| Filter::Test(Subject::Field(path.name().to_owned()), condition);
+    let test = match relation {
+        None => on_field(Condition::Eq(value)),
+        Some(Relation::Unequal) => Filter::Not(Box::new(on_field(Condition::Eq(value)))),
+        Some(_) if !of.has_order() => {
+            return Err(format!(
+                "field `{field}` is of type {of}, which has no order: compare it with = or !="
+            ));
         }
+        Some(Relation::Less) => on_field(Condition::Lt(value)),
+        Some(Relation::AtMost) => on_field(Condition::Le(value)),
+        Some(Relation::Greater) => on_field(Condition::Gt(value)),
+        Some(Relation::AtLeast) => on_field(Condition::Ge(value)),
+    };
+    Ok((test, path))
+}
+
+impl Listed {
+    fn new(def: &TableDef, layout: &Arc<Layout>, on: &IndexOn, text: &str) -> Result<Self, String> {
         if let IndexOn::Each(name) = on
             && let of = layout.path(name)?.of()
             && of.item().is_none()
@@ -94,27 +114,15 @@ impl Condition {
         let keys = IndexKeys::with_layout(def, layout, &IndexDef::new(on.to_string(), on.clone()));
         let keys = keys.map_err(|error| error.to_string())?;
         let [of] = keys.parts() else { return Err("give a condition for each of the fields".to_owned()) };
-        let wanted = of.parse_text(equals).and_then(|value| keys.value_type().key_of_value(&value));
-        Ok(Self::Indexed { on: on.clone(), wanted: wanted.map_err(said)?.into_bytes(), keys })
+        let said = |error: RecordError| error.within(on.field().unwrap_or_default()).to_string();
+        let value = of.parse_text(text).map_err(said)?;
+        let encoded = keys.value_type().key_of_value(&value).map_err(said)?.into_bytes();
+        Ok(Self { on: on.clone(), keys, value, encoded })
     }
 
     fn holds(&self, def: &TableDef, record: &[u8]) -> bool {
-        match self {
-            Self::Field { path, wanted } => {
-                let first = def
-                    .shape
-                    .fields
-                    .get(path.first_field())
-                    .map(|field| def.shape.decode_field(record, &field.name));
-                first.is_some_and(|first| {
-                    first.is_ok_and(|first| path.value(&first).is_ok_and(|found| *found == *wanted))
-                })
-            }
-            Self::Indexed { keys, wanted, .. } => {
-                let mut values = IndexValues::default();
-                let found = keys.values(&def.shape, record, &mut values);
-                found.is_ok() && values.iter().any(|value| value == wanted.as_slice())
-            }
-        }
+        let mut values = IndexValues::default();
+        let found = self.keys.values(&def.shape, record, &mut values);
+        found.is_ok() && values.iter().any(|value| value == self.encoded.as_slice())
     }
 }

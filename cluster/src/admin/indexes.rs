@@ -6,11 +6,8 @@ use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::IndexState;
 
 use super::AdminError;
-use super::client::{AdminClient, Written};
 use super::document::IndexSummary;
-use super::protocol::{
-    AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, ScanPlan, ScanRequest,
-};
+use super::protocol::{AdminReply, AdminResult, Outcome};
 use super::response::{no_table, replica, start_operation};
 use crate::data::indexes::{self, IndexInfo};
 use crate::node::shared::NodeShared;
@@ -43,54 +40,4 @@ fn summary(info: IndexInfo) -> IndexSummary {
     };
     let IndexInfo { def, active, entries, bytes, .. } = info;
     IndexSummary { def, active, state: state.to_owned(), detail, entries, bytes }
-}
-
-/// Secondary indexes. Errors are the same as for all requests.
-impl AdminClient {
-    /// Adds an index to a table in use; ends when every live node has built it.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped after the request has reached the node, the node completes the operation.
-    pub async fn add_index(
-        &self,
-        table: &TableName,
-        index: IndexDef,
-        progress: impl FnMut(&OperationStatus),
-    ) -> Result<(), AdminError> {
-        self.operate(&AdminRequest::IndexAdd { table: table.clone(), index }, progress).await.map(drop)
-    }
-
-    /// Drops an index.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped the node may carry the request out all the same.
-    pub async fn drop_index(&self, table: &TableName, index: &str) -> Result<Written, AdminError> {
-        self.write(&AdminRequest::IndexDrop { table: table.clone(), index: index.to_owned() }).await
-    }
-
-    /// The indexes of a table on the node.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    pub async fn indexes(&self, table: &TableName) -> Result<Vec<IndexSummary>, AdminError> {
-        match self.ask(&AdminRequest::IndexList { table: table.clone() }).await? {
-            AdminReply::Indexes(indexes) => Ok(indexes),
-            other => Err(self.unexpected(&other)),
-        }
-    }
-
-    /// How a scan finds its records.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    pub async fn explain(&self, scan: &ScanRequest) -> Result<ScanPlan, AdminError> {
-        match self.ask(&AdminRequest::Explain(scan.clone())).await? {
-            AdminReply::Plan(plan) => Ok(plan),
-            other => Err(self.unexpected(&other)),
-        }
-    }
 }

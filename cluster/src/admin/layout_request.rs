@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 
+use super::scans::{Comparison, ScanRequest};
 use super::table_ref::TableRef;
 
 /// A request about the layout of a table, or with records of a known version.
@@ -56,6 +57,10 @@ pub enum LayoutRequest {
         /// The keys.
         keys: Vec<Bytes>,
     },
+    /// A page of a scan whose records also meet these comparisons.
+    Scan(ScanRequest, Vec<Comparison>),
+    /// How such a scan finds its records.
+    Explain(ScanRequest, Vec<Comparison>),
 }
 
 /// What converts the records of a table from and to JSON.

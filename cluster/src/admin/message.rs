@@ -85,7 +85,12 @@ impl AdminRequest {
             self,
             Self::Status
                 | Self::DetailedStatus
-                | Self::Layouts(LayoutRequest::Layout(_) | LayoutRequest::Versions(_))
+                | Self::Layouts(
+                    LayoutRequest::Layout(_)
+                        | LayoutRequest::Versions(_)
+                        | LayoutRequest::Scan(..)
+                        | LayoutRequest::Explain(..)
+                )
                 | Self::Tokens(TokenRequest::List)
                 | Self::Events
                 | Self::Reports

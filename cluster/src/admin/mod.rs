@@ -1,13 +1,14 @@
 //! Administration: the protocol between `store-admin` and a node, its client, the documents it reads, and backups. It
 //! imports from `coordination` and the layers below it.
 
-mod access;
 mod auth;
 pub(crate) mod backup;
 mod backups;
 mod client;
 mod client_access;
 mod client_coordination;
+mod client_indexes;
+mod client_layouts;
 mod client_members;
 mod client_tables;
 mod client_watch;
@@ -51,13 +52,13 @@ pub use crate::engine::replica::held_views::HeldView;
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 pub use auth::caller::TokenRole;
 pub use client::{AdminClient, Written};
+pub(crate) use client_layouts::is_unknown_request;
 pub use document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,
 };
 pub use error::{AdminError, AdminErrorKind};
 pub(crate) use filter::RecordFilter;
-pub(crate) use layouts::is_unknown_request;
 pub use scans::ScanPlan;
 
 pub(crate) use auth::audit::serve;

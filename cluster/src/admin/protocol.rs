@@ -29,7 +29,8 @@ pub use super::former_names::{OnLocalData, Progress, WatchPlace};
 pub use super::layout_request::{LayoutRequest, TableLayout};
 pub use super::operation_status::{OperationId, OperationStatus, Outcome};
 pub use super::scans::{
-    Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan, ScanRequest,
+    Comparison, Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, Relation, ScanPlan,
+    ScanRequest,
 };
 pub use super::table_ref::TableRef;
 pub use super::token_request::{TokenInfo, TokenRequest};

@@ -5,20 +5,19 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Key, TableDef, TableKind, TableName};
-use tabularaft_store::{
-    IndexBounds, IndexEntry, IndexView, KeyBounds, StoreError, StoredRecord, TableView, View,
-};
+use tabularaft_schema::{TableDef, TableKind};
+use tabularaft_store::{IndexBounds, KeyBounds, TableView, View};
 
-use super::access::{self, Access};
+use super::error::reshaped;
 use super::protocol::{
-    AdminReply, AdminResult, BATCH_RECORDS_MAX, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode,
-    ScanRequest, TableRef,
+    AdminReply, AdminResult, BATCH_RECORDS_MAX, Comparison, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page,
+    ReadMode, ScanPlan, ScanRequest, TableRef,
 };
 use super::response::{no_table, replica, same_table, written};
 use super::state::{HeldScan, SCANS_MAX};
 use super::{AdminError, RecordFilter};
 use crate::base::runtime;
+use crate::data::query::key_order::{Candidates, Found, directed, stored_at};
 use crate::engine::replica::Replica;
 use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
@@ -34,10 +33,6 @@ fn check_count(count: usize) -> Result<(), AdminError> {
             "{count} records in one request, at most {BATCH_RECORDS_MAX} are allowed"
         ))),
     }
-}
-
-pub(super) fn reshaped(table: &TableName) -> String {
-    format!("table {table} has changed its shape meanwhile; run the command again")
 }
 
 /// `version` is that of the shape for which the records are encoded, if the client says it.
@@ -91,7 +86,8 @@ pub(super) async fn get(
     let copy = copy(&view, table)?;
     if copy.def().kind == TableKind::Bag {
         // The records of a key may not fit into one message, so they are returned in pages.
-        return scan(node, ScanRequest::of_key(table.clone(), key.clone(), ReadMode::Local)).await;
+        return scan(node, ScanRequest::of_key(table.clone(), key.clone(), ReadMode::Local), Vec::new())
+            .await;
     }
     let records = copy.get_all(key).map_err(AdminError::not_ready)?;
     let bytes = |record| copy.record_bytes(record).map(|record| Bytes::copy_from_slice(&record));
@@ -141,7 +137,11 @@ struct ScanCursor {
     key: Vec<u8>,
 }
 
-pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResult {
+pub(super) async fn scan(
+    node: &Arc<NodeShared>,
+    scan: ScanRequest,
+    comparisons: Vec<Comparison>,
+) -> AdminResult {
     let replica = replica(node)?;
     let resumed = scan.after.as_ref().map(|cursor| resume(node, cursor)).transpose()?;
     if resumed.is_none() {
@@ -149,8 +149,8 @@ pub(super) async fn scan(node: &Arc<NodeShared>, scan: ScanRequest) -> AdminResu
     }
     let inner = Arc::clone(node);
     let page = runtime::blocking(move || match resumed {
-        Some((held, resumed_at)) => page(&inner, &held, Some(resumed_at), &scan),
-        None => page(&inner, &Arc::new(HeldScan::begin(replica.store.view())), None, &scan),
+        Some((held, resumed_at)) => page(&inner, &held, Some(resumed_at), &scan, &comparisons),
+        None => page(&inner, &Arc::new(HeldScan::begin(replica.store.view())), None, &scan, &comparisons),
     });
     page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
@@ -190,7 +190,7 @@ impl HeldScan {
         bounds: KeyBounds<'a>,
         reverse: bool,
         few: Option<usize>,
-    ) -> Result<Box<dyn Iterator<Item = ReadResult<'a>> + 'a>, AdminError> {
+    ) -> Result<Found<'a>, AdminError> {
         if copy.is_ordered() {
             return Ok(Box::new(copy.range(bounds, reverse, None)));
         }
@@ -202,8 +202,7 @@ impl HeldScan {
         let first = keys.partition_point(|key| !within((bounds.0, Bound::Unbounded), key));
         let end = keys.partition_point(|key| within((Bound::Unbounded, bounds.1), key));
         let keys = keys.get(first..end).unwrap_or_default().iter();
-        let find = |key: &'a Vec<u8>| copy.get_all(key).map(|mut found| found.pop()).transpose();
-        Ok(if reverse { Box::new(keys.rev().filter_map(find)) } else { Box::new(keys.filter_map(find)) })
+        Ok(directed(keys.filter_map(|key| stored_at(copy, key)), reverse))
     }
 
     fn sorted_keys(&self, copy: &TableView, bounds: KeyBounds<'_>) -> Result<&[Vec<u8>], AdminError> {
@@ -217,16 +216,16 @@ impl HeldScan {
     }
 }
 
-type ReadResult<'a> = Result<StoredRecord<'a>, StoreError>;
-
 fn page(
     node: &NodeShared,
     held: &Arc<HeldScan>,
     resumed_at: Option<ScanCursor>,
     scan: &ScanRequest,
+    comparisons: &[Comparison],
 ) -> Result<Page, AdminError> {
     let (token, after) = resumed_at.map(|resumed_at| (resumed_at.view, resumed_at.key)).unzip();
-    let ReadRecords { records, more_after } = held.read(scan, None, after.as_deref(), token.is_some())?;
+    let ReadRecords { records, more_after } =
+        held.read(scan, comparisons, None, after.as_deref(), token.is_some())?;
     if let Some(token) = token.filter(|_| more_after.is_none()) {
         node.admin.scans.close(token);
     }
@@ -247,31 +246,28 @@ impl HeldScan {
     pub(super) fn read(
         &self,
         scan: &ScanRequest,
+        comparisons: &[Comparison],
         key: Option<Vec<u8>>,
         after: Option<&[u8]>,
         is_resumed: bool,
     ) -> Result<ReadRecords, AdminError> {
         let copy = copy(&self.view, &scan.table)?;
-        let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters)?;
+        let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters, comparisons)?;
         let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
-        let access = match key {
-            Some(key) => Access::Key(key),
-            None => Access::choose(copy, &filter).map_err(AdminError::internal)?.0,
-        };
-        let prefix = match &access {
-            Access::KeyPrefix(prefix) => Some(prefix.as_slice()),
-            _ => None,
-        };
-        let (low, high) = bounds(scan, prefix, after);
-        let (low, high) = (low.as_ref().map(Vec::as_slice), high.as_ref().map(Vec::as_slice));
-        let (mut records, mut bytes, mut last) = (Vec::new(), 0, None);
+        let candidates = key.map_or_else(|| filter.plan(copy).candidates, Candidates::Key);
+        let mut within = bounds(scan, after);
+        if let Candidates::KeyRange(range) = &candidates {
+            within = within.and(range.clone());
+        }
         // For a set in memory the first page sorts no more than it returns: most scans have no second page.
-        let few = (!is_resumed && scan.filters.is_empty()).then_some(limit.saturating_add(1));
-        let found = match access {
-            Access::Key(key) => keyed(copy, &key, (low, high), scan.reverse)?,
-            Access::Index(index, value) => indexed(copy, index, &value, (low, high), scan.reverse),
-            Access::KeyPrefix(_) | Access::All => self.records(copy, (low, high), scan.reverse, few)?,
+        let few = (!is_resumed && scan.filters.is_empty() && comparisons.is_empty()).then_some(limit + 1);
+        let found = match candidates.look_up(copy, &within, scan.reverse).map_err(AdminError::internal)? {
+            Some(found) => found,
+            None => self.records(copy, within.as_bytes(), scan.reverse, few)?,
         };
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let mut last = None;
         for (looked_at, stored) in found.enumerate() {
             let stored = stored.map_err(AdminError::internal)?;
             if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
@@ -288,40 +284,29 @@ impl HeldScan {
     }
 }
 
-/// The records of one key, in the order of their storage keys.
-fn keyed<'a>(
-    copy: &'a TableView,
-    key: &[u8],
-    bounds: KeyBounds<'_>,
-    reverse: bool,
-) -> Result<Box<dyn Iterator<Item = ReadResult<'a>> + 'a>, AdminError> {
-    let mut found = copy.get_all(key).map_err(AdminError::internal)?;
-    found.retain(|stored| RangeBounds::<[u8]>::contains(&bounds, stored.key()));
-    found.sort_by(|a, b| a.key().cmp(b.key()));
-    let found = found.into_iter().map(Ok);
-    Ok(if reverse { Box::new(found.rev()) } else { Box::new(found) })
-}
-
-/// The records with one value of an index, in the order of their storage keys, as in a scan without the index.
-fn indexed<'a>(
-    copy: &'a TableView,
-    index: &'a IndexView,
-    value: &[u8],
-    bounds: KeyBounds<'_>,
-    reverse: bool,
-) -> Box<dyn Iterator<Item = ReadResult<'a>> + 'a> {
-    let bounds = IndexBounds::behind_prefix(value, bounds);
-    let find =
-        |entry: IndexEntry<'a>| copy.get_all(entry.storage_key()).map(|mut found| found.pop()).transpose();
-    Box::new(index.entries(&bounds, reverse).filter_map(find))
-}
-
-pub(super) fn explain(node: &NodeShared, scan: &ScanRequest) -> AdminResult {
+pub(super) async fn explain(
+    node: &NodeShared,
+    scan: ScanRequest,
+    comparisons: Vec<Comparison>,
+) -> AdminResult {
     let view = replica(node)?.store.view();
-    let copy = copy(&view, &scan.table)?;
-    let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters)?;
-    let plan = access::plan(copy, &filter).map_err(AdminError::internal)?;
-    Ok(AdminReply::Plan(plan))
+    let planned = runtime::blocking(move || {
+        let copy = copy(&view, &scan.table)?;
+        let chosen = RecordFilter::new(copy.def(), copy.layout(), &scan.filters, &comparisons)?.plan(copy);
+        let plan = ScanPlan { by_key: false, index: None, records: chosen.count, exact: chosen.is_exact };
+        Ok(AdminReply::Plan(match chosen.candidates {
+            Candidates::Key(key) => {
+                let records = copy.get_all(&key).map_err(AdminError::internal)?.len() as u64;
+                ScanPlan { by_key: true, records, ..plan }
+            }
+            Candidates::KeyRange(_) => ScanPlan { by_key: true, ..plan },
+            Candidates::Value(index, _) | Candidates::Values(index, _) => {
+                ScanPlan { index: Some(index.def().name.clone()), ..plan }
+            }
+            Candidates::All => plan,
+        }))
+    });
+    planned.await.map_err(AdminError::internal)?
 }
 
 fn next(
@@ -336,22 +321,17 @@ fn next(
     Ok(Some(Cursor(bytes.into())))
 }
 
-/// The tightest bounds of the range, the prefixes and the place where the last page ended.
-fn bounds(
-    scan: &ScanRequest,
-    known: Option<&[u8]>,
-    after: Option<&[u8]>,
-) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
-    let end = |prefix: Option<&[u8]>| prefix.and_then(Key::successor_of_prefix).map(Key::into_bytes);
-    let (from, to, prefix) = (scan.from.as_deref(), scan.to.as_deref(), scan.prefix.as_deref());
-    let lows = [from, prefix, known].map(|key| key.map(<[u8]>::to_vec));
-    let highs = [to.map(<[u8]>::to_vec), end(prefix), end(known)];
-    let mut low = lows.into_iter().flatten().max().map_or(Bound::Unbounded, Bound::Included);
-    let mut high = highs.into_iter().flatten().min().map_or(Bound::Unbounded, Bound::Excluded);
+/// The tightest bounds of the range, the prefix and the place where the last page ended.
+fn bounds(scan: &ScanRequest, after: Option<&[u8]>) -> IndexBounds {
+    let range = IndexBounds {
+        low: scan.from.as_ref().map_or(Bound::Unbounded, |from| Bound::Included(from.to_vec())),
+        high: scan.to.as_ref().map_or(Bound::Unbounded, |to| Bound::Excluded(to.to_vec())),
+    };
+    let mut bounds = range.and(scan.prefix.as_deref().map_or(IndexBounds::ALL, IndexBounds::prefix));
     match after {
-        Some(after) if scan.reverse => high = Bound::Excluded(after.to_vec()),
-        Some(after) => low = Bound::Excluded(after.to_vec()),
+        Some(after) if scan.reverse => bounds.high = Bound::Excluded(after.to_vec()),
+        Some(after) => bounds.low = Bound::Excluded(after.to_vec()),
         None => {}
     }
-    (low, high)
+    bounds
 }

@@ -73,6 +73,43 @@ pub struct FieldFilter {
     pub equals: String,
 }
 
+/// A condition on a field other than equality. A missing value is unequal to all others, but neither less nor greater.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Comparison {
+    /// The field, or a path such as `author.city`.
+    pub field: String,
+    /// How the field relates to the value.
+    pub relation: Relation,
+    /// The value, as in [`FieldFilter::equals`].
+    pub value: String,
+}
+
+impl Comparison {
+    /// The condition `field relation value`.
+    pub fn new(field: impl Into<String>, relation: Relation, value: impl Into<String>) -> Self {
+        Self { field: field.into(), relation, value: value.into() }
+    }
+}
+
+/// The operator of a [`Comparison`].
+///
+/// Persistent: add, never change or reuse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Relation {
+    /// `!=`
+    Unequal,
+    /// `<`
+    Less,
+    /// `<=`
+    AtMost,
+    /// `>`
+    Greater,
+    /// `>=`
+    AtLeast,
+}
+
 /// Where a page ended. Only the node that returned it can read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor(pub Bytes);

@@ -271,6 +271,10 @@ fn conditions_find_records_by_key_and_through_every_kind_of_index() {
         ("text=b", "by key, 1 record to look at\n", 1),
         ("text=nosuch", "by key, 0 records to look at\n", 0),
         ("rank=2", "index rank, 2 records to look at\n", 2),
+        ("rank>=1", "index rank, 3 records to look at\n", 3),
+        ("rank<2", "index rank, 1 record to look at\n", 1),
+        ("rank!=2", "in key order, 3 records to look at\n", 1),
+        ("text>a", "by key, 2 records to look at\n", 2),
         ("each:tags=x", "index tags, 2 records to look at\n", 2),
         (r#"tags=["x","y"]"#, "in key order, 3 records to look at\n", 1),
     ] {

@@ -56,7 +56,7 @@ pub(crate) async fn answer_caller(
             "a node that joins or leaves loses its tokens; send this to its own port, with the cluster's secret",
         ));
     }
-    let is_resumed = matches!(&request, AdminRequest::Scan(scan) if scan.after.is_some());
+    let is_resumed = matches!(&request, AdminRequest::Scan(scan) | AdminRequest::Layouts(LayoutRequest::Scan(scan, _)) if scan.after.is_some());
     let answer = answer(node, request).await;
     if let Ok(AdminReply::Page(page)) = &answer
         && caller.role < TokenRole::Admin
@@ -146,6 +146,9 @@ fn action(request: &AdminRequest) -> Action<'_> {
 fn of_layouts(request: &LayoutRequest) -> Action<'_> {
     Action::Changes(match request {
         LayoutRequest::Layout(_) | LayoutRequest::Versions(_) => return Action::Reads(None),
+        LayoutRequest::Scan(scan, _) | LayoutRequest::Explain(scan, _) => {
+            return Action::Reads(Some(&scan.table));
+        }
         LayoutRequest::Put { .. } | LayoutRequest::Delete { .. } => return Action::Writes,
         LayoutRequest::Create { def, .. } => format!("table create {}", def.name),
         LayoutRequest::Transform { table, .. } => format!("table transform {table}"),

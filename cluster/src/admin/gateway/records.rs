@@ -160,7 +160,7 @@ impl Session {
         let page = runtime::blocking(move || {
             let position = ClusterPosition::new(view.system(), view.applied());
             let ReadRecords { records, more_after } =
-                HeldScan::begin(view).read(&scan, only.map(Vec::from), after.as_deref(), false)?;
+                HeldScan::begin(view).read(&scan, &[], only.map(Vec::from), after.as_deref(), false)?;
             let records = records.into_iter().map(|record| table.shown(record)).collect::<Result<_, _>>()?;
             Ok(RecordPage { records, next: more_after, position, table: table.table.id })
         });

@@ -208,15 +208,15 @@ fn a_filter_passes_the_records_whose_fields_are_equal() {
     let filter =
         |field: &str, equals: &str| FieldFilter { on: IndexOn::Field(field.into()), equals: equals.into() };
     let layout = std::sync::Arc::new(tabularaft_schema::Layout::of_shape(&def.shape));
-    let both = RecordFilter::new(&def, &layout, &[filter("topic", "a"), filter("size", "1")]).unwrap();
+    let both = RecordFilter::new(&def, &layout, &[filter("topic", "a"), filter("size", "1")], &[]).unwrap();
     assert!(both.passes(&def, &record("a", 1)));
     assert!(!both.passes(&def, &record("a", 2)) && !both.passes(&def, &record("b", 1)));
     assert!(!both.passes(&def, b"\xff"), "what is no record passes no filter");
-    assert!(RecordFilter::new(&def, &layout, &[]).unwrap().passes(&def, &record("a", 1)));
+    assert!(RecordFilter::new(&def, &layout, &[], &[]).unwrap().passes(&def, &record("a", 1)));
     for (bad, named) in
         [(filter("colour", "1"), "colour"), (filter("size", "a"), "size"), (filter("size", "{"), "size")]
     {
-        let error = RecordFilter::new(&def, &layout, &[bad]).unwrap_err();
+        let error = RecordFilter::new(&def, &layout, &[bad], &[]).unwrap_err();
         assert!(error.kind == AdminErrorKind::Invalid && error.message.contains(named), "{error}");
     }
 }

@@ -1,16 +1,16 @@
 //! A filter that has been checked against a table, ready to be evaluated on each record.
 
 use tabularaft_schema::__private::{FieldPath, LogicalType};
-use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, Subject, Value};
+use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, RecordShape, Subject, Value};
 use tabularaft_store::{IndexView, TableView};
 
 use crate::engine::error::ReadError;
 
 /// A filter whose fields exist and whose values are of their types.
 #[derive(Debug, Clone)]
-pub(super) struct Compiled {
+pub(crate) struct Compiled {
     /// The conditions that all have to hold, with the present names of the fields and with stored values.
-    pub(super) conjuncts: Vec<Filter>,
+    pub(crate) conjuncts: Vec<Filter>,
     /// The same with readable values.
     readable: Vec<Filter>,
     /// The fields that the conditions read.
@@ -32,8 +32,13 @@ impl Compiled {
             })
         };
         let conjuncts = readable.iter().map(stored).collect::<Result<_, _>>()?;
+        Ok(Self { readable, ..Self::of_stored(conjuncts, paths) })
+    }
+
+    /// From conditions that have the present names and stored values already, and the fields that they read.
+    pub(crate) fn of_stored(conjuncts: Vec<Filter>, paths: Vec<FieldPath>) -> Self {
         let fields_end = paths.iter().map(|path| path.first_field() + 1).max().unwrap_or(0);
-        Ok(Self { conjuncts, readable, paths, fields_end })
+        Self { conjuncts, readable: Vec::new(), paths, fields_end }
     }
 
     /// The filter without the conjuncts at these positions.
@@ -56,8 +61,13 @@ impl Compiled {
 
     /// Whether the record meets the filter. A record that does not fit its table meets no condition.
     pub(super) fn passes(&self, copy: &TableView, record: &[u8]) -> bool {
+        self.passes_in(&copy.def().shape, Some(copy), record)
+    }
+
+    /// The same where there may be no copy. Without one, no condition on an index holds.
+    pub(crate) fn passes_in(&self, shape: &RecordShape, copy: Option<&TableView>, record: &[u8]) -> bool {
         self.conjuncts.is_empty()
-            || copy.def().shape.decode_first(record, self.fields_end).is_ok_and(|values| {
+            || shape.decode_first(record, self.fields_end).is_ok_and(|values| {
                 let candidate = Candidate { copy, record, values: &values, paths: &self.paths };
                 self.conjuncts.iter().all(|filter| candidate.meets(filter))
             })
@@ -66,7 +76,7 @@ impl Compiled {
 
 /// A record on which a filter is evaluated.
 struct Candidate<'r> {
-    copy: &'r TableView,
+    copy: Option<&'r TableView>,
     record: &'r [u8],
     values: &'r [Value],
     paths: &'r [FieldPath],
@@ -88,10 +98,11 @@ impl Candidate<'_> {
     }
 
     fn index_holds(&self, name: &str, condition: &Condition) -> bool {
-        let Some(index) = index_of(self.copy, name) else { return false };
+        let Some(copy) = self.copy else { return false };
+        let Some(index) = index_of(copy, name) else { return false };
         let Some(value_type) = index.value_type() else { return false };
         let mut values = IndexValues::default();
-        self.copy.index_values(index, self.record, &mut values);
+        copy.index_values(index, self.record, &mut values);
         let mut decoded = values.iter().filter_map(|value| value_type.value_of_key(value));
         decoded.any(|value| holds(condition, &value))
     }

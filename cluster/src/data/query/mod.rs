@@ -11,12 +11,14 @@
 //! | `planner.rs` | the choice of the access path |
 //! | `plan.rs` | the chosen access path, for `explain` |
 //! | `run.rs` | running the query along it |
+//! | `key_order.rs` | the same plans for the scans of `store-admin`, which come in key order |
 //! | `builder.rs`, `parallel.rs` | what a typed table offers |
 //! | `change.rs` | deleting and updating what a query finds |
 
 mod builder;
 mod change;
-mod compiled;
+pub(crate) mod compiled;
+pub(crate) mod key_order;
 mod parallel;
 mod plan;
 mod planner;

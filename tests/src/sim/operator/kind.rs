@@ -138,6 +138,6 @@ fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
         Ask::Contract(_) => TableKind::Contract,
         Ask::Put { .. } => TableKind::PutVersioned,
         Ask::Delete { .. } => TableKind::DeleteMany,
-        Ask::Layout(_) | Ask::Versions(_) => return Err(READS),
+        Ask::Layout(_) | Ask::Versions(_) | Ask::Scan(..) | Ask::Explain(..) => return Err(READS),
     })
 }

@@ -1,12 +1,11 @@
 //! `put`, `get`, `delete`, `scan`, `load`, `dump`
 
-use std::cmp::Ordering;
 use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
 use tabularaft::RestoreOptions;
-use tabularaft::admin::protocol::{FieldFilter, ReadMode};
+use tabularaft::admin::protocol::{Comparison, FieldFilter, ReadMode, Relation};
 use tabularaft::schema::{IndexOn, TableName};
 
 use super::backup::{ExistingFlags, IntoArg, names};
@@ -189,21 +188,16 @@ impl From<ReadChoice> for ReadMode {
 #[derive(Clone, Debug)]
 pub(crate) enum WhereArg {
     Equal(FieldFilter),
-    /// The field's value must have one of these orderings relative to the given one.
-    Compared {
-        field: String,
-        orderings: &'static [Ordering],
-        value: String,
-    },
+    Compared(Comparison),
 }
 
 /// Longer signs come before those with which they begin.
-const COMPARISONS: [(&str, &[Ordering]); 5] = [
-    ("!=", &[Ordering::Less, Ordering::Greater]),
-    ("<=", &[Ordering::Less, Ordering::Equal]),
-    (">=", &[Ordering::Greater, Ordering::Equal]),
-    ("<", &[Ordering::Less]),
-    (">", &[Ordering::Greater]),
+const COMPARISONS: [(&str, Relation); 5] = [
+    ("!=", Relation::Unequal),
+    ("<=", Relation::AtMost),
+    (">=", Relation::AtLeast),
+    ("<", Relation::Less),
+    (">", Relation::Greater),
 ];
 
 impl FromStr for WhereArg {
@@ -230,10 +224,10 @@ impl FromStr for WhereArg {
             return Ok(Self::Equal(FieldFilter { on, equals: value.into() }));
         }
         let comparison =
-            COMPARISONS.iter().find_map(|(sign, orderings)| Some((*orderings, rest.strip_prefix(sign)?)));
+            COMPARISONS.iter().find_map(|(sign, relation)| Some((*relation, rest.strip_prefix(sign)?)));
         match (on, comparison.ok_or_else(malformed)?) {
-            (IndexOn::Field(field), (orderings, value)) => {
-                Ok(Self::Compared { field, orderings, value: value.into() })
+            (IndexOn::Field(field), (relation, value)) => {
+                Ok(Self::Compared(Comparison::new(field, relation, value)))
             }
             _ => Err(format!("{what} can only be compared with =")),
         }
