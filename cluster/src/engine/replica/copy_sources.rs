@@ -69,11 +69,15 @@ pub(super) fn why_waiting(
     }
     let absent = sources.iter().filter(|source| source.description.is_none() && source.keeps_on_disk(table));
     let absent: Vec<NodeName> = absent.map(|source| source.member.name.clone()).collect();
-    if let Some(first) = absent.first() {
+    // Such a node may have returned to former data under its former id. More often it is new and has nothing, so
+    // every other member is named before it.
+    let is_half_joined =
+        |node: &&NodeName| view.system().member_named(node).is_some_and(|(_, member)| member.start == 0);
+    let first =
+        absent.iter().find(|node| !is_half_joined(node)).or(absent.first().filter(|_| newest.is_none()));
+    if let Some(first) = first {
         let gives_up = format!("`store-admin cluster remove {first} --force` gives that copy up");
-        // Such a node returns to its former data under its former id, and does not answer as this member.
-        let is_half_joined = view.system().member_named(first).is_some_and(|(_, member)| member.start == 0);
-        let why = if is_half_joined {
+        let why = if is_half_joined(&first) {
             format!(
                 "table {name} waits for {first}, whose join was interrupted: start that node; if it does not \
                  rejoin, {}; if its disk is lost, {gives_up}",

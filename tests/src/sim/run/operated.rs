@@ -26,6 +26,8 @@ const ASK_EVERY_MS: u64 = 500;
 const PATIENCE_MS: u64 = 40_000;
 /// For how long slow disks must keep one leader.
 const TENURE_MS: u64 = 8_000;
+/// How much longer a steady leader may need for the requests that have queued. Each change of a table takes a sync.
+const BACKLOG_MS: u64 = 80_000;
 /// Longer than an election and `ram_grace_ms`.
 const LATE_MS: u64 = 6_000;
 
@@ -204,7 +206,8 @@ impl Run {
             if self.command(0, |session| probe(session.node, 1))?.is_err() || term(self) != before {
                 since_ms = self.stage.world.now_ms();
             }
-            if since_ms > deadline {
+            let backlog_ms = if term(self) == before { BACKLOG_MS } else { 0 };
+            if since_ms > deadline + backlog_ms {
                 return Err(format!("slow disks keep no leader: {}", self.stage.diagnosis()));
             }
         }
