@@ -1,8 +1,8 @@
 //! The documents of the operator's command, for the program that embeds the node.
 
-use super::document::{ClusterStatus, TableSummary};
-use super::error::AdminError;
-use super::status;
+use super::handlers::status;
+use super::protocol::document::{ClusterStatus, TableSummary};
+use super::protocol::error::AdminError;
 use crate::node::handle::Node;
 
 impl Node {

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tabularaft_store::{BackupPart, BackupSource, View};
 
-use super::operations::Operations;
+use super::handlers::operations::Operations;
 use crate::base::executor::Executor;
 use crate::engine::transfer::view_leases::ViewLeases;
 

@@ -9,9 +9,9 @@ use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 #[cfg(any(test, feature = "test-hooks"))]
 use super::Links;
-use super::known_addresses::KnownAddresses;
-use super::network::Network;
-use super::secret::SharedSecret;
+use super::handshake::secret::SharedSecret;
+use super::listen::known_addresses::KnownAddresses;
+use super::net::network::Network;
 use crate::base::counters::Counters;
 use crate::base::runtimes::Runtimes;
 

@@ -4,12 +4,12 @@ use bytes::BytesMut;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::frame::FrameDecoder;
-use super::hello::Accepted;
-use super::parts::Incoming;
-use super::preamble::{PREAMBLE_BYTES, Preamble};
-use super::record::{Opener, Protection, Sealer};
-use super::refusal::CallRefusal;
+use super::handshake::hello::Accepted;
+use super::handshake::refusal::CallRefusal;
+use super::wire::frame::FrameDecoder;
+use super::wire::parts::Incoming;
+use super::wire::preamble::{PREAMBLE_BYTES, Preamble};
+use super::wire::record::{Opener, Protection, Sealer};
 use super::{Hello, Refusal};
 
 /// Small limits, so that the fuzzer often exceeds them.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::Refusal;
-use super::refusal::CallRefusal;
+use super::handshake::refusal::CallRefusal;
 use crate::base::text::duration_text;
 
 /// Why a listener could not start.

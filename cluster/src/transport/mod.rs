@@ -1,4 +1,4 @@
-//! Authenticated, encrypted connections between nodes, and from tools to nodes. This layer imports only from `base`.
+//! Authenticated, encrypted connections between nodes, and from tools to nodes.
 //!
 //! Only addresses, the secret and the errors that a node reports are public.
 //!
@@ -15,73 +15,41 @@
 //! `record` (encryption), `frame` (requests and replies, or parts of them), `parts` (messages larger than a
 //! frame). A refused side receives the reason at once.
 
-mod address;
-mod admission;
 mod config;
-mod connection;
 #[cfg(feature = "test-hooks")]
 mod decoders;
+pub(crate) mod dial;
 mod error;
-mod frame;
-mod handshake;
-mod hello;
-mod known_addresses;
-mod listener;
-#[cfg_attr(
-    not(any(test, feature = "test-hooks")),
-    allow(unreachable_pub, reason = "a simulation brings its own network")
-)]
-mod network;
-mod newcomers;
-mod noise;
-mod outbox;
-mod parts;
-mod pending;
-mod pool;
-mod preamble;
-mod reader;
-mod record;
-mod refusal;
-mod reply;
-mod secret;
-mod served;
-mod session;
-mod socket;
-mod window;
-mod writer;
+pub(crate) mod handshake;
+pub(crate) mod listen;
+pub(crate) mod net;
+pub(crate) mod wire;
 
-#[cfg(any(test, feature = "test-hooks"))]
-mod links;
-#[cfg(not(any(test, feature = "test-hooks")))]
-#[path = "no_links.rs"]
-mod links;
-
-pub(crate) mod confirmed;
 pub(crate) mod fault_log;
 #[cfg(test)]
 mod tests;
 
-pub use address::{check_address, split_address};
-pub(crate) use admission::Admission;
 pub(crate) use config::TransportConfig;
-pub(crate) use connection::Connection;
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{connection as decode_connection, handshake as decode_handshake};
+pub(crate) use dial::connection::Connection;
+pub(crate) use dial::pending::PendingCall;
+pub(crate) use dial::pool::{Greeting, Observer, Pool};
 pub(crate) use error::RequestError;
 pub use error::{Closed, ConnectError, TransportError};
-pub(crate) use hello::{Hello, Lane, Peer, PeerIdentity, Role};
+pub(crate) use handshake::admission::Admission;
+pub(crate) use handshake::hello::{Hello, Lane, Peer, PeerIdentity, Role};
+pub use handshake::refusal::Refusal;
+pub(crate) use handshake::secret::SharedSecret;
+pub use handshake::secret::{Secret, SecretError};
+pub(crate) use listen::listener::Listener;
+pub(crate) use listen::reply::Reply;
+pub(crate) use listen::session::{Session, SessionFactory};
+pub use net::address::{check_address, split_address};
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
-pub use links::Links;
-pub(crate) use listener::Listener;
+pub use net::links::Links;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
-pub use network::{Accept, ByteStream, Network};
-pub(crate) use outbox::Order;
-pub(crate) use pending::PendingCall;
-pub(crate) use pool::{Greeting, Observer, Pool};
-pub use refusal::Refusal;
-pub(crate) use reply::Reply;
-pub(crate) use secret::SharedSecret;
-pub use secret::{Secret, SecretError};
-pub(crate) use session::{Session, SessionFactory};
+pub use net::network::{Accept, ByteStream, Network};
+pub(crate) use wire::outbox::Order;

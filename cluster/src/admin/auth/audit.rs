@@ -8,13 +8,13 @@ use tabularaft_schema::Record as _;
 
 use super::caller::{Caller, TokenRole};
 use super::tokens::{TokenRecord, authorize};
-use crate::admin::error::AdminError;
+use crate::admin::handlers::records;
+use crate::admin::handlers::server::answer;
+use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, ControlRequest, CoordinationRequest, LayoutRequest, TableRef,
     TokenRequest, WatchScope,
 };
-use crate::admin::records;
-use crate::admin::server::answer;
 use crate::base::text::joined;
 use crate::node::shared::NodeShared;
 

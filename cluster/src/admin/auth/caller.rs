@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::admin::error::{AdminError, AdminErrorKind};
+use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 
 /// What the holder of a token may do. Each role includes those before it.
 ///

@@ -1,6 +1,6 @@
 //! Changing the secret of a running node.
 
-use crate::admin::error::AdminError;
+use crate::admin::protocol::error::AdminError;
 use crate::base::text::joined;
 use crate::membership::roster::details;
 use crate::node::handle::Node;

@@ -11,10 +11,10 @@ use tabularaft_schema::{Record, TableName};
 use tabularaft_store::LogIndex;
 
 use super::caller::{Caller, TokenRole};
-use crate::admin::error::{AdminError, AdminErrorKind};
+use crate::admin::handlers::records;
+use crate::admin::handlers::response::replica;
+use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TokenInfo, TokenRequest};
-use crate::admin::records;
-use crate::admin::response::replica;
 use crate::base::text::hex;
 use crate::base::{runtime, simulation};
 use crate::coordination::registry::access::{create_system_table, store_view};

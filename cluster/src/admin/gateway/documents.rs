@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::admin::document::ClusterStatus;
-use crate::admin::error::AdminError;
+use crate::admin::protocol::document::ClusterStatus;
+use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{WatchedChange, WatchedMember};
 use crate::membership::roster::status_details::StatusDetails;
 

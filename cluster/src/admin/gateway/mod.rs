@@ -4,7 +4,7 @@ mod documents;
 mod records;
 mod session;
 
-pub use super::link::Link;
+pub use super::client::link::Link;
 pub use documents::{change_json, status_json};
 pub use records::{Changed, KeyRange, RecordPage, RecordQuery, VersionedRecord};
 pub use session::Session;

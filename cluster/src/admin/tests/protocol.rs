@@ -12,7 +12,7 @@ use crate::admin::protocol::{
 use crate::admin::{AdminError, AdminErrorKind, RecordFilter, TableVerdict, VerifyReport};
 use crate::engine::rpc::message::Call;
 use crate::membership::changes::LocalData;
-use crate::transport::confirmed;
+use crate::transport::wire::confirmed;
 
 fn def() -> TableDef {
     let builder = TableDef::builder("route").unwrap().kind(TableKind::Set).copy(CopyMode::Ram);

@@ -17,7 +17,7 @@ use tabularaft_store::Incarnation;
 
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
-use crate::transport::confirmed;
+use crate::transport::wire::confirmed;
 
 const VERSION: u8 = 1;
 const NAME: &str = "service";

@@ -18,7 +18,7 @@ use crate::engine::rpc::member_outcome::RemoveOptions;
 use crate::engine::rpc::probe::NodeProbe;
 use crate::engine::write::{Committed, LockAnswer, LockId, RecordKey, Rejection, Request};
 use crate::transport::Order;
-use crate::transport::confirmed;
+use crate::transport::wire::confirmed;
 
 /// Every message names its Raft group, so that more groups can be added later.
 pub(crate) const GROUP: u32 = 0;

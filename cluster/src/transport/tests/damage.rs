@@ -9,9 +9,9 @@ use tokio::{
 };
 
 use super::*;
-use crate::transport::frame::{Frame, FrameKind};
-use crate::transport::preamble::Preamble;
-use crate::transport::record::{Protection, Sealer};
+use crate::transport::wire::frame::{Frame, FrameKind};
+use crate::transport::wire::preamble::Preamble;
+use crate::transport::wire::record::{Protection, Sealer};
 
 /// A dialer without a secret that can send any bytes once it is admitted.
 struct RawDialer {

@@ -4,9 +4,9 @@ use bytes::BytesMut;
 use proptest::prelude::*;
 
 use super::*;
-use crate::transport::frame::{Frame, FrameDecoder, FrameKind, HEADER_BYTES};
-use crate::transport::preamble::Preamble;
-use crate::transport::record::{Opener, Protection, Sealer};
+use crate::transport::wire::frame::{Frame, FrameDecoder, FrameKind, HEADER_BYTES};
+use crate::transport::wire::preamble::Preamble;
+use crate::transport::wire::record::{Opener, Protection, Sealer};
 
 #[test]
 fn the_preamble_keeps_its_bytes() {
@@ -155,6 +155,6 @@ proptest! {
 /// The keys of some connection.
 fn keys() -> Protection {
     let secret = Secret::generate().unwrap();
-    let (_, offer) = crate::transport::noise::offer(&secret, b"").unwrap();
-    crate::transport::noise::answer(&secret, b"", &offer).unwrap().1
+    let (_, offer) = crate::transport::handshake::noise::offer(&secret, b"").unwrap();
+    crate::transport::handshake::noise::answer(&secret, b"", &offer).unwrap().1
 }

@@ -6,7 +6,7 @@ use tokio::{
 };
 
 use super::*;
-use crate::transport::preamble::Preamble;
+use crate::transport::wire::preamble::Preamble;
 
 async fn refused(server: &Server, hello: Hello, config: &TransportConfig) -> Refusal {
     let began = Instant::now();

@@ -3,9 +3,9 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::transport::frame::{FRAME_BYTES_MAX, Frame, FrameKind};
-use crate::transport::outbox::Outbox;
-use crate::transport::window::Window;
+use crate::transport::wire::frame::{FRAME_BYTES_MAX, Frame, FrameKind};
+use crate::transport::wire::outbox::Outbox;
+use crate::transport::wire::window::Window;
 
 /// A message that says which one it is, and whether it arrived whole.
 fn message(number: u32, bytes: usize) -> Bytes {

@@ -28,11 +28,11 @@ use futures::FutureExt as _;
 use tabularaft_store::Incarnation;
 use tokio::{sync::mpsc, time::timeout};
 
+use super::dial::pending::PendingCall;
 use super::error::{HandshakeError, NotSentWhy};
-use super::hello::Accepted;
-use super::pending::PendingCall;
-use super::preamble::PROTOCOL_VERSION;
-use super::refusal::CallRefusal;
+use super::handshake::hello::Accepted;
+use super::handshake::refusal::CallRefusal;
+use super::wire::preamble::PROTOCOL_VERSION;
 use super::*;
 
 /// More than any test sends before it reads.

@@ -1,0 +1,295 @@
+//! The client side of the administrative protocol.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use tabularaft_schema::NodeName;
+
+use super::link::{Direct, Link};
+use crate::admin::protocol::error::AdminError;
+use crate::admin::protocol::{
+    AdminReply, AdminRequest, Cursor, OperationId, OperationStatus, Outcome, Page, ReadMode, ScanRequest,
+    TableRef,
+};
+use crate::admin::{ClusterStatus, VerifyReport};
+use crate::base::runtime;
+use crate::engine::rpc::member_outcome::RemoveOptions;
+use crate::membership::changes::LocalData;
+use crate::transport::Secret;
+
+/// How often the progress of an operation is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The first poll comes earlier, because most operations are short.
+const FIRST_POLL: Duration = Duration::from_millis(15);
+
+/// What a write reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Written {
+    /// Records written or deleted.
+    pub records: u64,
+    /// The log index that holds the change.
+    pub log_index: u64,
+}
+
+/// A connection to one node for administration.
+///
+/// Requests that only read are sent again over a new connection when the old one breaks, within the timeout.
+/// A request that changes something is sent once: if its reply is lost the error is of kind
+/// [`Unknown`](crate::admin::AdminErrorKind::Unknown).
+pub struct AdminClient {
+    address: String,
+    pub(crate) timeout: Duration,
+    link: Box<dyn Link>,
+}
+
+impl AdminClient {
+    /// Connects to the node at `address`, `host:port`. `timeout` also applies to each later request.
+    ///
+    /// # Errors
+    /// [`Unreachable`](crate::admin::AdminErrorKind::Unreachable) with the reason.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn connect(
+        address: &str,
+        secret: Option<Secret>,
+        timeout: Duration,
+    ) -> Result<Self, AdminError> {
+        Ok(Self::over(Direct::connect(address, secret, timeout).await?, address, timeout))
+    }
+
+    /// A client whose requests take another way.
+    #[doc(hidden)]
+    pub fn over(link: impl Link, address: &str, timeout: Duration) -> Self {
+        Self { address: address.into(), timeout, link: Box::new(link) }
+    }
+
+    /// The address of the node, as given.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// The status of the cluster, as the node sees it.
+    ///
+    /// # Errors
+    /// See [`AdminErrorKind`](crate::admin::AdminErrorKind); this holds for all requests.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
+        match self.ask(&AdminRequest::Status).await? {
+            AdminReply::Status(status) => Ok(status),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Writes encoded records, all of them or none.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn put_many(&self, table: &TableRef, records: Vec<Bytes>) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::PutMany { table: table.clone(), records }).await
+    }
+
+    /// The encoded record of a key, or a bag's records of it.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn get(&self, table: &TableRef, key: Bytes, read: ReadMode) -> Result<Vec<Bytes>, AdminError> {
+        let request = AdminRequest::Get { table: table.clone(), key: key.clone(), read };
+        let AdminReply::Page(Page { mut records, mut next, .. }) = self.ask(&request).await? else {
+            return Err(AdminError::internal("the node did not answer with records"));
+        };
+        let following = ScanRequest::of_key(table.clone(), key, read);
+        while next.is_some() {
+            let page = self.scan(&following, next).await?;
+            records.extend(page.records);
+            next = page.next;
+        }
+        Ok(records)
+    }
+
+    /// Deletes all records of a key.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn delete(&self, table: &TableRef, key: Bytes) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::Delete { table: table.clone(), key }).await
+    }
+
+    /// One page of a scan; `after` is the cursor of the page before.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn scan(&self, request: &ScanRequest, after: Option<Cursor>) -> Result<Page, AdminError> {
+        let request = ScanRequest { after, ..request.clone() };
+        match self.ask(&AdminRequest::Scan(request)).await? {
+            AdminReply::Page(page) => Ok(page),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// The node joins the cluster of `peer`. Returns whether anything changed, and the files to which its former
+    /// records were exported.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn join(
+        &self,
+        peer: &str,
+        on_local_data: LocalData,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(bool, Vec<String>), AdminError> {
+        let request = AdminRequest::Join { peer: peer.into(), on_local_data };
+        match self.operate(&request, progress).await? {
+            Outcome::Joined { changed, exported } => Ok((changed, exported)),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// The node leaves its cluster and serves alone.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn leave(&self, progress: impl FnMut(&OperationStatus)) -> Result<(), AdminError> {
+        self.operate(&AdminRequest::Leave, progress).await.map(drop)
+    }
+
+    /// Removes a node from the cluster. Returns whether anything changed.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn remove(
+        &self,
+        name: &NodeName,
+        options: RemoveOptions,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<bool, AdminError> {
+        let RemoveOptions { live, force } = options;
+        match self.operate(&AdminRequest::Remove { name: name.clone(), live, force }, progress).await? {
+            Outcome::Removed { changed } => Ok(changed),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Allows a member to be a voter, or forbids it.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn let_vote(
+        &self,
+        name: &NodeName,
+        may_vote: bool,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        self.operate(&AdminRequest::MayVote { name: name.clone(), may_vote }, progress).await.map(drop)
+    }
+
+    /// Compares the copies of every table on all nodes.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn verify(&self, progress: impl FnMut(&OperationStatus)) -> Result<VerifyReport, AdminError> {
+        self.verify_with(false, progress).await
+    }
+
+    /// As [`AdminClient::verify`], but the digests cover only the content of the records and not their versions,
+    /// so that they can be compared with those of a backup or of another cluster.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn verify_content(
+        &self,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<VerifyReport, AdminError> {
+        self.verify_with(true, progress).await
+    }
+
+    async fn verify_with(
+        &self,
+        content: bool,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<VerifyReport, AdminError> {
+        match self.operate(&AdminRequest::Verify { content }, progress).await? {
+            Outcome::Verified(report) => Ok(report),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Starts an operation and polls its progress until it has ended. There is no time limit while the node
+    /// answers.
+    pub(super) async fn operate(
+        &self,
+        request: &AdminRequest,
+        mut progress: impl FnMut(&OperationStatus),
+    ) -> Result<Outcome, AdminError> {
+        let operation = match self.ask(request).await? {
+            AdminReply::Started(operation) => operation,
+            other => return Err(self.unexpected(&other)),
+        };
+        let mut wait = FIRST_POLL;
+        loop {
+            runtime::sleep(wait).await;
+            wait = POLL_INTERVAL;
+            let now = self.progress_of(operation).await?;
+            progress(&now);
+            if let Some(outcome) = now.finished {
+                return outcome;
+            }
+        }
+    }
+
+    async fn progress_of(&self, operation: OperationId) -> Result<OperationStatus, AdminError> {
+        match self.ask(&AdminRequest::Progress { operation }).await {
+            Ok(AdminReply::Progress(progress)) => Ok(progress),
+            Ok(other) => Err(self.unexpected(&other)),
+            // The operation was started, so its outcome is unknown if polling fails.
+            Err(error) => Err(AdminError::unknown(format!(
+                "the status of the operation is not available, it may have been carried out ({error}); see `store-admin cluster status`"
+            ))),
+        }
+    }
+
+    pub(crate) async fn write(&self, request: &AdminRequest) -> Result<Written, AdminError> {
+        match self.ask(request).await? {
+            AdminReply::Written { records, log_index } => Ok(Written { records, log_index }),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    pub(crate) fn ask<'a>(
+        &'a self,
+        request: &'a AdminRequest,
+    ) -> BoxFuture<'a, Result<AdminReply, AdminError>> {
+        self.link.ask(request)
+    }
+
+    pub(crate) fn unexpected(&self, reply: &impl std::fmt::Debug) -> AdminError {
+        tracing::debug!(?reply, "unexpected administrative reply");
+        let address = &self.address;
+        AdminError::internal(format!("the node at {address} gave an answer that does not match the request"))
+    }
+}
+
+impl std::fmt::Debug for AdminClient {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AdminClient")
+            .field("address", &self.address)
+            .field("timeout", &self.timeout)
+            .finish_non_exhaustive()
+    }
+}

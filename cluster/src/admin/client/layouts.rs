@@ -1,0 +1,141 @@
+//! The client's requests about layouts, and those that an older node may not know.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tabularaft_schema::{Layout, TableDef, TableId, TableName};
+
+use super::admin_client::{AdminClient, Written};
+use crate::admin::protocol::document::TableInfo;
+use crate::admin::protocol::error::{AdminError, AdminErrorKind, reshaped};
+use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableRef};
+use crate::data::ddl::versions::MemberVersions;
+
+/// Whether the node does not know the request, because it runs an older release.
+pub(crate) fn is_unknown_request(error: &AdminError) -> bool {
+    error.kind == AdminErrorKind::Invalid && error.message.contains("cannot be read")
+}
+
+/// Layouts and record versions. Errors are the same as for all requests.
+impl AdminClient {
+    /// The layout that converts the records of this table from and to JSON.
+    ///
+    /// # Errors
+    /// Also [`AdminErrorKind::NotReady`] if the table has changed its shape since `table` was read. Ask again after reading
+    /// records to be sure that they were of this shape.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn layout(&self, table: &TableInfo) -> Result<Arc<Layout>, AdminError> {
+        let TableDef { name, shape, .. } = &table.def;
+        match self.ask(&AdminRequest::Layouts(LayoutRequest::Layout(name.clone()))).await {
+            Ok(AdminReply::Layout(found))
+                if (found.id, found.stored_version) == (table.id, shape.version) =>
+            {
+                Ok(found.layout)
+            }
+            Ok(AdminReply::Layout(_)) => Err(AdminError::not_ready(reshaped(name))),
+            Ok(other) => Err(self.unexpected(&other)),
+            Err(error) if is_unknown_request(&error) => Ok(Arc::new(Layout::of_shape(shape))),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The record versions with which the running members use a table; none if the node runs release 0.1.0.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn record_versions(&self, table: &TableName) -> Result<Vec<MemberVersions>, AdminError> {
+        match self.ask(&AdminRequest::Layouts(LayoutRequest::Versions(table.clone()))).await {
+            Ok(AdminReply::Versions(members)) => Ok(members),
+            Ok(other) => Err(self.unexpected(&other)),
+            Err(error) if is_unknown_request(&error) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// As [`AdminClient::create_table`], with a layout.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn create_table_with(
+        &self,
+        def: TableDef,
+        layout: Layout,
+    ) -> Result<(TableId, bool), AdminError> {
+        if layout.is_only(&def.shape) {
+            return self.create_table(def).await;
+        }
+        let request = LayoutRequest::Create { def: Box::new(def), layout: Arc::new(layout), restores: false };
+        match self.ask(&AdminRequest::Layouts(request)).await? {
+            AdminReply::TableCreated { id, new } => Ok((id, new)),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// As [`AdminClient::transform_table`], to a layout.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn transform_table_to(
+        &self,
+        table: &TableName,
+        layout: Layout,
+        now: bool,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        let request = LayoutRequest::Transform { table: table.clone(), layout: Arc::new(layout), now };
+        self.operate(&AdminRequest::Layouts(request), progress).await.map(drop)
+    }
+
+    /// Contracts a table; see [`Node::contract_table`](crate::Node::contract_table).
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn contract_table(
+        &self,
+        table: &TableName,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        self.operate(&AdminRequest::Layouts(LayoutRequest::Contract(table.clone())), progress).await.map(drop)
+    }
+
+    /// As [`AdminClient::put_many`], but refused if the table no longer has the shape that it has in `table`.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn put_records(&self, table: &TableInfo, records: Vec<Bytes>) -> Result<Written, AdminError> {
+        let (stored_version, table) =
+            (table.def.shape.version, TableRef { name: table.def.name.clone(), id: table.id });
+        let request = LayoutRequest::Put { table: table.clone(), stored_version, records: records.clone() };
+        match self.write(&AdminRequest::Layouts(request)).await {
+            Err(error) if is_unknown_request(&error) => self.put_many(&table, records).await,
+            outcome => outcome,
+        }
+    }
+
+    /// Deletes all records of these encoded keys, and returns how many they were.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn delete_many(&self, table: &TableRef, keys: Vec<Bytes>) -> Result<u64, AdminError> {
+        let request = LayoutRequest::Delete { table: table.clone(), keys: keys.clone() };
+        match self.write(&AdminRequest::Layouts(request)).await {
+            Err(error) if is_unknown_request(&error) => {
+                let mut deleted = 0;
+                for key in keys {
+                    deleted += self.delete(table, key).await?.records;
+                }
+                Ok(deleted)
+            }
+            outcome => Ok(outcome?.records),
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The client of the administrative protocol, with one file of methods for each topic.
+
+pub(crate) mod access;
+pub(crate) mod admin_client;
+pub(crate) mod coordination;
+pub(crate) mod indexes;
+pub(crate) mod layouts;
+pub(crate) mod link;
+pub(crate) mod members;
+pub(crate) mod tables;
+pub(crate) mod watch;

@@ -1,0 +1,179 @@
+//! Client requests that list and change tables.
+
+use tabularaft_schema::{CopyMode, NodeName, RecordShape, TableDef, TableId, TableName, TableOption};
+
+use super::admin_client::{AdminClient, Written};
+use crate::admin::protocol::document::{TableInfo, TableSummary};
+use crate::admin::protocol::error::AdminError;
+use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, Outcome};
+
+/// Tables and their copies. Errors are the same as for all requests.
+impl AdminClient {
+    /// All tables.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn tables(&self) -> Result<Vec<TableSummary>, AdminError> {
+        match self.ask(&AdminRequest::TableList).await? {
+            AdminReply::Tables(tables) => Ok(tables),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// The definition and the copies of a table.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn table(&self, table: &TableName) -> Result<TableInfo, AdminError> {
+        match self.ask(&AdminRequest::TableInfo { table: table.clone() }).await? {
+            AdminReply::Table(info) => Ok(info),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Creates a table. Returns its id, and false when an identical one was there already.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn create_table(&self, def: TableDef) -> Result<(TableId, bool), AdminError> {
+        match self.ask(&AdminRequest::TableCreate { def }).await? {
+            AdminReply::TableCreated { id, new } => Ok((id, new)),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// Deletes a table and all its copies.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn drop_table(&self, table: &TableName) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::TableDrop { table: table.clone() }).await
+    }
+
+    /// Deletes all records of a table.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn clear_table(&self, table: &TableName) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::TableClear { table: table.clone() }).await
+    }
+
+    /// Gives the node `to` a copy of the table in this mode, or changes the mode of its copy. Ends with
+    /// [`Outcome::Copied`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn copy_table(
+        &self,
+        table: &TableName,
+        to: &NodeName,
+        from: Option<&NodeName>,
+        mode: CopyMode,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<Outcome, AdminError> {
+        let request =
+            AdminRequest::CopyTable { table: table.clone(), to: to.clone(), from: from.cloned(), mode };
+        self.operate(&request, progress).await
+    }
+
+    /// Deletes the copy of the table on the node `on`.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn delete_copy(
+        &self,
+        table: &TableName,
+        on: &NodeName,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        let request = AdminRequest::DeleteCopy { table: table.clone(), on: on.clone() };
+        self.operate(&request, progress).await.map(drop)
+    }
+
+    /// Renames a table.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn rename_table(&self, table: &TableName, to: &TableName) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::TableRename { table: table.clone(), to: to.clone() }).await
+    }
+
+    /// Changes options of a table, one after the other.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn set_table_options(
+        &self,
+        table: &TableName,
+        options: Vec<TableOption>,
+    ) -> Result<Written, AdminError> {
+        self.write(&AdminRequest::TableSet { table: table.clone(), options }).await
+    }
+
+    /// Makes all nodes hold the table in this mode.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn set_copy_mode(
+        &self,
+        table: &TableName,
+        mode: CopyMode,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        self.operate(&AdminRequest::TableCopyMode { table: table.clone(), mode }, progress).await.map(drop)
+    }
+
+    /// Moves the copy of the table on the node `from` to the node `to`. Ends with [`Outcome::Copied`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn move_copy(
+        &self,
+        table: &TableName,
+        from: &NodeName,
+        to: &NodeName,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<Outcome, AdminError> {
+        let request = AdminRequest::MoveCopy { table: table.clone(), from: from.clone(), to: to.clone() };
+        self.operate(&request, progress).await
+    }
+
+    /// Changes the shape of a table's records; `now`: ends when all of them are rewritten.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn transform_table(
+        &self,
+        table: &TableName,
+        shape: RecordShape,
+        now: bool,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        let request = AdminRequest::TableTransform { table: table.clone(), shape, now };
+        self.operate(&request, progress).await.map(drop)
+    }
+
+    /// The shapes of former record versions that the table may still contain, by ascending version.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn former_shapes(&self, table: &TableName) -> Result<Vec<RecordShape>, AdminError> {
+        match self.ask(&AdminRequest::FormerShapes { table: table.clone() }).await? {
+            AdminReply::FormerShapes(shapes) => Ok(shapes),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+}

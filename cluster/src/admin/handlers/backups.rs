@@ -1,0 +1,154 @@
+//! Backups by administrative request: a held view is sent part by part. Also the requests that complete a restore:
+//! content digests and the swap of table names.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use tabularaft_schema::{SchemaChange, TableId, TableName};
+use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError};
+
+use super::records;
+use super::response::{replica, same_table};
+use crate::admin::AdminError;
+use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
+use crate::admin::state::HeldBackup;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::write::{Guard, Op, Request};
+use crate::node::shared::NodeShared;
+
+/// The approximate size of one part.
+const PART_BYTES: usize = 1 << 20;
+
+pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
+    let replica = replica(node)?;
+    records::wait(node, &replica, read).await?;
+    let view = replica.store.view();
+    let system = view.system();
+    let header = BackupHeader {
+        cluster_name: node.config.cluster_name.clone(),
+        cluster_id: system.cluster.as_ref().map_or(0, |cluster| cluster.id),
+        recoveries: u16::try_from(system.recoveries.len()).unwrap_or(u16::MAX),
+        group: view.group(),
+        node: node.name.to_string(),
+        log_index: view.applied_index(),
+        schema_version: view.schema().version(),
+        created_unix_ms: runtime::unix_ms(),
+        written_by: concat!("tabularaft ", env!("CARGO_PKG_VERSION")).to_owned(),
+    };
+    let source = BackupSource::new(view, &header, &tables).map_err(refused)?;
+    let records_total = source.records_total();
+    let held = Mutex::new(HeldBackup { source: Some(source), next: 0, last: None });
+    let busy = || AdminError::not_ready("too many backups are under way on this node; try again later");
+    let backup = node.admin.backups.hold(Arc::new(held)).ok_or_else(busy)?;
+    Ok(AdminReply::BackupBegun { backup, records_total })
+}
+
+pub(crate) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> AdminResult {
+    let gone = || AdminError::not_found("this backup is no longer in progress; start it again");
+    let held = node.admin.backups.get(backup).ok_or_else(gone)?;
+    let read = runtime::blocking(move || held.lock().part(part)).await;
+    let part = read.map_err(AdminError::internal)??;
+    if part.end.is_some() {
+        node.transport.counters.last_backup_unix_ms.raise_to(runtime::unix_ms());
+    }
+    Ok(AdminReply::BackupPart {
+        last: part.end.is_some(),
+        records: part.records,
+        bytes: Bytes::from(part.bytes),
+    })
+}
+
+pub(crate) fn end(node: &NodeShared, backup: u64) -> AdminResult {
+    node.admin.backups.close(backup);
+    Ok(AdminReply::Done)
+}
+
+impl HeldBackup {
+    /// The part with this number: the next one, or the previous one again.
+    fn part(&mut self, number: u64) -> Result<BackupPart, AdminError> {
+        if number + 1 == self.next
+            && let Some(last) = &self.last
+        {
+            return Ok(last.clone());
+        }
+        let out_of_order =
+            || AdminError::invalid(format!("part {number} of the backup was requested out of order"));
+        if number != self.next {
+            return Err(out_of_order());
+        }
+        let source = self.source.as_mut().ok_or_else(out_of_order)?;
+        let part = source.next_part(PART_BYTES).map_err(refused)?.ok_or_else(out_of_order)?;
+        if part.end.is_some() {
+            self.source = None;
+        }
+        (self.next, self.last) = (number + 1, Some(part.clone()));
+        Ok(part)
+    }
+}
+
+fn refused(error: BackupError) -> AdminError {
+    let message = error.to_string();
+    match error {
+        BackupError::NoSuchTable { .. } => AdminError::not_found(message),
+        BackupError::Store(StoreError::TableLoading { .. }) => AdminError::not_ready(message),
+        BackupError::Store(StoreError::NotHeld { .. }) => {
+            AdminError::refused(format!("{message}; ask another node, or leave the table out"))
+        }
+        _ => AdminError::internal(message),
+    }
+}
+
+/// The content digest of this node's copy of a table.
+pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> AdminResult {
+    let replica = replica(node)?;
+    let view = replica.store.view();
+    let copy = Arc::clone(records::copy(&view, table)?);
+    let digest = runtime::blocking(move || copy.content_digest()).await;
+    let digest = digest.map_err(AdminError::internal)?;
+    digest.map(AdminReply::ContentDigest).map_err(AdminError::internal)
+}
+
+/// Renames tables, all at one log index, provided that the tables in `empty` hold no record at that index.
+pub(crate) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec<TableId>) -> AdminResult {
+    let replica = replica(node)?;
+    let mut ops = Vec::new();
+    for swap in swaps {
+        ops.extend(swap_ops(&replica, swap)?);
+    }
+    let empty = empty.into_iter().map(|table| Guard::Empty { table }).collect();
+    let request = Request::transaction(empty, ops, None);
+    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
+    Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
+}
+
+fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> {
+    let TableSwap { table, takes, replaces, options } = swap;
+    takes.check_not_reserved().map_err(AdminError::refused)?;
+    let found = same_table(replica, table)?.def.name.clone();
+    let view = replica.store.view();
+    let there = view.schema().table(takes.as_str()).map(|table| table.id);
+    if there != *replaces {
+        return Err(AdminError::refused(format!(
+            "table {takes} was created, dropped or replaced meanwhile; nothing was swapped"
+        )));
+    }
+    let option = |option| Op::Schema(SchemaChange::SetOption { table: found.clone(), option });
+    let mut ops: Vec<Op> = options.iter().copied().map(option).collect();
+    // The nodes keep their own copy modes: one of them may be the only one that puts the table on a disk.
+    for (node, mode) in view.schema().table(takes.as_str()).into_iter().flat_map(|table| table.copies.clone())
+    {
+        let table = found.clone();
+        ops.push(Op::Schema(match mode {
+            Some(mode) => SchemaChange::SetCopy { table, node, mode },
+            None => SchemaChange::DeleteCopy { table, node },
+        }));
+    }
+    let change = match there {
+        Some(_) => SchemaChange::ReplaceTable { table: found, replaces: takes.clone() },
+        None => SchemaChange::RenameTable { from: found, to: takes.clone() },
+    };
+    ops.push(Op::Schema(change));
+    Ok(ops)
+}

@@ -1,0 +1,43 @@
+//! Secondary indexes by administrative request.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{IndexDef, TableName};
+use tabularaft_store::IndexState;
+
+use super::response::{no_table, replica, start_operation};
+use crate::admin::AdminError;
+use crate::admin::protocol::document::IndexSummary;
+use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
+use crate::data::indexes::{self, IndexInfo};
+use crate::node::shared::NodeShared;
+
+pub(crate) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {
+    start_operation(node, "building the index", |node, reporter| async move {
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        indexes::add(&node, &table, index, &on_progress).await?;
+        Ok(Outcome::Done)
+    })
+}
+
+pub(crate) fn list(node: &NodeShared, table: &TableName) -> AdminResult {
+    let view = replica(node)?.store.view();
+    let known = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
+    let no_copy =
+        || AdminError::refused(format!("this node holds no copy of table {table}; ask another node"));
+    let copy = view.table(known.id).ok_or_else(no_copy)?;
+    Ok(AdminReply::Indexes(IndexInfo::all(copy).into_iter().map(summary).collect()))
+}
+
+fn summary(info: IndexInfo) -> IndexSummary {
+    let (state, detail) = match info.state {
+        IndexState::Ready => ("ready", None),
+        IndexState::Unavailable { why } => ("unavailable", Some(why.to_string())),
+        IndexState::Building { records, records_total } => {
+            ("building", Some(format!("{records} of {records_total} records")))
+        }
+        _ => ("building", None),
+    };
+    let IndexInfo { def, active, entries, bytes, .. } = info;
+    IndexSummary { def, active, state: state.to_owned(), detail, entries, bytes }
+}

@@ -1,0 +1,16 @@
+//! How a node answers administrative requests. `server.rs` names the function for each request.
+
+pub(crate) mod backups;
+pub(crate) mod coordination;
+pub(crate) mod indexes;
+pub(crate) mod layouts;
+pub(crate) mod listings;
+pub(crate) mod members;
+pub(crate) mod operations;
+pub(crate) mod records;
+pub(crate) mod response;
+pub(crate) mod server;
+pub(crate) mod status;
+pub(crate) mod table_changes;
+pub(crate) mod verify;
+pub(crate) mod watch;

@@ -1,0 +1,87 @@
+//! Dispatches administrative requests to the functions that answer them.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use tabularaft_schema::SchemaChange;
+
+use super::table_changes::{self, changed};
+use super::{backups, coordination, indexes, layouts, members, records, status, verify, watch};
+use crate::admin::auth::tokens;
+use crate::admin::monitoring::reports;
+use crate::admin::protocol::error::AdminError;
+use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult};
+use crate::base::runtime;
+use crate::engine::rpc::member_outcome::RemoveOptions;
+use crate::node::shared::NodeShared;
+
+/// How long a request waits for a node that is restarting.
+const RESTART_WAIT_MS: u64 = 3_000;
+
+/// Answers one request.
+pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture<'_, AdminResult> {
+    Box::pin(async move {
+        use AdminRequest as Ask;
+        if !matches!(request, Ask::Progress { .. } | Ask::DiscoveryStatus) {
+            let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);
+            while node.replica().is_none() && !node.is_unformed() && runtime::now() < deadline {
+                runtime::sleep(runtime::ms(10)).await;
+            }
+        }
+        match request {
+            Ask::Status => status::cluster(node).await.map(|(status, _)| AdminReply::Status(status)),
+            Ask::DetailedStatus => status::detailed(node).await,
+            Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
+            Ask::Leave => members::leave(node),
+            Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),
+            Ask::MayVote { name, may_vote } => members::let_vote(node, name, may_vote),
+            Ask::Membership => members::list(node),
+            Ask::Reachability => members::reachability(node),
+            Ask::DiscoveryStatus => {
+                Ok(AdminReply::DiscoveryStatus(node.membership.formation.status.borrow().clone()))
+            }
+            Ask::Control(request) => members::control(node, request),
+            Ask::Coordination(request) => coordination::answer(node, request).await,
+            Ask::Layouts(request) => layouts::answer(node, request).await,
+            Ask::Tokens(request) => tokens::answer(node, request).await,
+            Ask::Events => as_json(&reports::events(node).await),
+            Ask::Reports => as_json(&reports::of_all(node).await),
+            Ask::TableList => status::tables(node).map(AdminReply::Tables),
+            Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
+            Ask::TableCreate { def } => table_changes::create(node, def).await,
+            Ask::TableCreateReserved { def } => table_changes::create_reserved(node, def).await,
+            Ask::TableDrop { table } => changed(node, SchemaChange::DropTable(table)).await,
+            Ask::TableClear { table } => table_changes::clear(node, &table).await,
+            Ask::TableRename { table, to } => {
+                changed(node, SchemaChange::RenameTable { from: table, to }).await
+            }
+            Ask::TableSet { table, options } => table_changes::set_options(node, table, options).await,
+            Ask::TableCopyMode { table, mode } => table_changes::set_copy_mode(node, table, mode),
+            Ask::TableTransform { table, shape, now } => table_changes::transform(node, table, shape, now),
+            Ask::FormerShapes { table } => table_changes::former_shapes(node, &table),
+            Ask::CopyTable { table, to, from, mode } => table_changes::copy(node, table, to, from, mode),
+            Ask::MoveCopy { table, from, to } => table_changes::move_copy(node, table, from, to),
+            Ask::DeleteCopy { table, on } => table_changes::delete_copy(node, table, on),
+            Ask::IndexAdd { table, index } => indexes::add(node, table, index),
+            Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
+            Ask::IndexList { table } => indexes::list(node, &table),
+            Ask::PutMany { table, records } => records::put_many(node, &table, None, records).await,
+            Ask::Get { table, key, read } => records::get(node, &table, &key, read).await,
+            Ask::Delete { table, key } => records::delete(node, &table, vec![key]).await,
+            Ask::Scan(scan) => records::scan(node, scan, Vec::new()).await,
+            Ask::Explain(scan) => records::explain(node, scan, Vec::new()).await,
+            Ask::Watch(request) => watch::watch(node, request).await,
+            Ask::Verify { content } => verify::start(node, content),
+            Ask::Progress { operation } => node.admin.operations.status(operation).map(AdminReply::Progress),
+            Ask::BackupBegin { tables, read } => backups::begin(node, tables, read).await,
+            Ask::BackupRead { backup, part } => backups::read(node, backup, part).await,
+            Ask::BackupEnd { backup } => backups::end(node, backup),
+            Ask::ContentDigest { table } => backups::content_digest(node, &table).await,
+            Ask::SwapTables { swaps, empty } => backups::swap(node, &swaps, empty).await,
+        }
+    })
+}
+
+fn as_json(document: &impl serde::Serialize) -> AdminResult {
+    serde_json::to_string(document).map(AdminReply::Json).map_err(AdminError::internal)
+}

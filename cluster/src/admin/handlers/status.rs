@@ -1,0 +1,418 @@
+//! The status of the cluster and its tables, as one node reports it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft_schema::{NodeId, NodeName, TableName};
+use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
+
+use super::listings::missing_needs;
+use super::response::{no_table, replica};
+use crate::admin::AdminError;
+use crate::admin::protocol::document::{
+    ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
+    TableInfo, TableSummary,
+};
+use crate::admin::protocol::{AdminReply, AdminResult};
+use crate::base::text::duration_text;
+use crate::data::events::ClusterPosition;
+use crate::engine::replica::Replica;
+use crate::engine::replica::description::describe;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::error::PeerError;
+use crate::engine::rpc::message::{Answer, Call, Description};
+use crate::membership::changes::{Candidate, why_no_vote};
+use crate::membership::roster::details::{self, Reported};
+use crate::membership::roster::status_details::StatusDetails;
+use crate::membership::roster::{placement, settings_drift};
+use crate::node::health::{self, quorum};
+use crate::node::readiness::{self, VoterCount};
+use crate::node::shared::NodeShared;
+
+/// How long a member may take to describe itself.
+const DESCRIBE_MS: u64 = 1_000;
+const TABLE_WARNINGS_MAX: usize = 5;
+
+/// How a member answered the request to describe itself.
+enum MemberReport {
+    Description(Box<Description>),
+    /// It runs, but does not describe itself: it has removed the asking node, or is restarting.
+    Nothing,
+    /// No process listens at its address.
+    Gone,
+    /// No answer came.
+    Unreachable,
+}
+
+type Descriptions = BTreeMap<NodeId, MemberReport>;
+
+pub(crate) async fn cluster(node: &Arc<NodeShared>) -> Result<(ClusterStatus, StatusDetails), AdminError> {
+    if node.is_unformed() {
+        return Ok((without_cluster(node), StatusDetails::default()));
+    }
+    let replica = replica(node)?;
+    let (descriptions, reports, presence, needs) = futures::join!(
+        describe_all(&replica),
+        details::of_all(node, &replica, DESCRIBE_MS),
+        readiness::presence(&replica),
+        missing_needs(node)
+    );
+    let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
+    let view = replica.store.view();
+    let on_few_disks = placement::on_few_disks(&view, &reports);
+    status.warnings = [
+        warnings(node),
+        table_warnings(&reports, &on_few_disks),
+        settings_drift::warnings(node, &reports),
+        needs,
+    ]
+    .concat();
+    let details = StatusDetails {
+        feature_level: Some(view.system().feature_level().into()),
+        nodes: reports.into_iter().map(|member| member.details).collect(),
+        on_few_disks,
+    };
+    Ok((status, details))
+}
+
+/// The tables that wait for a member, and the first of those that are on few disks.
+fn table_warnings(reports: &[Reported], on_few_disks: &BTreeMap<TableName, String>) -> Vec<String> {
+    let waiting: BTreeSet<&String> =
+        reports.iter().flat_map(|member| &member.waiting).map(|table| &table.why).collect();
+    let more = on_few_disks.len().saturating_sub(TABLE_WARNINGS_MAX);
+    let rest = (more > 0).then(|| format!("{more} more tables are on too few disks; `--json` lists all"));
+    waiting.into_iter().chain(on_few_disks.values().take(TABLE_WARNINGS_MAX)).cloned().chain(rest).collect()
+}
+
+/// What is wrong with a member that answers.
+fn health_note(reported: &Reported, is_one_of_the_voters: bool) -> Option<String> {
+    let details = &reported.details;
+    let text = |ms| duration_text(Duration::from_millis(ms));
+    if let Some(waited) = details.fsync_pending_ms.map(text) {
+        return Some(format!("an fsync of its log has been pending for {waited}; it acknowledges no write"));
+    }
+    let problem = details.problem.as_ref().map(|why| format!("it is not ready: {why}"));
+    let slow =
+        details.slow_fsync_ms.map(|ms| format!("its disk is slow: an fsync of its log took {}", text(ms)));
+    let setting = (reported.declines_vote && is_one_of_the_voters).then(|| {
+        "it has `voter = false`, and will not start again unless you change that or demote it".to_owned()
+    });
+    problem.into_iter().chain(slow).chain(setting).reduce(both)
+}
+
+fn both(first: String, second: String) -> String {
+    format!("{first}; {second}")
+}
+
+async fn of_member(
+    node: &NodeShared,
+    replica: &Replica,
+    descriptions: &Descriptions,
+    reports: &[Reported],
+    presence: VoterCount,
+) -> ClusterStatus {
+    let verdict = health::of(node);
+    let view = replica.store.view();
+    let system = view.system();
+    let status = replica.raft().map(crate::engine::raft::RaftHandle::status);
+    let known = status.as_ref().map_or(0, |status| status.committed).max(view.applied_index().0);
+    let committed =
+        descriptions.values().filter_map(MemberReport::applied).max().map_or(known, |most| known.max(most));
+    let leader = replica.hearing().leader(replica.node()).and_then(|id| system.members.get(&id));
+    let tables = readiness::not_loaded(replica, &[]);
+
+    // Without a leader this node does not know what the other nodes have committed.
+    let committed_for_lag = (verdict.quorum.is_none() && verdict.member.is_none()).then_some(committed);
+    let why = match verdict.why_not_ready() {
+        Some(_) => Some(readiness::reason(&verdict, replica).await),
+        None => None,
+    };
+    let not_ready = why.map(|why| NotReadyStatus {
+        why,
+        need: presence.need as u32,
+        have: presence.have as u32,
+        missing: presence.missing,
+        tables,
+    });
+    let voters: BTreeSet<NodeId> = match replica.raft() {
+        Some(raft) => raft.membership().voters,
+        None => crate::engine::raft::voters_of(&view).into_keys().collect(),
+    };
+    let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
+    let nodes = system.members.iter().map(|(id, member)| {
+        let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
+        let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
+        let note = note(replica, *id, member, report.description().is_some(), &voters);
+        let note = reported(member)
+            .and_then(|it| health_note(it, voters.len() > 1 && voters.contains(id)))
+            .into_iter()
+            .chain(note)
+            .reduce(both);
+        NodeStatus { note, ..node_status(*id, member, role, report, committed_for_lag) }
+    });
+    let mut nodes: Vec<NodeStatus> = nodes.collect();
+    let is_fit = |id| {
+        let description = descriptions.get(&id).and_then(MemberReport::description);
+        let both = system.members.get(&id).and_then(reported).zip(description);
+        both.is_some_and(|(its, description)| its.is_fit(description))
+    };
+    let matrix = replica.matrix.borrow().clone();
+    // A leader counts as heard for `election_ms` after its majority has ended.
+    let answering = voters.iter().filter_map(|id| descriptions.get(id)?.description()).count();
+    let has_quorum = verdict.quorum.is_none() && answering > voters.len() / 2;
+    nodes.sort_by(|a, b| a.name.cmp(&b.name));
+    ClusterStatus {
+        cluster: node.config.cluster_name.clone(),
+        node: node.name.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        leader: leader.map(|member| member.name.clone()),
+        term: status.map_or(0, |status| status.term),
+        committed,
+        position: ClusterPosition::new(system, view.applied()),
+        schema_version: view.schema().version(),
+        ready: not_ready.is_none(),
+        not_ready,
+        nodes,
+        removed: removed_names(system),
+        may_fail: quorum::failures_tolerated(&replica.electorate(), &matrix, has_quorum, is_fit),
+        recoveries: recoveries(system),
+        warnings: Vec::new(),
+    }
+}
+
+pub(crate) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
+    let (status, details) = cluster(node).await?;
+    Ok(AdminReply::DetailedStatus {
+        status,
+        details: serde_json::to_string(&details).map_err(AdminError::internal)?,
+    })
+}
+
+fn warnings(node: &NodeShared) -> Vec<String> {
+    let down = node.lifecycle.why_down().map(|why| format!("the services of this node are down: {why}"));
+    let is_prepared = node.replica().is_some_and(|replica| replica.is_shutting_down());
+    let prepared = is_prepared
+        .then(|| "this node is prepared for a shutdown of the cluster until it restarts".to_owned());
+    let has_left = node.storage.identity().is_some_and(|identity| identity.left);
+    let left = has_left
+        .then(|| "this node has left its cluster, and serves alone without that cluster's data".to_owned());
+    let failed = node.runtimes().failed.borrow().clone().into_iter().map(|task| {
+        format!("the task `{task}` of this node has panicked or ended; restart the node, and report its log")
+    });
+    down.into_iter()
+        .chain(prepared)
+        .chain(left)
+        .chain(failed)
+        .chain(node.membership.formation.warnings())
+        .collect()
+}
+
+fn without_cluster(node: &NodeShared) -> ClusterStatus {
+    let mut why = node.why_no_replica();
+    if !node.membership.formation.has_met_cluster() {
+        why += "; if you are sure that there is no cluster, `cluster form` makes one";
+    }
+    ClusterStatus {
+        cluster: node.config.cluster_name.clone(),
+        node: node.name.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        leader: None,
+        term: 0,
+        committed: 0,
+        position: ClusterPosition::new(&SystemState::default(), None),
+        schema_version: 0,
+        ready: false,
+        not_ready: Some(NotReadyStatus { why, need: 0, have: 0, missing: Vec::new(), tables: Vec::new() }),
+        nodes: Vec::new(),
+        removed: Vec::new(),
+        may_fail: None,
+        recoveries: Vec::new(),
+        warnings: Vec::new(),
+    }
+}
+
+/// Why a member has no vote, or cannot rejoin.
+fn note(
+    replica: &Replica,
+    node: NodeId,
+    member: &Member,
+    answers: bool,
+    voters: &BTreeSet<NodeId>,
+) -> Option<String> {
+    let votes = voters.contains(&node);
+    if votes && !answers && replica.electorate().gone.contains(&node) {
+        return Some(
+            "it runs without the data of this member, and cannot rejoin under its id; while writes continue it joins \
+             again by itself, else `store-admin recover` at a stopped member continues without it"
+                .to_owned(),
+        );
+    }
+    if member.status == MemberStatus::Down && !answers {
+        return Some(format!(
+            "it is down; if it will not return, run `store-admin cluster remove {}`",
+            member.name
+        ));
+    }
+    if member.draining && answers {
+        return Some("it is drained; `store-admin node undrain` on that node ends the drain".to_owned());
+    }
+    if let Some(why) = placement::why_incomplete(&replica.store.view(), node).filter(|_| member.may_vote) {
+        return Some(why);
+    }
+    if votes {
+        return None;
+    }
+    let leads = false;
+    let candidate = Candidate { node, may_vote: member.may_vote, votes, is_able: answers, leads };
+    let view = replica.store.view();
+    let may_vote = view.system().members.values().filter(|member| member.may_vote).count();
+    Some(why_no_vote(&candidate, voters.len(), may_vote, replica.config.voters_max as usize))
+}
+
+/// The recoveries of the cluster from a lost majority.
+fn recoveries(system: &SystemState) -> Vec<RecoveryStatus> {
+    let shown = |recovery: &Recovery| RecoveryStatus {
+        former_cluster_id: format!("{:032x}", recovery.former_id),
+        cluster_id: format!("{:032x}", recovery.cluster_id),
+        at_log_index: recovery.at.0,
+        at_unix_ms: recovery.at_unix_ms,
+        by: recovery.by.clone(),
+        without: recovery.without.clone(),
+    };
+    system.recoveries.iter().map(shown).collect()
+}
+
+/// The names of removed nodes that have not rejoined under a new id.
+fn removed_names(system: &SystemState) -> Vec<NodeName> {
+    let gone = system.removed.values().map(|removed| &removed.name);
+    let gone: BTreeSet<&NodeName> = gone.filter(|name| system.member_named(name).is_none()).collect();
+    gone.into_iter().cloned().collect()
+}
+
+impl MemberReport {
+    fn description(&self) -> Option<&Description> {
+        match self {
+            Self::Description(description) => Some(description),
+            Self::Nothing | Self::Gone | Self::Unreachable => None,
+        }
+    }
+
+    fn applied(&self) -> Option<u64> {
+        self.description().map(|description| description.applied.0)
+    }
+
+    /// Interprets the answer, or the error, of a call to the address of the member with this id.
+    fn by(id: NodeId, answer: Result<Answer, PeerError>) -> Self {
+        match answer {
+            Ok(Answer::Describe(description)) if description.incarnation.node == id => {
+                Self::Description(description)
+            }
+            // Another node runs at its address.
+            Ok(Answer::Describe(_)) => Self::Unreachable,
+            Ok(_) => Self::Nothing,
+            Err(PeerError::Connect(error)) if error.says_process_is_gone() => Self::Gone,
+            Err(PeerError::Connect(error)) if error.refusal().is_some() => Self::Nothing,
+            Err(_) => Self::Unreachable,
+        }
+    }
+}
+
+/// Asks every member to describe itself.
+async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
+    let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
+        if id == replica.node() {
+            return (id, MemberReport::Description(Box::new(describe(replica))));
+        }
+        (id, MemberReport::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
+    });
+    futures::future::join_all(asked).await.into_iter().collect()
+}
+
+fn node_status(
+    id: NodeId,
+    member: &Member,
+    role: NodeRole,
+    report: &MemberReport,
+    committed: Option<u64>,
+) -> NodeStatus {
+    let state = match report {
+        MemberReport::Description(_) => NodeState::Running,
+        _ if member.start == 0 => NodeState::Joining,
+        MemberReport::Nothing => NodeState::Running,
+        MemberReport::Gone => NodeState::Stopped,
+        MemberReport::Unreachable => NodeState::Unreachable,
+    };
+    let report = report.description();
+    let tables = report
+        .map(|report| report.tables.iter().filter_map(|held| copy_status(&member.name, held)).collect());
+    NodeStatus {
+        name: member.name.clone(),
+        id,
+        address: member.address.clone(),
+        role,
+        state,
+        incarnation: report
+            .map_or(Incarnation { node: id, start: member.start }, |report| report.incarnation)
+            .starts(),
+        applied: report.map(|report| report.applied.0),
+        lag: report.and_then(|report| Some(committed?.saturating_sub(report.applied.0))),
+        tables: tables.unwrap_or_default(),
+        note: None,
+    }
+}
+
+fn copy_status(node: &NodeName, held: &crate::engine::rpc::message::DescribedTable) -> Option<CopyStatus> {
+    Some(CopyStatus {
+        table: TableName::new(held.name.as_str()).ok()?,
+        node: node.clone(),
+        mode: held.mode,
+        state: match (held.loading, held.progress) {
+            (false, _) => CopyState::Ready,
+            (true, Some(_)) => CopyState::Loading,
+            (true, None) => CopyState::Waiting,
+        },
+        records: Some(held.records),
+        bytes: Some(held.bytes),
+    })
+}
+
+pub(crate) fn tables(node: &Arc<NodeShared>) -> Result<Vec<TableSummary>, AdminError> {
+    let view = replica(node)?.store.view();
+    let names: Vec<NodeName> = view.system().members.values().map(|member| member.name.clone()).collect();
+    let summary = |table: &Arc<tabularaft_schema::Table>| {
+        let copy = view.table(table.id).filter(|copy| copy.is_ready());
+        TableSummary {
+            name: table.def.name.clone(),
+            id: table.id,
+            kind: table.def.kind,
+            copy: table.def.copy,
+            nodes: names.iter().filter(|name| table.mode_on(name).is_some()).cloned().collect(),
+            records: copy.map(|copy| copy.len()),
+            bytes: copy.map(|copy| copy.bytes()),
+        }
+    };
+    Ok(view.schema().tables().map(summary).collect())
+}
+
+pub(crate) async fn table(node: &Arc<NodeShared>, name: &TableName) -> Result<TableInfo, AdminError> {
+    let replica = replica(node)?;
+    let view = replica.store.view();
+    let table = view.schema().table(name.as_str()).cloned().ok_or_else(|| no_table(name))?;
+    let descriptions = describe_all(&replica).await;
+    let copies = view.system().members.iter().filter_map(|(id, member)| {
+        let mode = table.mode_on(&member.name)?;
+        let report = descriptions.get(id).and_then(MemberReport::description);
+        let held = report.and_then(|report| report.tables.iter().find(|held| held.id == table.id));
+        held.and_then(|held| copy_status(&member.name, held)).or_else(|| {
+            let (table, node) = (name.clone(), member.name.clone());
+            Some(CopyStatus { table, node, mode, state: CopyState::Unknown, records: None, bytes: None })
+        })
+    });
+    Ok(TableInfo {
+        id: table.id,
+        def: table.def.as_ref().clone(),
+        record_bytes_max: table.def.options.record_bytes_max.unwrap_or(node.config.record_bytes_max),
+        copies: copies.collect(),
+    })
+}

@@ -1,0 +1,141 @@
+//! Changes of tables by administrative request.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{CopyMode, NodeName, RecordShape, SchemaChange, TableDef, TableName, TableOption};
+
+use super::response::{no_table, replica, start_operation, written};
+use super::verify::hex;
+use crate::admin::AdminError;
+use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
+use crate::base::progress::OnProgress;
+use crate::data::ddl::copies::{self, Copied};
+use crate::data::ddl::transform;
+use crate::engine::error::TableError;
+use crate::engine::write::Op;
+use crate::node::shared::NodeShared;
+
+/// Sets the options one after the other. If one is refused, those before it stay changed, and the error names it.
+pub(super) async fn set_options(
+    node: &NodeShared,
+    table: TableName,
+    options: Vec<TableOption>,
+) -> AdminResult {
+    let mut answer = AdminReply::Written { records: 0, log_index: 0 };
+    for option in options {
+        answer = changed(node, SchemaChange::SetOption { table: table.clone(), option }).await?;
+    }
+    Ok(answer)
+}
+
+pub(crate) async fn create(node: &NodeShared, def: TableDef) -> AdminResult {
+    let name = def.name.clone();
+    created(node, &name, node.create(def).await?)
+}
+
+pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> AdminResult {
+    let name = def.name.clone();
+    if name.check_not_reserved().is_ok() {
+        return Err(AdminError::invalid(format!("{name} is not a name reserved for system tables")));
+    }
+    created(node, &name, node.create_reserved(def).await?)
+}
+
+pub(crate) fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
+    let id = replica(node)?.store.view().schema().table(name.as_str()).map(|table| table.id);
+    let id = id.ok_or_else(|| {
+        AdminError::not_found(format!("table {name} was dropped immediately after it was created"))
+    })?;
+    Ok(AdminReply::TableCreated { id, new })
+}
+
+pub(crate) async fn clear(node: &NodeShared, table: &TableName) -> AdminResult {
+    let id = replica(node)?.table_id(table)?;
+    Ok(written(&node.write_op(Op::Clear { table: id }).await?))
+}
+
+pub(crate) async fn changed(node: &NodeShared, change: SchemaChange) -> AdminResult {
+    let index = node.change_schema(change).await?;
+    Ok(AdminReply::Written { records: 0, log_index: index.0 })
+}
+
+pub(crate) fn copy(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    to: NodeName,
+    from: Option<NodeName>,
+    mode: CopyMode,
+) -> AdminResult {
+    start_operation(node, "copying", |node, reporter| async move {
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        Ok(copied(copies::copy_table(&node, &table, &to, from.as_ref(), mode, &on_progress).await?))
+    })
+}
+
+pub(crate) fn delete_copy(node: &Arc<NodeShared>, table: TableName, on: NodeName) -> AdminResult {
+    start_operation(node, "deleting the copy", |node, _| async move {
+        copies::delete_copy(&node, &table, &on).await?;
+        Ok(Outcome::Done)
+    })
+}
+
+pub(crate) fn move_copy(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    from: NodeName,
+    to: NodeName,
+) -> AdminResult {
+    start_operation(node, "moving the copy", |node, reporter| async move {
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        Ok(copied(copies::move_copy(&node, &table, &from, &to, &on_progress).await?))
+    })
+}
+
+fn copied(copy: Copied) -> Outcome {
+    let Copied { records, bytes, digest, from } = copy;
+    Outcome::Copied { records, bytes, digest: hex(&digest), from }
+}
+
+pub(crate) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: CopyMode) -> AdminResult {
+    start_operation(node, "changing the mode", |node, reporter| async move {
+        let on_progress = |progress| reporter.working("copying", &table, progress);
+        copies::set_default_copy(&node, &table, mode, &on_progress).await?;
+        Ok(Outcome::Done)
+    })
+}
+
+pub(crate) fn transform(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    shape: RecordShape,
+    now: bool,
+) -> AdminResult {
+    reshape(node, table, now, |node, table, on_progress| async move {
+        transform::transform_shape(&node, &table, &shape, on_progress).await
+    })
+}
+
+/// Runs a transform as an operation; with `now` until all records are rewritten.
+pub(super) fn reshape<F: Future<Output = Result<(), TableError>> + Send>(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    now: bool,
+    change: impl FnOnce(Arc<NodeShared>, TableName, Arc<OnProgress<'static>>) -> F + Send + 'static,
+) -> AdminResult {
+    start_operation(node, "checking the records", |node, reporter| async move {
+        let (checking, checked) = (reporter.clone(), table.clone());
+        let on_progress = Arc::new(move |progress| checking.working("checking", &checked, progress));
+        change(Arc::clone(&node), table.clone(), on_progress).await?;
+        if now {
+            let on_progress = |progress| reporter.working("rewriting", &table, progress);
+            transform::transformed(&node, &table, &on_progress).await?;
+        }
+        Ok(Outcome::Done)
+    })
+}
+
+pub(crate) fn former_shapes(node: &NodeShared, table: &TableName) -> AdminResult {
+    let view = replica(node)?.store.view();
+    let found = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
+    Ok(AdminReply::FormerShapes(found.former.clone()))
+}

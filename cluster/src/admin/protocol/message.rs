@@ -1,0 +1,149 @@
+//! The bytes of administrative requests and replies.
+
+use bytes::Bytes;
+
+use super::error::AdminError;
+use super::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest, TokenRequest};
+use crate::transport::wire::confirmed;
+
+impl AdminRequest {
+    /// The bytes of this request.
+    pub fn encode(&self) -> Bytes {
+        let bytes = confirmed::encode(ADMIN_VERSION, self.name(), self);
+        Bytes::from(bytes.expect("only I/O and unsized sequences fail, and there are none"))
+    }
+
+    /// Reads a request.
+    ///
+    /// # Errors
+    /// [`Invalid`](crate::admin::AdminErrorKind::Invalid) when the bytes are of another version or no request.
+    pub fn decode(bytes: &[u8]) -> Result<Self, AdminError> {
+        confirmed::decode(ADMIN_VERSION, |request: &Self| request.name(), bytes).map_err(|why| {
+            AdminError::invalid(format!(
+                "an administrative request that cannot be read: {why}; use a store-admin of the node's version"
+            ))
+        })
+    }
+
+    /// The name of the request. It is part of the encoded request.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Status => "status",
+            Self::Join { .. } => "join",
+            Self::Leave => "leave",
+            Self::Remove { .. } => "remove",
+            Self::MayVote { .. } => "may-vote",
+            Self::TableList => "table-list",
+            Self::TableInfo { .. } => "table-info",
+            Self::TableCreate { .. } => "table-create",
+            Self::TableDrop { .. } => "table-drop",
+            Self::TableClear { .. } => "table-clear",
+            Self::CopyTable { .. } => "copy-table",
+            Self::DeleteCopy { .. } => "delete-copy",
+            Self::PutMany { .. } => "put-many",
+            Self::Get { .. } => "get",
+            Self::Delete { .. } => "delete",
+            Self::Scan(_) => "scan",
+            Self::Verify { .. } => "verify",
+            Self::Progress { .. } => "progress",
+            Self::TableRename { .. } => "table-rename",
+            Self::TableSet { .. } => "table-set",
+            Self::TableCopyMode { .. } => "table-copy-mode",
+            Self::MoveCopy { .. } => "move-copy",
+            Self::BackupBegin { .. } => "backup-begin",
+            Self::BackupRead { .. } => "backup-read",
+            Self::BackupEnd { .. } => "backup-end",
+            Self::ContentDigest { .. } => "content-digest",
+            Self::SwapTables { .. } => "swap-tables",
+            Self::Watch(_) => "watch",
+            Self::TableTransform { .. } => "table-transform",
+            Self::FormerShapes { .. } => "former-shapes",
+            Self::IndexAdd { .. } => "index-add",
+            Self::IndexDrop { .. } => "index-drop",
+            Self::IndexList { .. } => "index-list",
+            Self::Explain(_) => "explain",
+            Self::TableCreateReserved { .. } => "table-create-reserved",
+            Self::Membership => "membership",
+            Self::Reachability => "reachability",
+            Self::DiscoveryStatus => "discovery-status",
+            Self::Control(_) => "control",
+            Self::Coordination(_) => "coordination",
+            Self::DetailedStatus => "detailed-status",
+            Self::Layouts(_) => "layouts",
+            Self::Tokens(_) => "tokens",
+            Self::Events => "events",
+            Self::Reports => "reports",
+        }
+    }
+
+    /// Whether the request may be sent again when its reply was lost.
+    pub fn is_read(&self) -> bool {
+        if let Self::Coordination(request) = self {
+            return request.may_repeat();
+        }
+        matches!(
+            self,
+            Self::Status
+                | Self::DetailedStatus
+                | Self::Layouts(
+                    LayoutRequest::Layout(_)
+                        | LayoutRequest::Versions(_)
+                        | LayoutRequest::Scan(..)
+                        | LayoutRequest::Explain(..)
+                )
+                | Self::Tokens(TokenRequest::List)
+                | Self::Events
+                | Self::Reports
+                | Self::Membership
+                | Self::Reachability
+                | Self::DiscoveryStatus
+                | Self::TableList
+                | Self::TableInfo { .. }
+                | Self::Get { .. }
+                | Self::Scan(_)
+                | Self::IndexList { .. }
+                | Self::Explain(_)
+                | Self::Watch(_)
+                | Self::FormerShapes { .. }
+                | Self::Progress { .. }
+                | Self::BackupBegin { .. }
+                | Self::BackupRead { .. }
+                | Self::BackupEnd { .. }
+                | Self::ContentDigest { .. }
+        )
+    }
+}
+
+impl AdminReply {
+    /// The bytes of an answer, be it a reply or an error.
+    pub fn encode(answer: &Result<Self, AdminError>) -> Bytes {
+        let bytes = postcard::to_extend(answer, vec![ADMIN_VERSION]);
+        Bytes::from(bytes.expect("only I/O and unsized sequences fail, and there are none"))
+    }
+
+    /// Reads an answer.
+    ///
+    /// # Errors
+    /// The error that the node returned; [`Invalid`](crate::admin::AdminErrorKind::Invalid) when the bytes are of another
+    /// version or no answer.
+    pub fn decode(bytes: &[u8]) -> Result<Self, AdminError> {
+        let Some((&version, body)) = bytes.split_first() else {
+            return Err(AdminError::invalid("empty administrative reply"));
+        };
+        if version != ADMIN_VERSION {
+            return Err(AdminError::invalid(format!(
+                "administrative reply of version {version}, but this side speaks version {ADMIN_VERSION}: \
+             use a store-admin of the node's version"
+            )));
+        }
+        match postcard::take_from_bytes(body) {
+            Ok((answer, [])) => answer,
+            Ok((_, rest)) => {
+                Err(AdminError::invalid(format!("administrative reply with {} bytes too many", rest.len())))
+            }
+            Err(error) => Err(AdminError::invalid(format!(
+                "administrative reply that this side does not understand ({error}): use a store-admin of the node's version"
+            ))),
+        }
+    }
+}

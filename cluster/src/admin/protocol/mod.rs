@@ -1,0 +1,48 @@
+//! The administrative protocol: what `store-admin` asks a node and what the node answers.
+//!
+//! One request and one reply at a time. A reply is a version byte followed by postcard; a request also carries its
+//! name and a checksum, so that random bytes are not taken for a request. Work that takes long (a join, a table
+//! copy, a comparison of all copies) is an *operation*: its request answers at once with an id, and the client
+//! asks for [`Progress`](AdminRequest::Progress) until it is finished. So a broken connection does not end the
+//! operation.
+//!
+//! Records are sent as their encoded bytes. The client converts from and to JSON with the [`TableLayout`],
+//! which lets it name the line and the field that are wrong; the node checks every record again.
+
+pub(crate) mod control_request;
+pub(crate) mod coordination_request;
+pub(crate) mod document;
+pub(crate) mod error;
+mod exchange;
+pub(crate) mod filter;
+pub(crate) mod former_names;
+pub(crate) mod layout_request;
+pub(crate) mod message;
+pub(crate) mod operation_status;
+pub(crate) mod scans;
+pub(crate) mod table_ref;
+pub(crate) mod token_request;
+pub(crate) mod watch_request;
+
+pub use control_request::ControlRequest;
+pub use coordination_request::{
+    CoordinationReply, CoordinationRequest, JsonCall, LISTING_ITEMS_MAX, Listing, NameFilter, NeedsListing,
+    ProviderStatus,
+};
+pub(crate) use exchange::AdminResult;
+pub use exchange::{ADMIN_VERSION, AdminReply, AdminRequest, BATCH_RECORDS_MAX, TableSwap};
+#[doc(hidden)]
+#[expect(deprecated, reason = "the former names are kept")]
+pub use former_names::{OnLocalData, Progress, WatchPlace};
+pub use layout_request::{LayoutRequest, TableLayout};
+pub use operation_status::{OperationId, OperationStatus, Outcome};
+pub use scans::{
+    Comparison, Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, Relation, ScanPlan,
+    ScanRequest,
+};
+pub use table_ref::TableRef;
+pub use token_request::{TokenInfo, TokenRequest};
+pub use watch_request::{
+    WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
+    WatchedKind, WatchedMember,
+};

@@ -1,0 +1,307 @@
+//! The handshake: dialer and listener authenticate each other, or learn why they cannot talk.
+//!
+//! ```text
+//! dialer                      listener
+//!   | preamble  ------------->  |   plain: magic, version, has a secret?
+//!   |  <-------------  preamble |
+//!   | step: key offer  ------>  |   only with a secret
+//!   |  <------ step: key answer |   or: step: refusal
+//!   | Hello frame  ---------->  |   in records from here on
+//!   |  <--------  Accepted frame|   or: Refused frame
+//! ```
+//!
+//! Persistent: a step is `tag u8 | length u16 LE | body`; tag 1 is a key message, tag 2 a refusal (postcard).
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::hello::Accepted;
+use super::noise;
+use crate::base::runtime;
+use crate::transport::error::HandshakeError;
+use crate::transport::listen::newcomers::{Slot, Stage};
+use crate::transport::net::socket::{self, Stream};
+use crate::transport::wire::frame::{Frame, FrameKind};
+use crate::transport::wire::preamble::Preamble;
+use crate::transport::wire::reader::FrameReader;
+use crate::transport::wire::record::{Opener, Protection, Sealer};
+use crate::transport::wire::writer::FrameWriter;
+use crate::transport::{Admission, Closed, ConnectError, Hello, Refusal, Secret, TransportConfig};
+
+const STEP_KEY: u8 = 1;
+const STEP_REFUSAL: u8 = 2;
+const STEP_HEADER_BYTES: usize = 3;
+
+/// How long, and for how many bytes, a refused dialer may continue sending before its socket is closed. Closing at
+/// once would make the operating system discard the refusal that is on its way.
+const LINGER: Duration = Duration::from_secs(1);
+const LINGER_BYTES: u64 = 64 * 1024;
+
+/// Both halves of a connection that is past its handshake.
+pub(crate) struct Halves {
+    pub(crate) reader: FrameReader,
+    pub(crate) writer: FrameWriter,
+}
+
+impl Halves {
+    fn new(stream: Stream, protection: Protection, stall_timeout: Duration) -> Self {
+        let (read, write) = stream.into_inner();
+        let opener = Opener::new(protection.clone());
+        Self {
+            reader: FrameReader::new(read, opener, stall_timeout),
+            writer: FrameWriter::new(write, Sealer::new(protection)),
+        }
+    }
+
+    /// From now on the current runtime polls the socket.
+    pub(crate) fn on_this_runtime(mut self) -> io::Result<Self> {
+        (self.reader.source, self.writer.sink) =
+            socket::on_this_runtime(self.reader.source, self.writer.sink)?.into_inner();
+        Ok(self)
+    }
+}
+
+/// A dialer that was admitted.
+pub(crate) struct Arrival {
+    pub(crate) halves: Halves,
+    pub(crate) hello: Hello,
+    pub(crate) accepted: Accepted,
+    /// The fingerprint of the secret that it has proven.
+    pub(crate) proven: Option<String>,
+    /// Its permit among the connections of the listener; released when dropped.
+    pub(crate) permit: OwnedSemaphorePermit,
+}
+
+/// Does the dialer's part on a fresh socket.
+pub(crate) async fn dial(
+    addr: &str,
+    mut stream: Stream,
+    hello: &Hello,
+    secret: Option<&Secret>,
+    config: &TransportConfig,
+) -> Result<(Halves, Accepted), ConnectError> {
+    let at = Dialed(addr);
+    let protection = at.secure(&mut stream, secret).await?;
+    let mut halves = Halves::new(stream, protection, config.stall_timeout);
+    let hello = Frame::control(FrameKind::Hello, encode(hello));
+    // If this fails, the listener has closed the socket, and the refusal that it sent before says more.
+    let _ = halves.writer.send(&hello).await;
+    let answer = halves.reader.next().await.map_err(|why| at.broken(why))?;
+    match answer.kind {
+        FrameKind::Accepted => {
+            let accepted = postcard::from_bytes(&answer.payload).map_err(|_| at.broken(UNDECODABLE))?;
+            Ok((halves, accepted))
+        }
+        FrameKind::Refused => Err(at.refused(decode_refusal(&answer.payload))),
+        _ => {
+            Err(at
+                .broken(Closed::Damaged { what: "the hello was not answered by an acceptance or a refusal" }))
+        }
+    }
+}
+
+const UNDECODABLE: Closed = Closed::Damaged { what: "the acceptance cannot be decoded" };
+
+/// The dialed address, for errors.
+struct Dialed<'a>(&'a str);
+
+impl Dialed<'_> {
+    fn refused(&self, refusal: Refusal) -> ConnectError {
+        ConnectError::Refused { addr: self.0.to_owned(), refusal }
+    }
+
+    fn broken(&self, why: Closed) -> ConnectError {
+        ConnectError::Broken { addr: self.0.to_owned(), why }
+    }
+
+    fn socket(&self, error: io::Error) -> ConnectError {
+        self.broken(closed_by(error))
+    }
+
+    async fn secure(&self, stream: &mut Stream, secret: Option<&Secret>) -> Result<Protection, ConnectError> {
+        let ours = Preamble::ours(secret.is_some());
+        let _ = stream.write_all(&ours.encode()).await;
+        let theirs = Preamble::read(stream).await.map_err(|error| self.socket(error))?;
+        let theirs = theirs.ok_or_else(|| ConnectError::NotOurProtocol { addr: self.0.to_owned() })?;
+        if let Some(refusal) = mismatch(ours, theirs) {
+            return Err(self.refused(refusal));
+        }
+        match secret {
+            None => Ok(Protection::Checksum),
+            Some(secret) => self.agree(stream, secret, &prologue(ours, theirs)).await,
+        }
+    }
+
+    async fn agree(
+        &self,
+        stream: &mut Stream,
+        secret: &Secret,
+        prologue: &[u8],
+    ) -> Result<Protection, ConnectError> {
+        let noise_failed = |_| self.broken(Closed::Damaged { what: "the key agreement cannot be started" });
+        let (offer, message) = noise::offer(secret, prologue).map_err(noise_failed)?;
+        let _ = stream.write_all(&step(STEP_KEY, &message)).await;
+        let (tag, body) = read_step(stream).await.map_err(|error| self.socket(error))?;
+        match (tag, noise::Message::try_from(body.as_slice())) {
+            (STEP_KEY, Ok(answer)) => offer.conclude(&answer).map_err(|_| self.refused(Refusal::WrongSecret)),
+            (STEP_REFUSAL, _) => Err(self.refused(decode_refusal(&body))),
+            _ => Err(self.broken(Closed::Damaged { what: "an unknown step of the handshake" })),
+        }
+    }
+}
+
+/// Does the listener's part on a fresh socket. A refusal has been sent to the dialer when this returns it.
+pub(crate) async fn accept(
+    mut stream: Stream,
+    config: &TransportConfig,
+    admission: &dyn Admission,
+    permits: &Arc<Semaphore>,
+    slot: &Slot,
+) -> Result<Arrival, HandshakeError> {
+    let (protection, proven) = match secure(&mut stream, config, slot).await {
+        Ok(secured) => secured,
+        Err(HandshakeError::Refused(refusal)) => {
+            let _ = stream.write_all(&step(STEP_REFUSAL, &encode(&refusal))).await;
+            let _ = stream.shutdown().await;
+            linger(&mut stream).await;
+            return Err(HandshakeError::Refused(refusal));
+        }
+        Err(error) => return Err(error),
+    };
+    let mut halves = Halves::new(stream, protection, config.stall_timeout);
+    let first = halves.reader.next().await.map_err(HandshakeError::Broken)?;
+    match decide(&first, config, admission, permits) {
+        Ok((hello, accepted, permit)) => {
+            let answer = Frame::control(FrameKind::Accepted, encode(&accepted));
+            halves.writer.send(&answer).await.map_err(broken)?;
+            Ok(Arrival { halves, hello, accepted, proven, permit })
+        }
+        Err(refusal) => {
+            let _ = halves.writer.send(&Frame::control(FrameKind::Refused, encode(&refusal))).await;
+            let _ = halves.writer.shutdown().await;
+            linger(&mut halves.reader.into_source()).await;
+            Err(HandshakeError::Refused(refusal))
+        }
+    }
+}
+
+/// The listener's part up to the key agreement. Unauthenticated peers get this far, so each step times out soon.
+async fn secure(
+    stream: &mut Stream,
+    config: &TransportConfig,
+    slot: &Slot,
+) -> Result<(Protection, Option<String>), HandshakeError> {
+    let secret = config.secret.get();
+    let after = config.proof_timeout;
+    let ours = Preamble::ours(secret.is_some());
+    let first = runtime::within(after, Preamble::read(stream)).await;
+    let theirs = first.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
+    // Sent even to a peer of another protocol. A node of another version needs it to report both versions.
+    stream.write_all(&ours.encode()).await.map_err(broken)?;
+    let theirs = theirs.ok_or(HandshakeError::Refused(Refusal::NotOurProtocol))?;
+    if let Some(refusal) = mismatch(theirs, ours) {
+        return Err(HandshakeError::Refused(refusal));
+    }
+    slot.has_reached(Stage::Speaking);
+    let Some(secret) = secret else {
+        return Ok((Protection::Checksum, None));
+    };
+    let step_taken = runtime::within(after, read_step(stream)).await;
+    let (tag, body) = step_taken.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
+    let offer = noise::Message::try_from(body.as_slice())
+        .ok()
+        .filter(|_| tag == STEP_KEY)
+        .ok_or(HandshakeError::Refused(Refusal::NotOurProtocol))?;
+    let answer =
+        |one: &Secret| Some((noise::answer(one, &prologue(theirs, ours), &offer).ok()?, one.fingerprint()));
+    let ((message, protection), proven) =
+        secret.each().find_map(answer).ok_or(HandshakeError::Refused(Refusal::WrongSecret))?;
+    slot.has_reached(Stage::Proven);
+    stream.write_all(&step(STEP_KEY, &message)).await.map_err(broken)?;
+    Ok((protection, Some(proven)))
+}
+
+/// Whether the dialer that sent `first` is admitted.
+fn decide(
+    first: &Frame,
+    config: &TransportConfig,
+    admission: &dyn Admission,
+    permits: &Arc<Semaphore>,
+) -> Result<(Hello, Accepted, OwnedSemaphorePermit), Refusal> {
+    if first.kind != FrameKind::Hello {
+        return Err(Refusal::NotOurProtocol);
+    }
+    let hello: Hello = postcard::from_bytes(&first.payload).map_err(|error| {
+        Refusal::Other(format!("the hello of the dialing side cannot be decoded: {error}"))
+    })?;
+    let accepted = Accepted { identity: admission.identity(), feature_level: admission.feature_level() };
+    if let Some(wanted) = hello.wants.filter(|wanted| *wanted != accepted.identity.node_id) {
+        return Err(Refusal::WrongNode { wanted, actual: accepted.identity.node_id });
+    }
+    admission.admit(&hello)?;
+    let busy = |_| Refusal::Busy { limit: config.max_connections };
+    let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
+    Ok((hello, accepted, permit))
+}
+
+/// Why two sides with these preambles cannot talk; `None` if they can.
+fn mismatch(dialer: Preamble, acceptor: Preamble) -> Option<Refusal> {
+    if dialer.version != acceptor.version {
+        return Some(Refusal::ProtocolVersion { acceptor: acceptor.version, dialer: dialer.version });
+    }
+    match (dialer.has_secret, acceptor.has_secret) {
+        (true, false) => Some(Refusal::NoSecretHere),
+        (false, true) => Some(Refusal::SecretRequired),
+        (true, true) | (false, false) => None,
+    }
+}
+
+fn prologue(dialer: Preamble, acceptor: Preamble) -> Vec<u8> {
+    [dialer.encode(), acceptor.encode()].concat()
+}
+
+fn broken(error: io::Error) -> HandshakeError {
+    HandshakeError::Broken(closed_by(error))
+}
+
+fn closed_by(error: io::Error) -> Closed {
+    if error.kind() == io::ErrorKind::UnexpectedEof { Closed::Vanished } else { error.into() }
+}
+
+fn step(tag: u8, body: &[u8]) -> Vec<u8> {
+    let length = u16::try_from(body.len()).expect("steps are keys and short refusals");
+    let mut bytes = Vec::with_capacity(STEP_HEADER_BYTES + body.len());
+    bytes.push(tag);
+    bytes.extend_from_slice(&length.to_le_bytes());
+    bytes.extend_from_slice(body);
+    bytes
+}
+
+async fn read_step(stream: &mut Stream) -> io::Result<(u8, Vec<u8>)> {
+    let tag = stream.read_u8().await?;
+    let length = stream.read_u16_le().await?;
+    let mut body = vec![0; usize::from(length)];
+    stream.read_exact(&mut body).await?;
+    Ok((tag, body))
+}
+
+fn encode(message: &impl serde::Serialize) -> Vec<u8> {
+    postcard::to_stdvec(message).expect("messages of the handshake consist of plain values")
+}
+
+/// A node of a newer version may send a refusal that this version does not know.
+fn decode_refusal(bytes: &[u8]) -> Refusal {
+    postcard::from_bytes(bytes)
+        .unwrap_or_else(|_| Refusal::Other("for a reason that this version does not know".to_owned()))
+}
+
+async fn linger(source: &mut (impl AsyncRead + Unpin)) {
+    let rest = async {
+        let _ = tokio::io::copy(&mut source.take(LINGER_BYTES), &mut tokio::io::sink()).await;
+    };
+    let _ = runtime::within(LINGER, rest).await;
+}

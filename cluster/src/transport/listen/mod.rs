@@ -1,0 +1,8 @@
+//! The listening side: accepted connections, and the replies to their requests.
+
+pub(crate) mod known_addresses;
+pub(crate) mod listener;
+pub(crate) mod newcomers;
+pub(crate) mod reply;
+pub(crate) mod served;
+pub(crate) mod session;
