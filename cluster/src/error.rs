@@ -1,16 +1,24 @@
 //! Errors: one enum for each family of operations, and [`Error`] for all of them.
 
-use crate::coordination::calls::book::BookError;
+pub use tabularaft_store::{BackupError, IndexReadError};
+
+pub use crate::admin::AdminError;
+pub use crate::admin::backup::BackupFailure;
+pub use crate::coordination::calls::book::BookError;
 pub use crate::coordination::error::{CallError, LockError, RegisterError};
-use crate::coordination::needs::declaration::NeedsNotMet;
-use crate::data::events::SubscribeError;
-use crate::data::transaction::{TransactionError, TxError};
+pub use crate::coordination::needs::declaration::NeedsNotMet;
+pub use crate::data::events::{InvalidPosition, SubscribeError};
+pub use crate::data::table::{BulkError, InvalidCursor};
+pub use crate::data::transaction::{TransactionError, TxError};
 pub use crate::engine::error::{
     FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, StartError,
     TableError, TooLarge, WriteError,
 };
-use crate::engine::write::Rejection;
-use crate::node::reason::StopCause;
+pub use crate::engine::write::{DuplicateValue, Rejection, TableLimit};
+pub use crate::membership::recover::RecoverError;
+pub use crate::node::reason::StopCause;
+pub use crate::node::shutdown_hooks::HookFailed;
+pub use crate::transport::{ConnectError, SecretError, TransportError};
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.0", note = "use `MembershipError`")]

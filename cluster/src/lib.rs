@@ -1,29 +1,91 @@
-//! **Tabularaft**: tables that live inside your process, with a copy on every node that wants one, and Raft to order
-//! the writes. Reads are local and cost nanoseconds; a partition loses nothing that was acknowledged.
+//! A replicated, embedded table store for Rust services, in the tradition of Mnesia. Tables live inside your process,
+//! reads are local, and Raft orders the writes.
 //!
-//! Declare a table as a record type, start a [`Node`], join a cluster, read and write:
+//! This page is a tour. The [`guide`] has a chapter on each topic, with programs that run.
+//!
+//! # Tables
+//!
+//! A struct that derives [`Record`](derive@Record) declares a table. Its [`CopyMode`] says how a node holds it: `ram`,
+//! `disc` (in memory and on disk), or `disc-only`. A [`Node`] opens a [`Table`], and runs transactions over several.
 //!
 //! ```
-//! # tokio::runtime::Runtime::new().unwrap().block_on(async {
 //! use serde::{Deserialize, Serialize};
 //! use tabularaft::{Node, Record};
 //!
-//! #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
-//! #[record(table = "subscription", kind = "bag", copy = "ram")]
-//! struct Subscription { #[key] topic: String, client: String }
+//! #[derive(Record, Serialize, Deserialize)]
+//! #[record(table = "account", copy = "ram")]
+//! struct Account { #[key] name: String, cents: u64 }
 //!
-//! let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
-//! node.create_table::<Subscription>().await?;
-//! let subscriptions = node.table::<Subscription>()?;
-//! subscriptions.insert(&Subscription { topic: "sensors/1".into(), client: "c1".into() }).await?; // replicated
-//! assert_eq!(subscriptions.get_all("sensors/1")?.len(), 1);                    // local, no network
-//! # node.shutdown().await;
-//! # Ok::<(), tabularaft::Error>(()) }).unwrap();
+//! #[tokio::main]
+//! async fn main() -> Result<(), tabularaft::Error> {
+//!     let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+//!     node.create_table::<Account>().await?;
+//!     let accounts = node.table::<Account>()?;
+//!
+//!     // A write is replicated. A read needs no network, and sees the node's own writes.
+//!     accounts.insert(&Account { name: "ann".into(), cents: 500 }).await?;
+//!     assert!(accounts.get("ann")?.is_some());
+//!
+//!     // Both changes happen, or neither.
+//!     node.transaction(|tx| {
+//!         let accounts = tx.table::<Account>()?;
+//!         accounts.update("ann", Account::fields().cents.plus(-200), None)?;
+//!         accounts.insert(&Account { name: "bob".into(), cents: 200 })
+//!     }).await?;
+//!
+//!     // A node that joins copies the tables.
+//!     let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");
+//!     let second = second.join(node.listen_address().to_string()).start().await?;
+//!     assert_eq!(second.table::<Account>()?.count()?, 2);
+//!
+//!     second.shutdown().await;
+//!     node.shutdown().await;
+//!     Ok(())
+//! }
 //! ```
 //!
-//! Where to continue: [`Node`] for membership, [`Table`] for records, [`schema`] for definitions and modules whose
-//! tables are created at boot, [`NodeConfig`] for settings, [`admin`] for the operator's requests. Nodes work
-//! together through [`services`], [`calls`], [`needs`], [`locks`] and [`singletons`].
+//! A node that keeps its data has a [`data_dir`](NodeBuilder::data_dir), and nodes on several machines share a [`Secret`].
+//! After a restart in a cluster, [`Node::wait_for_tables`] waits until the node has caught up.
+//!
+//! # Where to go next
+//!
+//! | to | begin with | more in |
+//! |---|---|---|
+//! | read by key, range or index | [`Table::get`], [`Table::range`], [`Table::by`] | [`table`] |
+//! | filter and sort | [`Table::query`] | [`query`] |
+//! | change several records at once | [`Node::transaction`] | [`transaction`] |
+//! | follow changes | [`Table::subscribe`] | [`events`] |
+//! | let each part of a program declare its tables | [`Module`] | [`guide::modules`], [`lifecycle`] |
+//! | form a cluster, and watch its members | [`NodeBuilder::join`], [`Node::membership`] | [`discovery`], [`membership`] |
+//! | call a service by its name | [`Node::serve`], [`Node::proxy`] | [`services`], [`calls`], [`needs`] |
+//! | do something on one node only | [`Node::lock`], [`Node::singleton`] | [`locks`], [`singletons`] |
+//! | operate a cluster | [`NodeConfig`], [`Node::backup`], [`Node::health`] | [`config`], [`backup`], [`admin`] |
+//! | decide whether to retry | [`WriteError`], [`ReadError`] | [`error`] |
+//! | test your program | the crate `tabularaft-testing` | [`guide::testing`] |
+//!
+//! # Promises
+//!
+//! * An acknowledged write survives the loss of any minority of the voters. By default, a write to a table on disk also
+//!   survives a power failure of all nodes. A `ram` table is empty once all processes have ended.
+//! * A write is committed, rejected, or reported as unknown. Internal retries never apply it twice.
+//! * Transactions are strictly serializable. A local read may lag behind other nodes' writes, unless
+//!   [`Table::linearize`] precedes it.
+//! * A minority accepts no writes, so a partition leaves nothing to repair.
+//!
+//! # Limits
+//!
+//! Each voter holds every table, so the data must fit on one machine. One leader orders all writes, so more nodes add no
+//! write throughput. A read of a large table in memory takes about a microsecond.
+//!
+//! # Cargo features
+//!
+//! None is on by default.
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `discovery-dns`, `discovery-etcd`, `discovery-kubernetes` | these [discovery] strategies |
+//! | `chrono`, `jiff`, `time`, `uuid` | the types of these crates as fields and keys |
+//! | `metrics` | `Metrics::record`, for the recorder of the crate `metrics` |
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
@@ -32,105 +94,70 @@
 #[doc = include_str!(concat!("../", env!("CARGO_PKG_README")))]
 struct Readme;
 
+// The API pages list methods in this order. The empty lines keep rustfmt from sorting.
+mod start;
+
+mod data;
+mod node;
+
+pub mod membership;
+
+mod coordination;
+
 pub mod admin;
+mod base;
+mod engine;
 pub mod error;
 // For the documentation alone.
 #[cfg(any(doc, doctest))]
 pub mod guide;
+mod server;
+mod topics;
 pub mod transport;
 
-mod base;
-mod coordination;
-mod data;
-mod engine;
-mod membership;
-mod node;
-mod server;
+pub use coordination::{calls, locks, needs, registry as system_tables, services, singletons};
+pub use data::query;
+pub use tabularaft_schema as schema;
+pub use topics::{backup, config, discovery, events, lifecycle, recover, table, transaction};
+
+// What most programs need.
+pub use data::events::Subscription;
+pub use data::query::Query;
+pub use data::table::Table;
+pub use data::transaction::{ReadView, Tx, TxTable};
+pub use engine::config::node::NodeConfig;
+#[doc(inline)]
+pub use error::{Error, ReadError, WriteError};
+pub use node::handle::Node;
+pub use server::builder::NodeBuilder;
+#[doc(inline)]
+pub use tabularaft_schema::{
+    Boot, CopyMode, CopyModes, FieldShape, Module, NodeName, Record, TableName, register_module,
+};
+#[doc(inline)]
+pub use transport::Secret;
+
+// Released programs find the other names at the root too. Hidden names would escape the compatibility check.
+#[doc(no_inline)]
+pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*, table::*, transaction::*};
 
 #[doc(hidden)]
 pub use base::backoff::Backoff;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use base::simulation;
-pub use coordination::calls;
-pub use coordination::locks;
-pub use coordination::needs;
-pub use coordination::registry as system_tables;
-pub use coordination::services;
-pub use coordination::singletons;
-pub use data::query;
-pub use membership::formation as discovery;
-pub use membership::recover;
+#[doc(hidden)]
+pub use engine::write::functions::{AnyFunction, Registered};
 #[cfg(feature = "test-hooks")]
 #[doc(hidden)]
 pub use server::decoders;
-
-#[doc(hidden)]
-pub use tabularaft_discovery::text_file;
-pub use tabularaft_schema as schema;
-pub use tabularaft_schema::{
-    Boot, CopyMode, CopyModes, FieldShape, Layout, Module, NodeId, NodeName, Operand, Record, RecordRef,
-    Subject, TableDef, TableKind, TableName, register_module,
-};
-#[doc(hidden)]
-pub use tabularaft_store as store;
-pub use tabularaft_store::{
-    BackedUp, BackupError, BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWriter, Incarnation,
-    IndexReadError, LabelOverride, LogIndex, MemberStatus, RemovalReason,
-};
-
-pub use admin::backup::{
-    BackupFailure, BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreReport,
-    Restored, RestoredTable,
-};
-pub use admin::monitoring::{Health, Metrics};
-pub use base::progress::Progress;
-pub use data::ddl::sequence::Sequence;
-pub use data::ddl::versions::MemberVersions;
-pub use data::events::{
-    AnyRecord, Change, ChangeKind, ClusterPosition, InvalidPosition, SubscribeError, Subscription,
-};
-pub use data::indexes::{IndexInfo, IndexScan};
-pub use data::member_view::event::{MemberEvent, MemberEventKind};
-pub use data::member_view::ring::Ring;
-pub use data::member_view::snapshot::{MemberInfo, Membership};
-pub use data::query::Query;
-pub use data::table::record_iter::Records;
-pub use data::table::{
-    BulkError, Cursor, Index, InvalidCursor, NoWait, Page, Sum, Table, TypedIndex, Versioned,
-};
-pub use data::transaction::{
-    ReadTable, ReadView, Scan, Transacted, TransactionError, TransactionOptions, Tx, TxError, TxTable,
-};
-pub use engine::config::downing::{DowningConfig, DowningStrategy, OnDown};
-pub use engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig, ZoneDistance};
-pub use engine::config::membership::MembershipConfig;
-pub use engine::config::node::NodeConfig;
-pub use engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
-#[doc(hidden)]
-pub use engine::write::functions::{AnyFunction, Registered};
-pub use engine::write::functions::{Function, Update};
-pub use engine::write::{Delta, DuplicateValue, Durability, Rejection, TableLimit};
-#[doc(hidden)]
-#[expect(deprecated, reason = "the former names are kept")]
-pub use error::LeaveError;
-pub use error::{
-    CallError, Error, FailedWrite, FlushError, JoinError, LockError, MembershipError, Mismatch, NotReady,
-    ReadError, RegisterError, StartError, TableError, TooLarge, WriteError,
-};
-pub use membership::changes::LocalData;
-pub use membership::changes::join_checks::JoinCheck;
-pub use membership::failure_detector::reachability::{Reachability, ReachabilityEvent};
-pub use membership::roster::subscription::{MemberSubscription, MemberUpdate};
-pub use node::handle::Node;
-pub use node::lifecycle::{Lifecycle, PrepareHook, RebootHook};
-pub use node::reason::{Reason, StopCause};
-pub use node::shutdown_hooks::{HookFailed, ShutdownHook, ShutdownPhase};
-pub use server::builder::NodeBuilder;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use server::testing::{Entry, Remains, Standing};
-pub use transport::{Secret, SecretError};
+#[doc(hidden)]
+pub use tabularaft_discovery::text_file;
+#[doc(hidden)]
+pub use tabularaft_store as store;
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.0", note = "use `Progress`")]

@@ -68,7 +68,7 @@ impl Chat {
         before: Option<&Cursor>,
         limit: usize,
     ) -> Result<Page<Message>, Error> {
-        let newest = self.messages.under((room,))?.reversed();
+        let newest = self.messages.under((room,))?.reverse();
         Ok(match before {
             Some(cursor) => newest.after(cursor)?.page(limit)?,
             None => newest.page(limit)?,

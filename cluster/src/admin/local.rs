@@ -5,6 +5,7 @@ use super::protocol::document::{ClusterStatus, TableSummary};
 use super::protocol::error::AdminError;
 use crate::node::handle::Node;
 
+/// # Status
 impl Node {
     /// The status of the cluster, as `store-admin cluster status` shows it. It asks every member, and waits up to a
     /// second for each.

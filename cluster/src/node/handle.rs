@@ -37,6 +37,7 @@ pub struct Node {
     pub(crate) inner: Arc<NodeShared>,
 }
 
+/// # State, readiness and shutdown
 impl Node {
     /// The node's name.
     pub fn name(&self) -> &NodeName {

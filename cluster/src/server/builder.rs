@@ -76,13 +76,6 @@ pub struct NodeBuilder {
     worker_threads: Option<usize>,
 }
 
-impl Node {
-    /// Starts to describe a node. The name is `name@host`; it is the node's identity, whatever its address.
-    pub fn builder(name: impl Into<String>) -> NodeBuilder {
-        NodeBuilder::new(name.into())
-    }
-}
-
 impl NodeBuilder {
     pub(crate) fn new(name: String) -> Self {
         Self {

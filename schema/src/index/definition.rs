@@ -83,6 +83,7 @@ impl IndexOn {
     /// Whether records of another shape, which kept the values of all fields that they share with this one, have the
     /// same values in the index.
     #[must_use]
+    #[deprecated(since = "0.1.2", note = "the store decides by itself which indexes it rebuilds")]
     pub fn is_same_in(&self, shape: &RecordShape, other: &RecordShape) -> bool {
         let type_in = |shape: &RecordShape| {
             self.field().and_then(|name| shape.field(name)).map(|field| field.field_type.clone())

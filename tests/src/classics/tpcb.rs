@@ -250,8 +250,8 @@ fn modify(tx: &Tx, transfer: Transfer, entry: &History, read: Read) -> Result<()
 /// Reads nothing: the leader adds to its current balances.
 fn add(tx: &Tx, transfer: Transfer, entry: &History) -> Result<(), TxError> {
     let Transfer { branch, teller, account, amount } = transfer;
-    tx.table::<Branch>()?.add(branch, "balance", amount, None)?;
-    tx.table::<Teller>()?.add(teller, "balance", amount, None)?;
-    tx.table::<Account>()?.add(account, "balance", amount, None)?;
+    tx.table::<Branch>()?.update(branch, Branch::fields().balance.plus(amount), None)?;
+    tx.table::<Teller>()?.update(teller, Teller::fields().balance.plus(amount), None)?;
+    tx.table::<Account>()?.update(account, Account::fields().balance.plus(amount), None)?;
     tx.table::<History>()?.insert(entry)
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use tabularaft::schema::FieldUpdate;
 use tabularaft::{Node, Record, Sum, Table, WriteError};
 use tokio::task::JoinHandle;
 
@@ -28,6 +29,8 @@ pub trait Event: Record<Key = String> + Clone + Debug {
 pub trait Count: Record<Key = String> + Clone + Debug {
     /// The record of a writer that has not counted yet.
     fn zero(writer: &str) -> Self;
+    /// The change that counts.
+    fn plus_one() -> FieldUpdate<Self>;
     /// How far it has counted.
     fn value(&self) -> u64;
 }
@@ -47,6 +50,10 @@ macro_rules! workload_tables {
         impl Count for $count {
             fn zero(writer: &str) -> Self {
                 Self { writer: writer.to_owned(), value: 0 }
+            }
+
+            fn plus_one() -> FieldUpdate<Self> {
+                Self::fields().value.plus(1)
             }
 
             fn value(&self) -> u64 {
@@ -152,7 +159,7 @@ impl<E: Event, C: Count> Writer<E, C> {
 
     async fn count(&mut self) -> bool {
         let zero = C::zero(&self.tally.writer);
-        let outcome = self.counts.add(&self.tally.writer, "value", 1, Some(&zero)).await;
+        let outcome = self.counts.update(&self.tally.writer, C::plus_one(), Some(&zero)).await;
         match &outcome {
             Ok(Sum::Unsigned(sum)) => {
                 let tally = &mut self.tally;

@@ -151,7 +151,7 @@ pub(crate) fn read<W: Word>(table: &Table<W>, key: &str) -> Reply {
 
 async fn count<C: Count>(node: &Node, key: &str) -> Option<Reply> {
     let table = table::<C>(node)?;
-    Some(match table.add(key, "value", 1, Some(&C::zero(key))).await {
+    Some(match table.update(key, C::plus_one(), Some(&C::zero(key))).await {
         Ok(Sum::Unsigned(sum)) => Reply::Sum(sum),
         Ok(other) => Reply::No(format!("a sum that cannot be: {other:?}")),
         Err(error) => Reply::error(&error),

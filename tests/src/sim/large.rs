@@ -50,7 +50,7 @@ pub(super) async fn prepare(node: &Node) -> Result<(), String> {
 /// Adds one to the counter.
 pub(super) async fn count(node: &Node, key: &str) -> Option<Reply> {
     let tomes = table::<Tome>(node)?;
-    Some(match tomes.add(key, "value", 1, None).await {
+    Some(match tomes.update(key, Tome::fields().value.plus(1), None).await {
         Ok(Sum::Unsigned(sum)) => Reply::Sum(sum),
         Ok(other) => Reply::No(format!("a sum that cannot be: {other:?}")),
         Err(error) => Reply::error(&error),

@@ -174,7 +174,7 @@ impl Watchdog {
     fn check_leases(&mut self, node: &Node, cluster: Cluster, now_us: u64) -> Result<(), String> {
         let Ok(view) = node.view() else { return Ok(()) };
         let Ok(held) = view.table::<Lease>().and_then(|leases| leases.all()) else { return Ok(()) };
-        let index = view.index().0;
+        let index = view.log_index().0;
         let is_young = |began_us: u64| now_us < began_us + LEASE_MS * 1_000;
         for lease in held.iter().filter(|lease| is_young(lease.began_us)) {
             let (_, seen_at) = self.leases.entry((cluster, lease.number)).or_insert((lease.began_us, index));

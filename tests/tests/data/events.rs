@@ -269,7 +269,7 @@ async fn the_whole_store_is_followed_with_its_tables_and_members() {
     let node = cluster[0].node().clone();
     let (view, mut changes) = node.subscribe().unwrap();
     let (_, members) = node.subscribe_members().unwrap();
-    assert_eq!(view.index(), changes.position().index());
+    assert_eq!(view.log_index(), changes.position().index());
     cluster.create::<DiscWord>().await;
     node.table::<DiscWord>().unwrap().insert(&DiscWord::new("k", "v")).await.unwrap();
     let third = cluster.add("n3@localhost");

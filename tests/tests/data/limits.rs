@@ -1,4 +1,5 @@
 //! The largest records, keys, requests and answers, and their log entries.
+#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::time::Duration;
 

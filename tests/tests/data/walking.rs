@@ -74,7 +74,7 @@ async fn a_walk_is_that_of_a_sorted_list<W: Word>(cluster: &TestCluster) {
     let backwards: Vec<String> = within.iter().rev().cloned().collect();
     assert_eq!(keys(words.range("a01".."c5").unwrap()), within);
     assert_eq!(keys(words.range("a01".."c5").unwrap().rev()), backwards);
-    assert_eq!(keys(words.range("a01".."c5").unwrap().reversed()), backwards);
+    assert_eq!(keys(words.range("a01".."c5").unwrap().reverse()), backwards);
     assert_eq!(keys(words.range("a01".."c5").unwrap().take(3)), within[..3]);
     assert_eq!(keys(words.range("a01".."c5").unwrap().rev().take(300)), backwards[..300]);
     let prefixed: Vec<String> = all.iter().filter(|key| key.starts_with("b0")).cloned().collect();
@@ -159,7 +159,7 @@ async fn pages_can_be_had_backwards_and_of_a_range_while_records_come_and_go() {
     let cluster = TestCluster::start(1).await;
     let words = filled::<DiscWord>(&cluster).await;
     let all: Vec<String> = some_keys().range("a".to_owned().."b".to_owned()).cloned().collect();
-    let first = words.range("a".."b").unwrap().reversed().page(10).unwrap();
+    let first = words.range("a".."b").unwrap().reverse().page(10).unwrap();
     let next = first.next.unwrap();
     let (given, last) = (first.records.len(), first.records.last().unwrap().key.clone());
     words.delete(&last).await.unwrap();

@@ -10,6 +10,7 @@ use crate::transport::Secret;
 /// How long a member may take to say which secrets it has.
 const ASK_MS: u64 = 1_000;
 
+/// # The secret
 impl Node {
     /// Replaces the secret of this node, and ends the connections that were accepted with a secret that it no longer has.
     /// A rotation calls this twice on each node: see [`Secret::begin_rotation`] and [`Secret::end_rotation`].

@@ -18,6 +18,7 @@ use crate::admin::protocol::{OperationStatus, ReadMode};
 use crate::node::handle::Node;
 use tabularaft_schema::TableName;
 
+/// # Backup and restore
 impl Node {
     /// Writes a backup of this node's tables at one log index, while reads and writes continue. The file
     /// appears under its name only when it is complete.

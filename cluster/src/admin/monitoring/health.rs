@@ -37,6 +37,7 @@ impl Health {
     }
 }
 
+/// # Health
 impl Node {
     /// The health of this node, from memory.
     ///

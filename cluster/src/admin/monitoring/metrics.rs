@@ -153,6 +153,7 @@ pub struct TableMetrics {
     pub limit_ratio: Option<f64>,
 }
 
+/// # Metrics
 impl Node {
     /// The figures of this node. It asks no other node, and reads no file.
     ///

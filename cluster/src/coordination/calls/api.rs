@@ -68,6 +68,7 @@ pub enum Recipients<'a> {
     Roles(&'a [&'a str]),
 }
 
+/// # Calling services
 impl Node {
     /// A proxy for a service: see [`Target`]. Nothing is looked up or connected before its first call.
     pub fn proxy(&self, target: impl Into<Target>) -> Proxy {

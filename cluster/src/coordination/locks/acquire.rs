@@ -49,6 +49,7 @@ pub struct Lock {
     delay: Duration,
 }
 
+/// # Taking a lock
 impl Node {
     /// The lock with this name, which has 1 to 255 bytes. A free lock takes no space.
     pub fn lock(&self, name: &str) -> Lock {

@@ -69,6 +69,7 @@ impl LockInfo {
     }
 }
 
+/// # Listing locks
 impl Node {
     /// All locks that are held, by name, including those of singletons. A local read of the whole table.
     ///

@@ -57,6 +57,7 @@ pub struct NeedEvents {
     satisfied: BTreeSet<String>,
 }
 
+/// # Declaring offers and needs
 impl Node {
     /// Declares what a component of this node offers and needs, in place of an earlier declaration under its name. It needs no
     /// quorum, and does not wait: the node writes it as soon as it can.

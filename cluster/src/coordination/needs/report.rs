@@ -166,6 +166,7 @@ impl NeedsReport {
     }
 }
 
+/// # Listing needs
 impl Node {
     /// The offers and needs of all nodes. A local read.
     ///

@@ -3,12 +3,14 @@
 //! Start with [`Node::serve`](crate::Node::serve), and call through [`Node::proxy`](crate::Node::proxy). The
 //! [guide](crate::guide::services) has examples.
 
+// The API pages list methods in this order. The empty lines keep rustfmt from sorting.
+pub(crate) mod registration;
+
 pub(crate) mod context;
 pub(crate) mod local;
 mod mailbox;
 pub(crate) mod method;
 pub(crate) mod provider;
-pub(crate) mod registration;
 pub(crate) mod running_calls;
 pub(crate) mod server;
 pub(crate) mod service;

@@ -95,6 +95,7 @@ fn providers_of(node: &NodeShared, view: &View, rows: Vec<SystemRow<ServiceRecor
         .collect()
 }
 
+/// # Finding services
 impl Node {
     /// The holder of a unique name, or the most available member of a group; `None` if there is none that is not down. A
     /// local read; nothing is cached.

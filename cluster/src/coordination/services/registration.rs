@@ -100,6 +100,7 @@ impl std::fmt::Debug for Registration {
     }
 }
 
+/// # Providing services
 impl Node {
     /// Registers a name at the leader, and answers calls to it. Doing so again with the same service replaces the metadata,
     /// and returns another handle on the same registration.

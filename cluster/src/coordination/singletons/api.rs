@@ -90,6 +90,7 @@ impl Drop for SingletonHandle {
     }
 }
 
+/// # Singletons
 impl Node {
     /// Makes this node a candidate for a task that runs on one node at a time. It needs no quorum, and does not wait.
     ///

@@ -86,6 +86,7 @@ impl Schedule {
     }
 }
 
+/// # Periodic jobs
 impl Node {
     /// As [`Node::singleton`], for work that runs once in the cluster in each period. Runs do not overlap. One that fails or
     /// panics is logged, and not repeated. If the time of day jumps back, the job waits until it has caught up, or until

@@ -7,6 +7,8 @@ use super::copies;
 use crate::engine::error::TableError;
 use crate::node::handle::Node;
 
+/// # Changing tables
+///
 /// Changes of tables. They are ordered in the log like writes, while other callers continue to read and write.
 impl Node {
     /// Renames a table. Open handles stay with it; the table can no longer be opened by its old name.

@@ -1,15 +1,15 @@
-//! The methods of a node that create, drop, open and copy tables.
+//! The methods of a node that create, drop and copy tables.
 
 use crate::base::example::example;
-use crate::data::table::Table;
-use crate::engine::error::{ReadError, TableError};
+use crate::engine::error::TableError;
 use crate::node::handle::Node;
-use tabularaft_schema::{CopyMode, NodeName, Record, SchemaChange, TableDef, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableName};
 use tabularaft_store::LogIndex;
 
+/// # Creating, dropping and copying tables by name
 impl Node {
     /// Creates a table from a definition made at run time. An existing table with the same definition is no error.
-    /// Returns whether the table is new.
+    /// Returns whether the table is new. For a record type, use [`Node::create_table`].
     ///
     /// # Errors
     ///
@@ -38,20 +38,6 @@ impl Node {
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
     pub async fn drop_table(&self, table: &TableName) -> Result<LogIndex, TableError> {
         self.inner.change_schema(SchemaChange::DropTable(table.clone())).await
-    }
-
-    /// A typed table of this cluster.
-    ///
-    #[doc = example!(
-        "let users = node.table::<User>()?;"
-        "assert_eq!(users.count()?, 1);"
-    )]
-    ///
-    /// # Errors
-    ///
-    /// When there is no such table, or the record type cannot use it; see [`Node::create_table`].
-    pub fn table<R: Record>(&self) -> Result<Table<R>, ReadError> {
-        self.table_named(&R::declaration().def.name)
     }
 
     /// Changes how a node of the cluster holds a table. The copy is made before this returns, and compared with the

@@ -16,6 +16,7 @@ use crate::engine::error::{TableError, WriteError};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
+/// # Ending old record versions
 impl Node {
     /// Ends a rolling deployment: the table keeps exactly the fields of this type. The other fields are destroyed with
     /// their indexes, and programs of former record versions no longer start. [`Node::create_table`] has expanded the

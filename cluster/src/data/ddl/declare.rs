@@ -35,7 +35,7 @@ pub(crate) enum Missing {
 }
 
 impl Wanted {
-    pub(super) fn named(table: &TableName, own: &'static Declaration) -> Self {
+    pub(crate) fn named(table: &TableName, own: &'static Declaration) -> Self {
         Self { def: TableDef { name: table.clone(), ..own.def.clone() }, own: Some(own) }
     }
 

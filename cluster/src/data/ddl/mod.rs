@@ -1,16 +1,19 @@
 //! Changes of whole tables: creation, copies, options, layouts, transformations and verification.
 
-pub(crate) mod alter;
+// The API pages list methods in this order. The empty lines keep rustfmt from sorting.
 pub(crate) mod api;
+
+pub(crate) mod alter;
+
+pub(crate) mod transform;
+
 pub(crate) mod boot_tables;
 pub(crate) mod compare;
 mod contract;
 pub(crate) mod copies;
-mod create;
 pub(crate) mod declare;
 pub(crate) mod record_types;
 pub(crate) mod sequence;
-pub(crate) mod transform;
 pub(crate) mod versions;
 
 pub(crate) use contract::contract;

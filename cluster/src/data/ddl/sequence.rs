@@ -41,6 +41,7 @@ pub struct Sequence {
     name: String,
 }
 
+/// # Sequences
 impl Node {
     /// The sequence of this name. The first call in a cluster creates the table of the counters.
     ///
@@ -86,7 +87,11 @@ impl Sequence {
     /// If the future is dropped the ids may be skipped.
     pub async fn reserve(&self, count: u32) -> Result<Range<u64>, WriteError> {
         let first = Counter { name: self.name.clone(), last: 0 };
-        match self.counters.add(self.name.as_str(), "last", i64::from(count), Some(&first)).await? {
+        match self
+            .counters
+            .update(self.name.as_str(), Counter::fields().last.plus(i64::from(count)), Some(&first))
+            .await?
+        {
             Sum::Unsigned(last) if last >= count.into() && last < u64::MAX => {
                 Ok(last + 1 - u64::from(count)..last + 1)
             }

@@ -25,6 +25,7 @@ use crate::node::shared::NodeShared;
 
 const POLL_MS: u64 = 50;
 
+/// # Migrating records
 impl Node {
     /// Gives the records of a table the shape of this type, which has a higher record version than the table.
     /// Fields may be dropped, reordered, renamed with an alias, widened and made optional, and new ones may be optional,

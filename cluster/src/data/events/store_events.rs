@@ -9,6 +9,7 @@ use crate::engine::error::ReadError;
 use crate::node::any_record::{AnyRecord, as_any};
 use crate::node::handle::Node;
 
+/// # Following all changes
 impl Node {
     /// All tables of this node as of now, and every change from then on: of the records of the tables that it holds, of
     /// all tables' definitions, and of the cluster's members.

@@ -15,6 +15,7 @@ use crate::data::table::Table;
 use crate::data::table::record_iter::Records;
 use crate::engine::error::ReadError;
 
+/// # Following changes
 impl<R: Record> Table<R> {
     /// Every record of the table as of now, and every change from then on. No write is missing and none is
     /// returned twice: each one is either in the records or a later change. Drop the records when they have been

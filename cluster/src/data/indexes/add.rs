@@ -18,6 +18,7 @@ use crate::node::shared::NodeShared;
 
 const POLL_MS: u64 = 20;
 
+/// # Adding indexes at run time
 impl Node {
     /// Adds a secondary index to a table that is in use, and returns when every live node has built it. Reads and
     /// writes continue meanwhile; the table is neither copied nor locked.

@@ -37,6 +37,7 @@ impl IndexInfo {
     }
 }
 
+/// # Listing indexes
 impl Node {
     /// The secondary indexes of a table on this node.
     ///

@@ -52,6 +52,7 @@ pub struct Query<'t, R> {
 /// A caller's predicate on whole records.
 pub(super) type Test<'t, R> = Box<dyn Fn(&R) -> bool + Send + Sync + 't>;
 
+/// # Queries
 impl<R: Record> Table<R> {
     /// Begins a query, which returns all records unless it is narrowed.
     pub fn query(&self) -> Query<'_, R> {

@@ -25,6 +25,7 @@ pub struct BulkError {
     pub cause: TransactionError,
 }
 
+/// # Writing many records
 impl<R: Record> Table<R> {
     /// Inserts records in their order, and returns their number. Each step of up to 1,000 records is atomic;
     /// other writes may happen between the steps.

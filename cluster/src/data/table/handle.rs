@@ -85,6 +85,7 @@ impl<R> Clone for Table<R> {
     }
 }
 
+/// # Options of the handle
 impl<R: Record> Table<R> {
     pub(crate) fn open(node: Arc<NodeShared>, name: &TableName) -> Result<Self, ReadError> {
         let view = node.newest_view()?;

@@ -38,8 +38,14 @@ pub struct Index<'t, R> {
     name: String,
 }
 
+/// # Secondary indexes
 impl<R: Record> Table<R> {
-    /// The secondary index of this name.
+    /// A secondary index that the record type declares; [`Record::indexes`] has the handles.
+    pub fn by<V>(&self, index: IndexHandle<R, V>) -> TypedIndex<'_, R, V> {
+        TypedIndex::new(IndexScan::in_table(self, index.name()))
+    }
+
+    /// The secondary index of this name. Use [`Table::by`], unless the index was added at run time.
     ///
     /// # Errors
     ///
@@ -48,11 +54,6 @@ impl<R: Record> Table<R> {
     pub fn index(&self, name: &str) -> Result<Index<'_, R>, ReadError> {
         self.read(|copy| Ok(copy.index(name).map(drop)?))?;
         Ok(Index { table: self, name: name.to_owned() })
-    }
-
-    /// A secondary index that the record type declares; [`Record::indexes`] has the handles.
-    pub fn by<V>(&self, index: IndexHandle<R, V>) -> TypedIndex<'_, R, V> {
-        TypedIndex::new(IndexScan::in_table(self, index.name()))
     }
 }
 

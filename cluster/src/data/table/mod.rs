@@ -1,18 +1,27 @@
 //! Typed tables: reads in the calling thread, writes through the log.
 
+// The API pages list methods in this order. The empty lines keep rustfmt from sorting.
+mod basics;
+
+mod read;
+
+mod write;
+
+mod update;
+
+mod index;
+
+mod walk;
+
 mod bounds;
 mod bulk;
 pub(crate) mod changes;
 mod cursor;
 mod handle;
-mod index;
 mod no_wait;
-mod read;
+mod open;
 pub(crate) mod record_iter;
 mod table_id_cache;
-mod update;
-mod walk;
-mod write;
 
 pub(crate) use bounds::key_bounds;
 pub use bulk::BulkError;

@@ -38,6 +38,7 @@ struct Item {
     _room: OwnedSemaphorePermit,
 }
 
+/// # Writing without waiting
 impl<R: Record> Table<R> {
     /// A handle for writes that are not waited for: they return immediately and happen in order, and
     /// [`NoWait::flush`] reports those that failed.

@@ -14,21 +14,8 @@ use crate::data::table::record_iter::Records;
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::{all_decoded, decode, lend, ready};
 
+/// # Reading
 impl<R: Record> Table<R> {
-    /// The record under the key; of a bag, the first one.
-    ///
-    #[doc = example!(
-        r#"assert_eq!(users.get(1)?.map(|user| user.name).as_deref(), Some("ann"));"#
-        "assert_eq!(users.get(2)?, None);"
-    )]
-    ///
-    /// # Errors
-    ///
-    /// When this node holds no loaded copy, or the stored record is not of this type.
-    pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
-        self.get_versioned(key).map(|found| found.map(|versioned| versioned.record))
-    }
-
     /// As [`Table::get`], with the record's version for [`Table::compare_and_swap`].
     ///
     /// # Errors

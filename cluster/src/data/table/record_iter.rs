@@ -41,7 +41,7 @@ const SORTED_BATCH_GROWTH: usize = 16;
 /// for client in ["alice", "bob", "amy", "carol"] {
 ///     sessions.insert(&Session { client: client.into() }).await?;
 /// }
-/// let page = sessions.prefix("a")?.reversed().page(1)?;
+/// let page = sessions.prefix("a")?.reverse().page(1)?;
 /// assert_eq!(page.records[0].client, "amy");
 /// let next = page.next.expect("there is more");
 /// let rest = sessions.prefix("a")?.after(&next)?.page(10)?;
@@ -85,10 +85,17 @@ impl<R: Record> Records<R> {
     /// The same records from the last key to the first, as [`rev`](Iterator::rev) gives them; these can also be
     /// read in pages.
     #[must_use]
-    pub fn reversed(mut self) -> Self {
+    pub fn reverse(mut self) -> Self {
         self.any_order = false;
         self.reversed = !self.reversed;
         self
+    }
+
+    /// The former name of [`reverse`](Self::reverse).
+    #[must_use]
+    #[deprecated(since = "0.1.2", note = "use `reverse`")]
+    pub fn reversed(self) -> Self {
+        self.reverse()
     }
 
     /// The records after the cursor of a page, in the direction of that page. Must be called before any record is

@@ -17,70 +17,8 @@ use crate::engine::write::functions::Function;
 use crate::engine::write::{Combine, Delta, Guard, Op, Rejection, Request, Update, not_applicable};
 use crate::node::handle::Node;
 
+/// # Changing a record in place
 impl<R: Record> Table<R> {
-    /// Lowers a numeric field to `number` unless it is lower, at the leader. Otherwise as [`Table::add`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Table::add`].
-    ///
-    /// # Cancel safety
-    ///
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn min(
-        &self,
-        key: impl KeyFor<R::Key>,
-        field: &str,
-        number: impl Into<Delta>,
-        otherwise: Option<&R>,
-    ) -> Result<Sum, WriteError> {
-        self.combine(key, field, Combine::Min, number.into(), otherwise).await
-    }
-
-    /// Raises a numeric field to `number` unless it is higher, at the leader. Otherwise as [`Table::add`].
-    ///
-    /// # Errors
-    ///
-    /// As [`Table::add`].
-    ///
-    /// # Cancel safety
-    ///
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn max(
-        &self,
-        key: impl KeyFor<R::Key>,
-        field: &str,
-        number: impl Into<Delta>,
-        otherwise: Option<&R>,
-    ) -> Result<Sum, WriteError> {
-        self.combine(key, field, Combine::Max, number.into(), otherwise).await
-    }
-
-    /// Appends an item to a list, or adds it to a set, at the leader, so that concurrent appends never conflict. The item
-    /// is converted by value. Without a record under the key, `otherwise` is inserted first. Returns the list's new length.
-    ///
-    /// # Errors
-    ///
-    /// [`Rejection::NotApplicable`] if the field is not a list of such items, [`Rejection::NoSuchRecord`] if
-    /// there is no record and `otherwise` is `None`; else as [`Table::insert`].
-    ///
-    /// # Cancel safety
-    ///
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn append<I: Serialize>(
-        &self,
-        key: impl KeyFor<R::Key>,
-        field: &str,
-        item: &I,
-        otherwise: Option<&R>,
-    ) -> Result<u64, WriteError> {
-        let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise)?;
-        match self.change(key, change).await? {
-            Some(OpResult::Count(length)) => Ok(length),
-            _ => Ok(0),
-        }
-    }
-
     /// Changes one field at the leader, so that concurrent changes never conflict. Without a record under the key,
     /// `otherwise` is inserted first. Returns the field's new value, or the new length of a list.
     ///
@@ -104,7 +42,8 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// As [`Table::add`] and [`Table::append`].
+    /// [`Rejection::NotApplicable`] if the new value is outside of the field's range, [`Rejection::NoSuchRecord`] if
+    /// there is no record and `otherwise` is `None`; else as [`Table::insert`].
     ///
     /// # Cancel safety
     ///
@@ -175,7 +114,7 @@ impl<R: Record> Table<R> {
         self.put_if((key, value), |table, key| Guard::Value { table, key, record: before }).await
     }
 
-    pub(super) async fn combine(
+    async fn combine(
         &self,
         key: impl KeyFor<R::Key>,
         field: &str,
@@ -221,5 +160,100 @@ impl<R: Record> Table<R> {
                 rejection.unwrap_or_else(|| not_applicable(&self.own.def, other.to_string())).into()
             }
         })
+    }
+}
+
+/// # Changing a field by its name
+///
+/// These remain for a field that is chosen at run time, or whose type implements `FieldShape` by hand.
+impl<R: Record> Table<R> {
+    /// Adds to a numeric field at the leader, so that concurrent additions never conflict. Without a record
+    /// under the key, `otherwise` is inserted first. Returns the field's new value as a [`Sum`], which is
+    /// exact for integer fields.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::NotApplicable`] if the field is not a number or the sum
+    /// is outside of its type's range, [`Rejection::NoSuchRecord`] if there
+    /// is no record and `otherwise` is `None`; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.plus(…)`")]
+    pub async fn add(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        delta: impl Into<Delta>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        self.combine(key, field, Combine::Add, delta.into(), otherwise).await
+    }
+
+    /// Lowers a numeric field to `number` unless it is lower, at the leader. Otherwise as [`Table::add`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::add`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_most(…)`")]
+    pub async fn min(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        number: impl Into<Delta>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        self.combine(key, field, Combine::Min, number.into(), otherwise).await
+    }
+
+    /// Raises a numeric field to `number` unless it is higher, at the leader. Otherwise as [`Table::add`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::add`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_least(…)`")]
+    pub async fn max(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        number: impl Into<Delta>,
+        otherwise: Option<&R>,
+    ) -> Result<Sum, WriteError> {
+        self.combine(key, field, Combine::Max, number.into(), otherwise).await
+    }
+
+    /// Appends an item to a list, or adds it to a set, at the leader, so that concurrent appends never conflict. The item
+    /// is converted by value. Without a record under the key, `otherwise` is inserted first. Returns the list's new length.
+    ///
+    /// # Errors
+    ///
+    /// [`Rejection::NotApplicable`] if the field is not a list of such items, [`Rejection::NoSuchRecord`] if
+    /// there is no record and `otherwise` is `None`; else as [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.append(…)`")]
+    pub async fn append<I: Serialize>(
+        &self,
+        key: impl KeyFor<R::Key>,
+        field: &str,
+        item: &I,
+        otherwise: Option<&R>,
+    ) -> Result<u64, WriteError> {
+        let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise)?;
+        match self.change(key, change).await? {
+            Some(OpResult::Count(length)) => Ok(length),
+            _ => Ok(0),
+        }
     }
 }

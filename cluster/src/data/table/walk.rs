@@ -11,6 +11,8 @@ use super::cursor::{Cursor, Page};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::decoded;
 
+/// # Stepping and paging
+///
 /// The cost of these calls depends on how the records are held. Ordered sets, bags and everything on disk find a
 /// position in the time of a `get`. A set in memory has no order: each call scans all of its records and selects
 /// the few that are wanted.

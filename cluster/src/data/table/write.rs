@@ -11,29 +11,10 @@ use super::Table;
 use crate::base::example::example;
 use crate::base::runtime;
 use crate::engine::error::{ReadError, WriteError};
-use crate::engine::write::{Combine, Committed, Delta, Guard, Op, Rejection, Request};
+use crate::engine::write::{Committed, Guard, Op, Rejection, Request};
 
+/// # Conditional writes and deletions
 impl<R: Record> Table<R> {
-    /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
-    /// Returns the record's version.
-    ///
-    #[doc = example!(
-        r#"users.insert(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
-        "assert_eq!(users.count()?, 2);"
-    )]
-    ///
-    /// # Errors
-    ///
-    /// [`WriteError::Unknown`] when it may have happened, any other when it did not.
-    ///
-    /// # Cancel safety
-    ///
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| Request::one(Op::Put { table, key, value })).await.map(version)
-    }
-
     /// Inserts the record if nothing is under its key.
     ///
     #[doc = example!(
@@ -74,25 +55,6 @@ impl<R: Record> Table<R> {
         self.put_if(parts(record)?, |table, key| Guard::Version { table, key, version: expected }).await
     }
 
-    /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
-    ///
-    #[doc = example!(
-        "assert_eq!(users.delete(1).await?, 1);"
-        "assert_eq!(users.delete(1).await?, 0);"
-    )]
-    ///
-    /// # Errors
-    ///
-    /// As [`Table::insert`].
-    ///
-    /// # Cancel safety
-    ///
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
-        let key = bytes(key.to_key());
-        self.write(|table| Request::one(Op::Delete { table, key })).await.map(count)
-    }
-
     /// Deletes the record under the key if its version is still `expected`.
     ///
     /// # Errors
@@ -129,29 +91,6 @@ impl<R: Record> Table<R> {
         let (key, value) = parts(record)?;
         let done = self.write(|table| Request::one(Op::DeleteObject { table, key, value }));
         done.await.map(|committed| count(committed) > 0)
-    }
-
-    /// Adds to a numeric field at the leader, so that concurrent additions never conflict. Without a record
-    /// under the key, `otherwise` is inserted first. Returns the field's new value as a [`Sum`], which is
-    /// exact for integer fields.
-    ///
-    /// # Errors
-    ///
-    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is not a number or the sum
-    /// is outside of its type's range, [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if there
-    /// is no record and `otherwise` is `None`; else as [`Table::insert`].
-    ///
-    /// # Cancel safety
-    ///
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn add(
-        &self,
-        key: impl KeyFor<R::Key>,
-        field: &str,
-        delta: impl Into<Delta>,
-        otherwise: Option<&R>,
-    ) -> Result<Sum, WriteError> {
-        self.combine(key, field, Combine::Add, delta.into(), otherwise).await
     }
 
     /// Deletes every record. Returns how many there were.
@@ -266,14 +205,14 @@ pub(super) fn bytes(key: Key) -> Bytes {
     key.into_bytes().into()
 }
 
-fn version(committed: Committed) -> u64 {
+pub(super) fn version(committed: Committed) -> u64 {
     match committed.results.first() {
         Some(OpResult::Version(version)) => *version,
         _ => 0,
     }
 }
 
-fn count(committed: Committed) -> u64 {
+pub(super) fn count(committed: Committed) -> u64 {
     match committed.results.first() {
         Some(OpResult::Count(count)) => *count,
         _ => 0,

@@ -91,7 +91,8 @@ impl TransactionError {
         match self {
             Self::Conflict { .. } => true,
             Self::Write(error) => error.is_retryable(),
-            Self::Closure(TxError::Read(ReadError::Loading(_) | ReadError::Stopped)) => true,
+            Self::Closure(TxError::Read(error)) => error.is_retryable(),
+            Self::Closure(TxError::Refused(rejection)) => rejection.is_retryable(),
             _ => false,
         }
     }

@@ -16,6 +16,9 @@
 //! | `write_table.rs`, `update_table.rs` | writing to it |
 //! | `reads.rs`, `writes.rs` | what the transaction has read, and written so far |
 
+// The API pages list methods in this order. The empty lines keep rustfmt from sorting.
+mod write_table;
+
 mod conflict;
 mod error;
 mod node;
@@ -30,7 +33,6 @@ mod state;
 mod tx;
 mod update_table;
 mod view;
-mod write_table;
 mod writes;
 
 pub use error::{TransactionError, TxError};

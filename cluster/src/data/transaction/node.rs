@@ -8,6 +8,7 @@ use super::view::ReadView;
 use crate::engine::error::ReadError;
 use crate::node::handle::Node;
 
+/// # Transactions and views
 impl Node {
     /// Runs a transaction over any tables: either all writes of the closure happen atomically, while
     /// everything that it has read is still valid, or none of them happens.

@@ -102,8 +102,14 @@ impl Tx {
     }
 
     /// The log index of the view that is read.
-    pub fn index(&self) -> LogIndex {
+    pub fn log_index(&self) -> LogIndex {
         self.view.applied_index()
+    }
+
+    /// The former name of [`log_index`](Self::log_index).
+    #[deprecated(since = "0.1.2", note = "use `log_index`")]
+    pub fn index(&self) -> LogIndex {
+        self.log_index()
     }
 
     /// Aborts the transaction: its writes do not happen. The caller gets the reason, a text or an error of the

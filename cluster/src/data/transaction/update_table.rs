@@ -11,8 +11,9 @@ use crate::data::table::changes::{Checker, append, call, checker, combine, typed
 use crate::engine::write::functions::Function;
 use crate::engine::write::{Combine, Delta, Op, Update, not_applicable};
 
+/// # Changing a record in place
 impl<R: Record> TxTable<'_, R> {
-    /// Adds to a numeric field, as [`Table::add`](crate::Table::add) does. This does not read the record,
+    /// Changes one field, as [`Table::update`](crate::Table::update) does. This does not read the record,
     /// unless the table has other fields or wider ranges than the record type.
     ///
     /// # Errors
@@ -31,13 +32,28 @@ impl<R: Record> TxTable<'_, R> {
     /// # node.create_table::<Hits>().await?;
     /// node.transaction(|tx| {
     ///     let hits = tx.table::<Hits>()?;
-    ///     hits.add("home", "count", 1, Some(&Hits { page: "home".into(), count: 0 }))?;
-    ///     hits.add("all", "count", 1, Some(&Hits { page: "all".into(), count: 0 }))
+    ///     hits.update("home", Hits::fields().count.plus(1), Some(&Hits { page: "home".into(), count: 0 }))?;
+    ///     hits.update("all", Hits::fields().count.plus(1), Some(&Hits { page: "all".into(), count: 0 }))
     /// })
     /// .await?;
     /// assert_eq!(node.table::<Hits>()?.get("home")?.unwrap().count, 1);
     /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
     /// ```
+    pub fn update(
+        &self,
+        key: impl KeyFor<R::Key>,
+        change: FieldUpdate<R>,
+        otherwise: Option<&R>,
+    ) -> Result<(), TxError> {
+        self.change(key, typed::<R, TxError>(R::declaration(), &change, otherwise)?)
+    }
+
+    /// Adds to a numeric field.
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::update`].
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.plus(…)`")]
     pub fn add(
         &self,
         key: impl KeyFor<R::Key>,
@@ -48,11 +64,12 @@ impl<R: Record> TxTable<'_, R> {
         self.combine(key, field, Combine::Add, delta.into(), otherwise)
     }
 
-    /// Lowers a numeric field to `number` unless it is lower. Otherwise as [`TxTable::add`].
+    /// Lowers a numeric field to `number` unless it is lower. Otherwise as [`TxTable::update`].
     ///
     /// # Errors
     ///
-    /// As [`TxTable::add`].
+    /// As [`TxTable::update`].
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_most(…)`")]
     pub fn min(
         &self,
         key: impl KeyFor<R::Key>,
@@ -63,11 +80,12 @@ impl<R: Record> TxTable<'_, R> {
         self.combine(key, field, Combine::Min, number.into(), otherwise)
     }
 
-    /// Raises a numeric field to `number` unless it is higher. Otherwise as [`TxTable::add`].
+    /// Raises a numeric field to `number` unless it is higher. Otherwise as [`TxTable::update`].
     ///
     /// # Errors
     ///
-    /// As [`TxTable::add`].
+    /// As [`TxTable::update`].
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_least(…)`")]
     pub fn max(
         &self,
         key: impl KeyFor<R::Key>,
@@ -78,11 +96,12 @@ impl<R: Record> TxTable<'_, R> {
         self.combine(key, field, Combine::Max, number.into(), otherwise)
     }
 
-    /// Appends an item to a list, as [`Table::append`](crate::Table::append) does. Otherwise as [`TxTable::add`].
+    /// Appends an item to a list, as [`Table::append`](crate::Table::append) does. Otherwise as [`TxTable::update`].
     ///
     /// # Errors
     ///
-    /// As [`TxTable::add`].
+    /// As [`TxTable::update`].
+    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.append(…)`")]
     pub fn append<I: Serialize>(
         &self,
         key: impl KeyFor<R::Key>,
@@ -93,25 +112,11 @@ impl<R: Record> TxTable<'_, R> {
         self.change(key, append::<R, TxError>(R::declaration(), field, |of| of.value_of(item), otherwise)?)
     }
 
-    /// Changes one field, as [`Table::update`](crate::Table::update) does. Otherwise as [`TxTable::add`].
+    /// Runs a registered function on the record at the end. Otherwise as [`TxTable::update`].
     ///
     /// # Errors
     ///
-    /// As [`TxTable::add`].
-    pub fn update(
-        &self,
-        key: impl KeyFor<R::Key>,
-        change: FieldUpdate<R>,
-        otherwise: Option<&R>,
-    ) -> Result<(), TxError> {
-        self.change(key, typed::<R, TxError>(R::declaration(), &change, otherwise)?)
-    }
-
-    /// Runs a registered function on the record at the end. Otherwise as [`TxTable::add`].
-    ///
-    /// # Errors
-    ///
-    /// As [`TxTable::add`].
+    /// As [`TxTable::update`].
     pub fn call<A: Serialize, V>(
         &self,
         function: &Function<R, A, V>,

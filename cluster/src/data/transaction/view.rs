@@ -53,7 +53,13 @@ impl ReadView {
     }
 
     /// The log index of the view.
-    pub fn index(&self) -> LogIndex {
+    pub fn log_index(&self) -> LogIndex {
         self.view.applied_index()
+    }
+
+    /// The former name of [`log_index`](Self::log_index).
+    #[deprecated(since = "0.1.2", note = "use `log_index`")]
+    pub fn index(&self) -> LogIndex {
+        self.log_index()
     }
 }

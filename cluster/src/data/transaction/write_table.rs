@@ -22,6 +22,7 @@ pub struct TxTable<'t, R> {
     state: &'t RefCell<TxState>,
 }
 
+/// # Writing
 impl<'t, R: Record> TxTable<'t, R> {
     pub(super) fn new(copy: &'t TableView, state: &'t RefCell<TxState>) -> Self {
         Self { read: ReadTable::new(Reading { copy, state: Some(state) }), state }

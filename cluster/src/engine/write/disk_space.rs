@@ -77,6 +77,7 @@ impl DiskSpace {
     }
 }
 
+// `Rejection::is_disk_full` knows these by their first words.
 const ONLY_DELETIONS: &str = "the volumes that hold it are nearly full, so only deletions are accepted; free some space, \
                               or delete records and run `store-admin node compact`";
 const TOO_MANY_CHANGES: &str = "the volumes that hold it are too full for this change; change fewer records at once, \

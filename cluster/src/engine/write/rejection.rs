@@ -322,12 +322,24 @@ fn listed(first: &[DuplicateValue], values: u64) -> String {
     text
 }
 
+/// How each reason for a full disk begins, in every release. Persistent: never change.
+const VOLUMES: &str = "the volumes ";
+
 impl Rejection {
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
         matches!(
             self,
-            Rejection::TableLoading { .. } | Rejection::IndexBuilding { .. } | Rejection::NotExpanded { .. }
+            Rejection::TableLoading { .. }
+                | Rejection::IndexBuilding { .. }
+                | Rejection::NotExpanded { .. }
+                | Rejection::LockQueueFull { .. }
         )
+    }
+
+    /// Whether the write was refused because the volumes that hold its table are full, or nearly so.
+    pub fn is_disk_full(&self) -> bool {
+        // Older nodes could not decode a variant of its own, and programs match `NotApplicable` for this.
+        matches!(self, Rejection::NotApplicable { why, .. } if why.starts_with(VOLUMES))
     }
 }

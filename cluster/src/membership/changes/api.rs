@@ -8,6 +8,7 @@ use crate::node::handle::Node;
 use crate::node::reason::Reason;
 use tabularaft_schema::NodeName;
 
+/// # Joining and leaving
 impl Node {
     /// Joins the cluster of `peer` (`host:port`). Refused when this node holds records; see [`Node::join_with`].
     ///

@@ -20,6 +20,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the members may take to sync their logs.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// # Draining and stopping
 impl Node {
     /// Takes this node out of the application's work: marks it as draining for all members, runs the first three
     /// [phases](crate::ShutdownPhase) of its shutdown hooks and its prepare hooks, and hands over its leadership.

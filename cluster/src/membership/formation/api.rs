@@ -11,6 +11,7 @@ use super::status::DiscoveryPhase;
 use crate::engine::error::MembershipError;
 use crate::node::handle::Node;
 
+/// # Discovery
 impl Node {
     /// What the discovery does, and each change of that.
     pub fn discovery_status(&self) -> watch::Receiver<DiscoveryStatus> {

@@ -1,6 +1,4 @@
-//! How nodes find each other, and which of them forms the cluster.
-//!
-//! The [guide](crate::guide::forming) says what to set.
+//! Discovery, and who forms a cluster. Its public names are those of `tabularaft::discovery`.
 
 mod api;
 pub(crate) mod autocluster;

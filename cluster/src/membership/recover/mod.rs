@@ -1,15 +1,4 @@
-//! Offline recovery of stopped nodes: after a lost majority, and of damaged data.
-//!
-//! ```no_run
-//! use tabularaft::recover::Survivor;
-//!
-//! let survivor = Survivor::open("data".as_ref())?;
-//! let plan = survivor.plan(&["n1@host".parse()?])?;
-//! println!("{plan}");                       // what may be lost
-//! let record = survivor.recover(&plan)?;      // the other members are given up
-//! println!("cluster {:032x} is {:032x} now", record.former_id, record.cluster_id);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! ```
+//! Recovery of a stopped node. Its public names are those of `tabularaft::recover`.
 
 mod damaged;
 mod error;

@@ -32,6 +32,7 @@ const REACH_MS: u64 = 6_000;
 /// How long `compact` waits for the node to run again, after the compaction itself.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// # Members and their upkeep
 impl Node {
     /// The members, as far as this node has applied the log. A local read.
     ///

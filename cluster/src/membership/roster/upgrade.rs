@@ -17,6 +17,7 @@ use crate::node::shared::NodeShared;
 /// How long a member may take to say which level it understands.
 const ANSWER_MS: u64 = 5_000;
 
+/// # Upgrades
 impl Node {
     /// The feature level of the cluster, as far as this node has applied the log. A local read.
     ///

@@ -169,7 +169,7 @@ impl Session {
         self.client()
             .restore(&file, &RestoreOptions { on_existing, ..RestoreOptions::default() }, |_| {})
             .await?;
-        let log_index = self.node.view()?.index().0;
+        let log_index = self.node.view()?.log_index().0;
         for key in keys {
             self.promise(family, key, sent_ms, log_index);
         }

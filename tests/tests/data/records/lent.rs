@@ -120,7 +120,7 @@ async fn a_range_lends_the_records_that_are_left_in_the_version_of_its_type() {
     let old_text = |word: RecordRef<'_, OldWord>| Ok(word.borrow(OldWord::fields().text)?.to_owned());
     let new_text = |word: RecordRef<'_, NewWord>| Ok(word.borrow(NewWord::fields().text)?.to_owned());
     assert_eq!(olds.range(2..5).unwrap().collect_with(9, old_text).unwrap(), ["2", "three", "4"]);
-    assert_eq!(news.range(..5).unwrap().reversed().collect_with(3, new_text).unwrap(), ["4", "three", "2"]);
+    assert_eq!(news.range(..5).unwrap().reverse().collect_with(3, new_text).unwrap(), ["4", "three", "2"]);
     let mut begun = olds.iter().unwrap();
     assert!(begun.next().is_some() && begun.next_back().is_some());
     let left = begun.collect_with(usize::MAX, old_text).unwrap();

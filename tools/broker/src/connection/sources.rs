@@ -125,7 +125,7 @@ impl Sources {
         let view = of.broker.node.view()?;
         let rows = messages::queued(&view, session, limit, BACKLOG_BYTES as u64)?;
         self.has_queued = !rows.is_empty();
-        Ok(Front { empty_below: rows.is_empty().then(|| view.index().0), rows: rows.into() })
+        Ok(Front { empty_below: rows.is_empty().then(|| view.log_index().0), rows: rows.into() })
     }
 }
 

@@ -181,7 +181,7 @@ impl FanOut<'_> {
         }
         for (node, (sessions, has_queued)) in connected {
             // The view has all that this publisher has queued before.
-            let after = if has_queued { view.index().0 } else { 0 };
+            let after = if has_queued { view.log_index().0 } else { 0 };
             let parcel =
                 Parcel { after, ..Parcel::new(&publication.message, Recipients::Sessions(sessions)) };
             publication.is_sent = true;

@@ -62,7 +62,7 @@ pub(super) fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
         // The key needs no counter in the table, so publishers never conflict.
         &Write::Enqueue { session, serial, ref delivery } => tx.table()?.insert(&Queued {
             session,
-            index: tx.index().0,
+            index: tx.log_index().0,
             serial,
             delivery: delivery.to_field(),
         }),

@@ -1,15 +1,16 @@
-//! Creates the tables of record types.
+//! Creates and opens the tables of record types.
 
 use std::sync::Arc;
 
 use tabularaft_schema::{Record, TableName};
 
-use super::declare::{Wanted, ensure};
 use crate::base::example::example;
+use crate::data::ddl::declare::{Wanted, ensure};
 use crate::data::table::Table;
 use crate::engine::error::{ReadError, TableError};
 use crate::node::handle::Node;
 
+/// # Tables
 impl Node {
     /// Creates the table of a record type, or expands the existing one for it.
     ///
@@ -33,6 +34,20 @@ impl Node {
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
     pub async fn create_table<R: Record>(&self) -> Result<(), TableError> {
         self.create_table_named::<R>(&R::declaration().def.name).await
+    }
+
+    /// A typed table of this cluster.
+    ///
+    #[doc = example!(
+        "let users = node.table::<User>()?;"
+        "assert_eq!(users.count()?, 1);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// When there is no such table, or the record type cannot use it; see [`Node::create_table`].
+    pub fn table<R: Record>(&self) -> Result<Table<R>, ReadError> {
+        self.table_named(&R::declaration().def.name)
     }
 
     /// As [`Node::create_table`], under another name than the type declares. One record type may have many tables.

@@ -1,0 +1,65 @@
+//! The three methods that every user of a table needs first.
+
+use tabularaft_schema::{KeyFor, Record};
+
+use super::Table;
+use super::write::{bytes, count, parts, version};
+use crate::base::example::example;
+use crate::engine::error::{ReadError, WriteError};
+use crate::engine::write::{Op, Request};
+
+/// # Get, insert and delete
+impl<R: Record> Table<R> {
+    /// The record under the key; of a bag, the first one.
+    ///
+    #[doc = example!(
+        r#"assert_eq!(users.get(1)?.map(|user| user.name).as_deref(), Some("ann"));"#
+        "assert_eq!(users.get(2)?, None);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// When this node holds no loaded copy, or the stored record is not of this type.
+    pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
+        self.get_versioned(key).map(|found| found.map(|versioned| versioned.record))
+    }
+
+    /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
+    /// Returns the record's version.
+    ///
+    #[doc = example!(
+        r#"users.insert(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
+        "assert_eq!(users.count()?, 2);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// [`WriteError::Unknown`] when it may have happened, any other when it did not.
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
+        let (key, value) = parts(record)?;
+        self.write(|table| Request::one(Op::Put { table, key, value })).await.map(version)
+    }
+
+    /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
+    ///
+    #[doc = example!(
+        "assert_eq!(users.delete(1).await?, 1);"
+        "assert_eq!(users.delete(1).await?, 0);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::insert`].
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
+        let key = bytes(key.to_key());
+        self.write(|table| Request::one(Op::Delete { table, key })).await.map(count)
+    }
+}
