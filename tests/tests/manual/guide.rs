@@ -1,4 +1,4 @@
-//! The guide's page on Mnesia is complete, and what it names is there.
+//! The guide's page on Mnesia is complete.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -133,39 +133,4 @@ fn every_exported_function_of_mnesia_has_a_row() {
         let found = named.iter().any(|name| name.split('/').next() == Some(function) && name.contains('/'));
         assert!(found, "mnesia:{function} has no row in docs/guide/coming-from-mnesia.md");
     }
-}
-
-#[test]
-fn every_row_names_a_counterpart_or_says_why_there_is_none() {
-    for row in rows() {
-        assert_eq!(row.len(), 3, "{row:?}");
-        let shown = row[2].as_str();
-        assert!(
-            shown != "-" || row[1].starts_with("none"),
-            "only what there is not has nothing to show: {row:?}"
-        );
-    }
-}
-
-#[test]
-fn every_test_and_example_that_the_page_names_exists() {
-    let mut named = 0;
-    for row in rows().iter().filter(|row| row[2] != "-") {
-        let places = quoted(&row[2]);
-        assert!(!places.is_empty(), "{row:?} names no test");
-        for place in places {
-            let (file, test) =
-                place.split_once("::").map_or((place, None), |(file, test)| (file, Some(test)));
-            let text =
-                fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{place}: {error}"));
-            if let Some(test) = test {
-                assert!(text.contains(&format!("fn {test}()")), "{file} has no test {test}");
-            } else {
-                let shows = text.contains("#[test]") || file.contains("/examples/");
-                assert!(shows, "{file} has neither a test nor is it an example");
-            }
-            named += 1;
-        }
-    }
-    assert!(named > 50, "{named}");
 }

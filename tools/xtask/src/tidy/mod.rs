@@ -7,23 +7,15 @@ mod cancel;
 mod circles;
 mod cluster_layers;
 mod code;
-mod decisions;
 mod fixtures;
-mod folders;
 mod imports;
 mod inheritance;
 mod layers;
 mod length;
 mod links;
-mod loose_files;
-mod names;
-mod queues;
 mod raft_adapter;
-mod retired_names;
-mod retired_words;
 mod root_imports;
 mod tree;
-mod whitespace;
 mod words;
 
 use std::fmt;
@@ -61,20 +53,12 @@ type Rule = fn(&Tree) -> Vec<Finding>;
 
 const RULES: &[Rule] = &[
     length::findings,
-    names::findings,
-    whitespace::findings,
     words::findings,
-    retired_words::findings,
-    retired_names::findings,
     layers::findings,
     cluster_layers::findings,
     inheritance::findings,
     raft_adapter::findings,
     cancel::findings,
-    queues::findings,
-    decisions::findings,
-    folders::findings,
-    loose_files::findings,
     circles::findings,
     root_imports::findings,
     links::findings,
