@@ -1,32 +1,33 @@
-//! A cluster of three node processes, with both tables.
+//! Three node processes of `benches/node`, with the table `item`.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use tabularaft::Secret;
-use tabularaft_tests::network::namespaces::Machines;
+use compare_lines::process::Process;
+use compare_lines::{Failure, Line};
+use rustix::process::{Pid, Signal, kill_process};
+use tabularaft::{CopyMode, Secret};
+use tabularaft_processes::command_on;
+use tabularaft_processes::network::namespaces::Machines;
+use tabularaft_processes::network::reserved_port::ReservedPort;
 use tempfile::TempDir;
 
-use crate::Failure;
-use crate::items::TableChoice;
-use crate::process::{Launch, NodeProcess};
-use crate::protocol::Command;
-
-/// How many nodes a cluster has.
-pub const NODES: usize = 3;
-/// The name of the file with the secret of a cluster that is not on loopback.
-const SECRET_FILE: &str = "secret";
+pub(crate) const NODES: usize = 3;
 
 /// A cluster for one figure. Dropping it kills its processes and deletes their data.
-pub struct Cluster {
-    /// The nodes; the leader may change.
-    pub nodes: Vec<NodeProcess>,
+pub(crate) struct Cluster {
+    /// The running nodes, by number.
+    pub(crate) nodes: BTreeMap<usize, Process>,
+    /// `None`: all nodes are on this machine.
+    pub(crate) machines: Option<Machines>,
+    /// With one for a further node.
+    ports: Vec<ReservedPort>,
+    records: u64,
     data: TempDir,
     program: PathBuf,
-    /// The nodes' machines, in the same order; `None`: all nodes are on this machine.
-    machines: Option<Machines>,
 }
 
-/// Which member of the cluster the callers are on.
+/// A member of the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// The leader.
@@ -35,123 +36,124 @@ pub enum Role {
     Follower,
 }
 
-impl Role {
-    /// Its name in figures.
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Leader => "leader",
-            Self::Follower => "follower",
-        }
-    }
+/// The writes of all callers of one node.
+#[derive(Debug, Clone)]
+pub struct WriteFigures {
+    pub(crate) per_second: f64,
+    /// 99 of 100 writes took at most this long, in µs.
+    pub p99_micros: u64,
+    pub(crate) longest_micros: u64,
+    /// The longest time in which none of the callers had a write acknowledged.
+    pub(crate) longest_gap_micros: u64,
+    /// Writes that were not acknowledged.
+    pub failed: u64,
+    /// Those of them that were refused because too many were waiting.
+    pub(crate) overloaded: u64,
 }
 
 impl Cluster {
-    /// Starts the processes, joins them and creates the tables.
-    ///
-    /// # Errors
-    ///
-    /// When a node does not start or join.
-    pub async fn form(dir: &Path) -> Result<Self, Failure> {
-        Self::form_on(dir, &std::env::current_exe()?, None).await
-    }
-
-    /// Like [`Cluster::form`], with nodes that run this program, each on a machine of its own.
-    ///
-    /// # Errors
-    ///
-    /// As [`Cluster::form`].
-    pub async fn form_on(dir: &Path, program: &Path, machines: Option<Machines>) -> Result<Self, Failure> {
+    /// Starts the processes, joins them, and fills the table.
+    pub(crate) async fn form(
+        dir: &Path,
+        program: &Path,
+        machines: Option<Machines>,
+        copy: CopyMode,
+        records: u64,
+    ) -> Result<Self, Failure> {
         let data = TempDir::with_prefix_in("tabularaft-bench-", dir)?;
-        if machines.is_some() {
-            Secret::generate()?.save_new(data.path().join(SECRET_FILE))?;
-        }
-        let mut cluster = Self { nodes: Vec::new(), data, program: program.to_owned(), machines };
-        for _ in 0..NODES {
-            let mut node = cluster.start_another().await?;
-            if let Some(first) = cluster.nodes.first() {
-                node.ask(&Command::Join { peer: first.address().to_owned() }).await?;
+        Secret::generate()?.save_new(data.path().join("secret"))?;
+        let ports = (0..=NODES).map(|_| ReservedPort::take()).collect::<Result<_, _>>()?;
+        let mut cluster =
+            Self { nodes: BTreeMap::new(), machines, ports, records, data, program: program.to_owned() };
+        for number in 0..NODES {
+            let mut node = cluster.start(number).await?;
+            if let Some(first) = cluster.nodes.get(&0) {
+                node.order(&Line::new("join").with("peer", &first.address)).await?;
             }
-            cluster.nodes.push(node);
+            cluster.nodes.insert(number, node);
         }
-        cluster.on(Role::Leader).await?.order(&Command::CreateTables).await?;
-        for table in TableChoice::BOTH {
-            cluster.wait_for(table, 0).await?;
+        cluster.node(0)?.order(&on_items("create", 0).with("copy", copy)).await?;
+        cluster.node(0)?.order(&on_items("fill", records)).await?;
+        for node in cluster.nodes.values_mut() {
+            node.order(&on_items("wait", records)).await?;
         }
         Ok(cluster)
     }
 
-    /// Starts one more node, which has not joined yet.
-    ///
-    /// # Errors
-    ///
-    /// When the process does not start.
-    pub async fn start_another(&self) -> Result<NodeProcess, Failure> {
-        let name = format!("n{}@localhost", self.nodes.len() + 1);
-        let number = self.nodes.len() as u8;
-        let program = self.program.clone();
-        let data_dir = self.data.path().join(&name);
-        let (listen, runner) = match &self.machines {
-            None => ("127.0.0.1:0".to_owned(), Vec::new()),
-            Some(machines) => (format!("{}:7100", Machines::address(number)), machines.runner(number)?),
-        };
-        let secret_file = self.machines.as_ref().map(|_| self.data.path().join(SECRET_FILE));
-        NodeProcess::start(Launch { name, data_dir, program, listen, runner, secret_file }).await
-    }
-
-    /// The nodes' machines, if each node has its own.
-    pub fn machines(&self) -> Option<&Machines> {
-        self.machines.as_ref()
-    }
-
-    /// Fills the table by callers on the leader, and waits until all nodes have the records. Returns how many
-    /// seconds the callers took.
-    ///
-    /// # Errors
-    ///
-    /// When a write fails.
-    pub async fn load(&mut self, table: TableChoice, records: u64, callers: usize) -> Result<f64, Failure> {
-        let seconds = self.on(Role::Leader).await?.order(&Command::Load { table, records, callers }).await?;
-        self.wait_for(table, records).await?;
-        Ok(seconds)
-    }
-
-    /// Waits until the table has this many records on every node.
-    ///
-    /// # Errors
-    ///
-    /// When it does not within the nodes' patience.
-    pub async fn wait_for(&mut self, table: TableChoice, records: u64) -> Result<(), Failure> {
-        for node in &mut self.nodes {
-            node.order(&Command::WaitFor { table, records }).await?;
+    /// Starts the node of this number, with the data and the address that it had before.
+    pub(crate) async fn start(&self, number: usize) -> Result<Process, Failure> {
+        let name = format!("n{number}@localhost");
+        let runner = self.machines.as_ref().map(|machines| machines.runner(number as u8)).transpose()?;
+        let mut command = command_on(&runner.unwrap_or_default(), &self.program);
+        command.args(["node", "--name", &name, "--dir", &name]).current_dir(&self.data);
+        let mut listen = self.ports.get(number).ok_or("too many nodes")?.address();
+        if self.machines.is_some() {
+            listen.set_ip(Machines::address(number as u8).into());
+            command.args(["--secret-file", "secret"]);
         }
-        Ok(())
+        command.args(["--listen", &listen.to_string()]);
+        Process::start(name, command.into()).await
     }
 
-    /// The leader, or the first follower.
-    ///
-    /// # Errors
-    ///
-    /// When no node says that it leads.
-    pub async fn on(&mut self, role: Role) -> Result<&mut NodeProcess, Failure> {
-        let leader = self.leader().await?;
-        let at = match role {
-            Role::Leader => leader,
-            Role::Follower => usize::from(leader == 0),
-        };
-        self.nodes.get_mut(at).ok_or_else(|| "the cluster has one node only".into())
+    pub(crate) fn node(&mut self, number: usize) -> Result<&mut Process, Failure> {
+        self.nodes.get_mut(&number).ok_or_else(|| format!("node {number} does not run").into())
     }
 
-    /// The index of the leader among the nodes.
-    ///
-    /// # Errors
-    ///
-    /// When no node says that it leads.
-    pub async fn leader(&mut self) -> Result<usize, Failure> {
-        for (at, node) in self.nodes.iter_mut().enumerate() {
-            if node.is_leader().await? {
-                return Ok(at);
+    pub(crate) async fn leader(&mut self) -> Result<usize, Failure> {
+        for (number, node) in &mut self.nodes {
+            if node.ask(&Line::new("status")).await?.text("leader")? == "true" {
+                return Ok(*number);
             }
         }
         Err("no node leads".into())
     }
+
+    /// Starts this many callers on each running node.
+    pub(crate) async fn begin_writes(&mut self, callers: usize, warm_up_seconds: f64) -> Result<(), Failure> {
+        for node in self.nodes.values_mut() {
+            begin_writes(node, self.records, callers, warm_up_seconds).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn end_writes(&mut self) -> Result<Vec<WriteFigures>, Failure> {
+        futures::future::try_join_all(self.nodes.values_mut().map(end_writes)).await
+    }
+}
+
+pub(crate) fn on_items(verb: &str, records: u64) -> Line {
+    Line::new(verb).with("table", "item").with("records", records)
+}
+
+/// Starts callers that overwrite random records until [`end_writes`].
+pub(crate) async fn begin_writes(
+    node: &mut Process,
+    records: u64,
+    callers: usize,
+    warm_up_seconds: f64,
+) -> Result<(), Failure> {
+    let begin = on_items("begin-writes", records).with("callers", callers).with("warm-up", warm_up_seconds);
+    node.order(&begin).await.map(drop)
+}
+
+pub(crate) async fn end_writes(node: &mut Process) -> Result<WriteFigures, Failure> {
+    let line = node.ask(&Line::new("end-writes")).await?;
+    Ok(WriteFigures {
+        per_second: line.number("rate")?,
+        p99_micros: line.number("p99")?,
+        longest_micros: line.number("longest")?,
+        longest_gap_micros: line.number("gap")?,
+        failed: line.number("failed")?,
+        overloaded: line.number("overloaded")?,
+    })
+}
+
+/// Returns when the node serves this many records, and a write of its own was acknowledged.
+pub(crate) async fn catch_up(node: &mut Process, records: u64) -> Result<(), Failure> {
+    node.order(&on_items("wait", records)).await?;
+    node.order(&on_items("fill", 1)).await.map(drop)
+}
+
+pub(crate) fn signal(node: &Process, signal: Signal) -> Result<(), Failure> {
+    Ok(kill_process(Pid::from_raw(node.id()?.cast_signed()).ok_or("no process")?, signal)?)
 }

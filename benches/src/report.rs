@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 /// Prints one figure.
-pub fn figure(name: impl Display, value: f64, unit: &str) {
+pub(crate) fn figure(name: impl Display, value: f64, unit: &str) {
     let digits = if value >= 100.0 {
         0
     } else if value >= 1.0 {
@@ -15,21 +15,21 @@ pub fn figure(name: impl Display, value: f64, unit: &str) {
 }
 
 /// Prints the median of some runs.
-pub fn median_figure(name: impl Display, runs: impl IntoIterator<Item = f64>, unit: &str) {
+pub(crate) fn median_figure(name: impl Display, runs: impl IntoIterator<Item = f64>, unit: &str) {
     if let Some(median) = median(runs) {
         figure(name, median, unit);
     }
 }
 
 /// The middle value; of an even number of values the upper one of the two in the middle.
-pub fn median(values: impl IntoIterator<Item = f64>) -> Option<f64> {
+pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> Option<f64> {
     let mut values: Vec<f64> = values.into_iter().collect();
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied()
 }
 
 /// Prints a progress message.
-pub fn step(what: impl Display) {
+pub(crate) fn step(what: impl Display) {
     eprintln!("# {what}");
 }
 

@@ -4,14 +4,13 @@
 
 use std::path::Path;
 
-use tabularaft_benches::cluster::Role;
+use tabularaft_benches::cluster::{Role, WriteFigures};
 use tabularaft_benches::figures::overload::{both_paused, one_paused, small};
-use tabularaft_benches::protocol::WriteFigures;
 
-/// No node may hold more memory than this: `docs/guide/operations.md` explains the bound.
+/// No node may hold more memory than this: `docs/reference/limits.md` explains the bound.
 const RESIDENT_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// What the nodes run.
-const PROGRAM: &str = env!("CARGO_BIN_EXE_cluster");
+const PROGRAM: &str = env!("CARGO_BIN_EXE_measure");
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "`cargo xtask trials` runs it"]

@@ -82,13 +82,18 @@ impl Process {
         Ok(())
     }
 
+    /// Its process id, unless it is gone.
+    pub fn id(&self) -> Result<u32, Failure> {
+        Ok(self.child.id().ok_or("the process has ended")?)
+    }
+
     /// Memory that the process holds.
     ///
     /// # Errors
     ///
     /// When the process is gone.
     pub fn resident_bytes(&self) -> Result<u64, Failure> {
-        resident_bytes(self.child.id().ok_or("the process has ended")?)
+        resident_bytes(self.id()?)
     }
 
     /// The CPU time that the process has used, in steps of 10 ms.
@@ -97,7 +102,7 @@ impl Process {
     ///
     /// When the process is gone.
     pub fn cpu_seconds(&self) -> Result<f64, Failure> {
-        cpu_seconds(self.child.id().ok_or("the process has ended")?)
+        cpu_seconds(self.id()?)
     }
 
     async fn reply(&mut self) -> Result<Line, Failure> {

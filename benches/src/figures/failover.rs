@@ -6,21 +6,20 @@
 
 use std::time::Duration;
 
-use tabularaft_tests::network::namespaces::Machines;
+use rustix::process::Signal;
+use tabularaft::CopyMode;
+use tabularaft_processes::network::namespaces::Machines;
 
 use super::{Scale, pause};
 use crate::Failure;
-use crate::cluster::{Cluster, NODES, Role};
-use crate::items::TableChoice;
-use crate::process::NodeProcess;
-use crate::protocol::{Command, WriteFigures};
+use crate::cluster::{Cluster, NODES, Role, WriteFigures, catch_up, signal};
 use crate::report;
 
 const CALLERS: usize = 4;
 /// How long the callers write before the fault, and after the node has returned.
 const AROUND_SECONDS: f64 = 0.7;
 /// The minimum duration of a fault: longer than the election timeout of the node itself.
-const AWAY: Duration = Duration::from_secs(4);
+const AWAY_SECONDS: u64 = 4;
 
 /// The fault of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,28 +40,26 @@ struct Seen {
 }
 
 pub(super) async fn take(scale: &Scale) -> Result<(), Failure> {
-    let machines = Machines::start(NODES as u8);
-    if let Err(why) = &machines {
-        report::step(format!("no network namespaces, so nobody is cut off: {why}"));
-    }
-    let mut faults = vec![Fault::Killed, Fault::Paused];
-    if machines.is_ok() {
-        faults.push(Fault::CutOff);
-    }
-    let mut cluster = Cluster::form_on(&scale.dir, &std::env::current_exe()?, machines.ok()).await?;
     let mut deposed = 0;
-    for table in TableChoice::BOTH {
+    for mode in [CopyMode::Ram, CopyMode::Disc] {
+        let machines = Machines::start(NODES as u8);
+        if let Err(why) = &machines {
+            report::step(format!("no network namespaces, so nobody is cut off: {why}"));
+        }
+        let mut faults = vec![Fault::Killed, Fault::Paused];
+        if machines.is_ok() {
+            faults.push(Fault::CutOff);
+        }
+
+        let records = scale.records.unwrap_or(100_000);
+        let mut cluster =
+            Cluster::form(&scale.dir, &std::env::current_exe()?, machines.ok(), mode, records).await?;
         for who in [Role::Leader, Role::Follower] {
             for fault in &faults {
-                let name = format!(
-                    "failover_{}_{}_{}",
-                    table.label(),
-                    who.label(),
-                    format!("{fault:?}").to_lowercase()
-                );
+                let name = format!("failover_{mode}_{who:?}_{fault:?}").to_lowercase();
                 let (mut gaps, mut back) = (Vec::new(), Vec::new());
                 for _ in 0..scale.runs {
-                    let seen = run(&mut cluster, table, who, *fault, scale).await?;
+                    let seen = run(&mut cluster, who, *fault, scale).await?;
                     gaps.push(seen.gap_ms);
                     back.push(seen.gap_back_ms);
                     deposed += u32::from(seen.deposed);
@@ -82,79 +79,51 @@ fn print(name: &str, gaps: Vec<f64>) {
     report::median_figure(name, gaps, "ms");
 }
 
-async fn run(
-    cluster: &mut Cluster,
-    table: TableChoice,
-    who: Role,
-    fault: Fault,
-    scale: &Scale,
-) -> Result<Seen, Failure> {
+async fn run(cluster: &mut Cluster, who: Role, fault: Fault, scale: &Scale) -> Result<Seen, Failure> {
     let leader = cluster.leader().await?;
     let at = if who == Role::Leader { leader } else { (leader + 1) % NODES };
-    let mut gone = cluster.nodes.remove(at);
-    begin_writes(cluster, table, scale).await?;
+    let mut gone = cluster.nodes.remove(&at).ok_or("a node does not run")?;
+    cluster.begin_writes(CALLERS, 0.0).await?;
     pause(AROUND_SECONDS).await;
-    let until = tokio::time::Instant::now() + AWAY;
+    let until = tokio::time::Instant::now() + Duration::from_secs(scale.seconds.unwrap_or(AWAY_SECONDS));
     match fault {
-        Fault::Killed => gone.kill().await?,
-        Fault::Paused => gone.pause()?,
+        Fault::Killed => signal(&gone, Signal::KILL)?,
+        Fault::Paused => signal(&gone, Signal::STOP)?,
         Fault::CutOff => machines(cluster)?.isolate(at as u8)?,
     }
-    write_everywhere(cluster, table).await?;
+    futures::future::try_join_all(cluster.nodes.values_mut().map(|node| catch_up(node, 0))).await?;
     tokio::time::sleep_until(until).await;
     let gap_ms = end_writes(cluster).await?;
     let led = cluster.leader().await?;
 
-    begin_writes(cluster, table, scale).await?;
+    cluster.begin_writes(CALLERS, 0.0).await?;
     pause(AROUND_SECONDS).await;
     match fault {
-        Fault::Killed => gone.start_again().await?,
-        Fault::Paused => gone.resume()?,
+        Fault::Killed => gone = cluster.start(at).await?,
+        Fault::Paused => signal(&gone, Signal::CONT)?,
         Fault::CutOff => machines(cluster)?.restore_links()?,
     }
-    catch_up(&mut gone, table).await?;
+    catch_up(&mut gone, 0).await?;
     pause(AROUND_SECONDS).await;
     let gap_back_ms = end_writes(cluster).await?;
-    // `led` is still an index into the list without `gone`.
+
     let deposed = cluster.leader().await.ok() != Some(led);
     cluster.nodes.insert(at, gone);
     Ok(Seen { gap_ms, gap_back_ms, deposed })
 }
 
 fn machines(cluster: &Cluster) -> Result<&Machines, Failure> {
-    cluster.machines().ok_or_else(|| "the nodes are on one machine".into())
-}
-
-async fn begin_writes(cluster: &mut Cluster, table: TableChoice, scale: &Scale) -> Result<(), Failure> {
-    let records = scale.written_records;
-    for node in &mut cluster.nodes {
-        node.order(&Command::BeginWrites { table, records, callers: CALLERS, warm_up_seconds: 0.0 }).await?;
-    }
-    Ok(())
+    cluster.machines.as_ref().ok_or_else(|| "the nodes are on one machine".into())
 }
 
 /// The longest gap on any of the nodes, in ms.
 async fn end_writes(cluster: &mut Cluster) -> Result<f64, Failure> {
     let mut longest = 0;
-    for node in &mut cluster.nodes {
-        let WriteFigures { longest_gap_micros, failed, .. } = node.end_writes().await?;
+    for WriteFigures { longest_gap_micros, failed, .. } in cluster.end_writes().await? {
         longest = longest.max(longest_gap_micros);
         if failed > 0 {
             report::step(format!("{failed} writes failed"));
         }
     }
     Ok(longest as f64 / 1e3)
-}
-
-/// Returns when a write of each node has been acknowledged.
-async fn write_everywhere(cluster: &mut Cluster, table: TableChoice) -> Result<(), Failure> {
-    let write = Command::WriteOne { table };
-    let writes = cluster.nodes.iter_mut().map(|node| node.order(&write));
-    futures::future::try_join_all(writes).await.map(drop)
-}
-
-/// Returns when the node serves the table, and a write of its own was acknowledged.
-async fn catch_up(node: &mut NodeProcess, table: TableChoice) -> Result<(), Failure> {
-    node.order(&Command::WaitFor { table, records: 0 }).await?;
-    node.order(&Command::WriteOne { table }).await.map(drop)
 }

@@ -1,77 +1,89 @@
-//! The figures, each taken on a cluster of its own.
+//! The figures. The top of each file explains the names that it prints.
 
 mod copy;
 mod failover;
-mod load;
+mod growth;
+mod idle;
 pub mod overload;
-mod reads;
-mod restart;
-mod writes;
+mod schema_changes;
+mod transactions;
+mod write_cost;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::ValueEnum;
-
 use crate::Failure;
 
-/// The size and duration of the workloads.
-#[derive(Debug, Clone)]
+/// The size of a workload on node processes.
+#[derive(Debug, clap::Args)]
 pub struct Scale {
-    /// Records of the tables that are read, copied and loaded.
-    pub records: u64,
-    /// Records of the tables that are written to.
-    pub written_records: u64,
-    /// How long one run of reads or writes lasts.
-    pub seconds: f64,
-    /// Figures are medians of this many runs.
-    pub runs: usize,
-    /// Where the nodes keep their data.
-    pub dir: PathBuf,
+    /// Records of the table [default: 1,000,000 for a copy, else 100,000]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    records: Option<u64>,
+    /// How long a fault lasts, or idle nodes are watched [default: failover 4, overload 60, idle 20]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    seconds: Option<u64>,
+    /// Of how many runs the figures of a copy or a failover are the median
+    #[arg(long, default_value_t = 5)]
+    runs: usize,
+    /// Where the nodes keep their data; it should be on a real disk
+    #[arg(long, default_value_os_t = std::env::temp_dir())]
+    dir: PathBuf,
 }
 
-/// What can be measured.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+/// Measures Tabularaft, and prints one line for each figure.
+#[derive(Debug, clap::Parser)]
 pub enum Figure {
-    /// Local reads by one and two threads.
-    Reads,
-    /// Writes by 1 to 256 callers, on the leader and on a follower, to ram and disc tables.
-    Writes,
-    /// A table filled by writers.
-    Load,
-    /// A table copied to a fourth node that joins, alone and while the others write.
-    Copy,
-    /// A node restarted with a full table.
-    Restart,
-    /// How long nobody can write when a node is killed, paused or cut off.
-    Failover,
-    /// 10,000 waiting writers, and a follower that is paused for a minute.
-    Overload,
+    /// A table is copied to a fourth node while the others write
+    Copy(Scale),
+    /// How long nobody can write when a node is killed, paused or cut off
+    Failover(Scale),
+    /// 10,000 waiting writers, and a paused follower
+    Overload(Scale),
+    /// How often idle nodes are woken, against a budget
+    Idle(Scale),
+    /// What writers notice of schema changes
+    SchemaChanges {
+        /// Records of the table
+        #[arg(long, default_value_t = 1_000_000)]
+        records: u64,
+    },
+    /// Transactions, from no contention to one hot record
+    Transactions,
+    /// The CPU time and the memory of large tables
+    Growth {
+        /// Only this part
+        #[arg(value_parser = ["cpu", "view"])]
+        part: Option<String>,
+    },
+    /// The writes that `cargo xtask cost` counts
+    WriteCost {
+        /// How many write at once
+        callers: u64,
+        /// The writes of all callers
+        writes: u64,
+    },
+    /// A node process, which the measuring process starts
+    #[command(hide = true)]
+    Node(bench_node::NodeArgs),
 }
 
 impl Figure {
     /// Takes the figure and prints it.
-    ///
-    /// # Errors
-    ///
-    /// When a node failed or did not answer.
-    pub async fn take(self, scale: &Scale) -> Result<(), Failure> {
+    pub async fn take(self) -> Result<(), Failure> {
         match self {
-            Figure::Reads => reads::take(scale).await,
-            Figure::Writes => writes::take(scale).await,
-            Figure::Load => load::take(scale).await,
-            Figure::Copy => copy::take(scale).await,
-            Figure::Restart => restart::take(scale).await,
-            Figure::Failover => failover::take(scale).await,
-            Figure::Overload => overload::take(scale).await,
+            Self::Copy(scale) => copy::take(&scale).await,
+            Self::Failover(scale) => failover::take(&scale).await,
+            Self::Overload(scale) => overload::take(&scale).await,
+            Self::Idle(scale) => idle::take(&scale).await,
+            Self::SchemaChanges { records } => schema_changes::take(records).await,
+            Self::Transactions => transactions::take().await,
+            Self::Growth { part } => growth::take(part.as_deref()).await,
+            Self::WriteCost { callers, writes } => write_cost::take(callers, writes).await,
+            Self::Node(node) => bench_node::run(node).await,
         }
     }
 }
-
-/// Callers that fill a table.
-const LOADERS: usize = 256;
-/// Writes that begin in this time are not counted.
-const WARM_UP_SECONDS: f64 = 0.3;
 
 async fn pause(seconds: f64) {
     tokio::time::sleep(Duration::from_secs_f64(seconds)).await;

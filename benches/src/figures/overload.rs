@@ -7,15 +7,14 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use super::{LOADERS, Scale, pause};
+use rustix::process::Signal;
+use tabularaft::CopyMode;
+
+use super::{Scale, pause};
 use crate::Failure;
-use crate::cluster::{Cluster, NODES, Role};
-use crate::items::TableChoice;
-use crate::process::NodeProcess;
-use crate::protocol::{Command, WriteFigures};
+use crate::cluster::{self, Cluster, NODES, Role, WriteFigures, begin_writes, end_writes, signal};
 use crate::report;
 
-const TABLE: TableChoice = TableChoice::Disc;
 /// Callers of an ordinary load.
 const FEW: usize = 64;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -71,8 +70,7 @@ pub struct Stalled {
     pub failed: u64,
     /// See `failed`.
     pub overloaded: u64,
-    /// The error of one of them.
-    pub first_failure: Option<String>,
+
     /// The figures of few callers before it, and after it.
     pub before: WriteFigures,
     /// See `before`.
@@ -80,13 +78,12 @@ pub struct Stalled {
 }
 
 pub(super) async fn take(scale: &Scale) -> Result<(), Failure> {
-    let is_quick = scale.written_records < 10_000;
     let small = small(&std::env::current_exe()?, &scale.dir);
-    let paused = if is_quick { small.paused } else { Duration::from_secs(60) };
-    let load = Load { records: scale.written_records, paused, seconds: scale.seconds, ..small };
+    let paused = Duration::from_secs(scale.seconds.unwrap_or(60));
+    let load = Load { records: scale.records.unwrap_or(100_000), paused, seconds: 3.0, ..small };
     for role in [Role::Leader, Role::Follower] {
         let seen = one_paused(&load, role).await?;
-        let name = format!("overload_{}", role.label());
+        let name = format!("overload_{role:?}").to_lowercase();
         print_memory(&name, seen.resident_bytes);
         report::figure(format!("{name}_rate"), seen.rate, "ops/s");
         report::figure(format!("{name}_rate_paused"), seen.rate_paused, "ops/s");
@@ -112,10 +109,10 @@ fn print_memory(name: &str, bytes: [u64; NODES]) {
 
 /// A cluster whose first node leads, with a filled table.
 async fn filled(load: &Load) -> Result<Cluster, Failure> {
-    let mut cluster = Cluster::form_on(&load.dir, &load.program, None).await?;
-    cluster.load(TABLE, load.records, LOADERS).await?;
+    let mut cluster = Cluster::form(&load.dir, &load.program, None, CopyMode::Disc, load.records).await?;
     let leader = cluster.leader().await?;
-    cluster.nodes.swap(0, leader);
+    let nodes = std::mem::take(&mut cluster.nodes).into_iter();
+    cluster.nodes = nodes.map(|(number, node)| ((number + NODES - leader) % NODES, node)).collect();
     Ok(cluster)
 }
 
@@ -130,11 +127,11 @@ pub async fn one_paused(load: &Load, role: Role) -> Result<Seen, Failure> {
     let before = write(&mut cluster, load, at, FEW, load.seconds).await?;
     let unpaused = write(&mut cluster, load, at, load.callers, load.seconds).await?;
 
-    begin(&mut cluster, load, at, load.callers).await?;
-    node(&cluster, NODES - 1)?.pause()?;
+    begin_writes(cluster.node(at)?, load.records, load.callers, 0.0).await?;
+    signal(cluster.node(NODES - 1)?, Signal::STOP)?;
     let resident_bytes = watch(&cluster, load.paused).await?;
-    let paused = node_mut(&mut cluster, at)?.end_writes().await?;
-    node(&cluster, NODES - 1)?.resume()?;
+    let paused = end_writes(cluster.node(at)?).await?;
+    signal(cluster.node(NODES - 1)?, Signal::CONT)?;
     catch_up(&mut cluster, load).await?;
     let after = write(&mut cluster, load, at, FEW, load.seconds).await?;
     Ok(Seen {
@@ -157,31 +154,18 @@ pub async fn both_paused(load: &Load) -> Result<Stalled, Failure> {
     let mut cluster = filled(load).await?;
     let before = write(&mut cluster, load, 0, FEW, load.seconds).await?;
     for follower in 1..NODES {
-        node(&cluster, follower)?.pause()?;
+        signal(cluster.node(follower)?, Signal::STOP)?;
     }
-    begin(&mut cluster, load, 0, load.callers_stalled).await?;
+    begin_writes(cluster.node(0)?, load.records, load.callers_stalled, 0.0).await?;
     let resident_bytes = watch(&cluster, load.stalled).await?;
     for follower in 1..NODES {
-        node(&cluster, follower)?.resume()?;
+        signal(cluster.node(follower)?, Signal::CONT)?;
     }
-    let stalled = node_mut(&mut cluster, 0)?.end_writes().await?;
+    let stalled = end_writes(cluster.node(0)?).await?;
     catch_up(&mut cluster, load).await?;
     let after = write(&mut cluster, load, 0, FEW, load.seconds).await?;
-    let WriteFigures { failed, overloaded, first_failure, .. } = stalled;
-    Ok(Stalled { resident_bytes, failed, overloaded, first_failure, before, after })
-}
-
-fn node(cluster: &Cluster, at: usize) -> Result<&NodeProcess, Failure> {
-    cluster.nodes.get(at).ok_or_else(|| format!("there is no node {at}").into())
-}
-
-fn node_mut(cluster: &mut Cluster, at: usize) -> Result<&mut NodeProcess, Failure> {
-    cluster.nodes.get_mut(at).ok_or_else(|| format!("there is no node {at}").into())
-}
-
-async fn begin(cluster: &mut Cluster, load: &Load, at: usize, callers: usize) -> Result<(), Failure> {
-    let begin = Command::BeginWrites { table: TABLE, records: load.records, callers, warm_up_seconds: 0.0 };
-    node_mut(cluster, at)?.order(&begin).await.map(drop)
+    let WriteFigures { failed, overloaded, .. } = stalled;
+    Ok(Stalled { resident_bytes, failed, overloaded, before, after })
 }
 
 async fn write(
@@ -191,9 +175,9 @@ async fn write(
     callers: usize,
     seconds: f64,
 ) -> Result<WriteFigures, Failure> {
-    begin(cluster, load, at, callers).await?;
+    begin_writes(cluster.node(at)?, load.records, callers, 0.0).await?;
     pause(seconds).await;
-    node_mut(cluster, at)?.end_writes().await
+    end_writes(cluster.node(at)?).await
 }
 
 /// The most memory that each node holds in this time.
@@ -201,7 +185,7 @@ async fn watch(cluster: &Cluster, length: Duration) -> Result<[u64; NODES], Fail
     let mut most = [0; NODES];
     let began = Instant::now();
     while began.elapsed() < length {
-        for (node, most) in cluster.nodes.iter().zip(&mut most) {
+        for (node, most) in cluster.nodes.values().zip(&mut most) {
             *most = node.resident_bytes()?.max(*most);
         }
         tokio::time::sleep(LOOK_EVERY).await;
@@ -211,11 +195,10 @@ async fn watch(cluster: &Cluster, length: Duration) -> Result<[u64; NODES], Fail
 
 /// Returns when every node has what was written before, and has had a write of its own acknowledged.
 async fn catch_up(cluster: &mut Cluster, load: &Load) -> Result<(), Failure> {
-    cluster.wait_for(TABLE, load.records).await?;
     let give_up = Instant::now() + WRITES_AGAIN;
-    for node in &mut cluster.nodes {
+    for node in cluster.nodes.values_mut() {
         // Writes whose callers have gone may still fill the queue, until there is a leader that decides them.
-        while let Err(error) = node.order(&Command::WriteOne { table: TABLE }).await {
+        while let Err(error) = cluster::catch_up(node, load.records).await {
             if Instant::now() > give_up {
                 return Err(error);
             }

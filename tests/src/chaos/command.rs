@@ -71,7 +71,7 @@ impl Args {
 
 /// Runs the program with the arguments of this process.
 pub fn command() -> ExitCode {
-    let args = Args::parse();
+    let args = Args::parse_from(std::env::args_os().skip(1));
     let Ok(runtime) = tokio::runtime::Runtime::new() else { return ExitCode::FAILURE };
     if let Some(Process::Node(args)) = args.process {
         return said(runtime.block_on(node::run(args)));

@@ -237,8 +237,7 @@ impl Fleet {
         self.set_client_link(number, None);
         let seat = self.seat_mut(number)?;
         seat.is_paused = false;
-        let process = seat.process.take().ok_or("it does not run")?;
-        process.kill().await
+        seat.process.take().map(drop).ok_or_else(|| "it does not run".to_owned())
     }
 
     /// Shuts a node down cleanly and starts it again.
@@ -247,7 +246,7 @@ impl Fleet {
         self.link(number)?.order(Ask::Shutdown, PATIENCE).await?;
         let process = self.seat_mut(number)?.process.take();
         if let Some(mut process) = process {
-            process.ended().await?;
+            crate::eventually("it ends", crate::PATIENCE, || process.child.exit_status().is_some()).await;
         }
         self.launch(number).await
     }
@@ -255,13 +254,13 @@ impl Fleet {
     pub(super) fn pause(&mut self, number: usize) -> Result<(), String> {
         let seat = self.seat_mut(number)?;
         seat.is_paused = true;
-        seat.process.as_ref().ok_or("it does not run")?.signal(Signal::STOP)
+        seat.process.as_ref().map(|it| it.child.signal(Signal::STOP)).ok_or("it does not run".into())
     }
 
     pub(super) fn resume(&mut self, number: usize) -> Result<(), String> {
         let seat = self.seat_mut(number)?;
         seat.is_paused = false;
-        seat.process.as_ref().ok_or("it does not run")?.signal(Signal::CONT)
+        seat.process.as_ref().map(|it| it.child.signal(Signal::CONT)).ok_or("it does not run".into())
     }
 
     /// Joins the cluster through any member.
@@ -362,7 +361,7 @@ impl Fleet {
         }
         for number in 0..self.nodes.len() {
             let seat = self.seat_mut(number)?;
-            if seat.process.as_mut().is_some_and(Process::has_ended) {
+            if seat.process.as_mut().is_some_and(|process| process.child.exit_status().is_some()) {
                 return Err(format!("{} ended by itself; its log says why", seat.name));
             }
             match (&seat.process, seat.is_paused) {

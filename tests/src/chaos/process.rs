@@ -2,16 +2,16 @@
 
 use std::collections::HashMap;
 use std::fs::OpenOptions;
+use std::io;
 use std::path::Path;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rustix::process::{Pid, Signal, kill_process};
+use tabularaft_processes::{OwnedChild, command_on};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::net::unix::pipe;
 use tokio::sync::{mpsc, oneshot};
 
 use super::node::NodeArgs;
@@ -25,7 +25,7 @@ const START: Duration = Duration::from_secs(60);
 
 /// A running process; dropping it kills it.
 pub(super) struct Process {
-    child: Child,
+    pub(super) child: OwnedChild,
     link: Link,
 }
 
@@ -61,22 +61,8 @@ impl Pending {
 impl Process {
     /// Starts a node and waits until it runs. Its log is appended to a file.
     pub(super) async fn start(runner: &[String], args: &NodeArgs, log: &Path) -> Result<Self, String> {
-        let why = |error: &dyn std::fmt::Display| format!("{}: {error}", args.name);
-        let log = OpenOptions::new().create(true).append(true).open(log).map_err(|error| why(&error))?;
-        let program = binary::program("chaos").into_os_string();
-        let mut words = runner.iter().map(Into::into).chain([program]);
-        let mut child = Command::new(words.next().ok_or("no program")?)
-            .args(words)
-            .arg("node")
-            .args(args.words())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(log)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(|error| why(&error))?;
-        let stdin = child.stdin.take().ok_or("no standard input")?;
-        let stdout = child.stdout.take().ok_or("no standard output")?;
+        let (child, stdin, stdout) =
+            spawn(runner, args, log).map_err(|error| format!("{}: {error}", args.name))?;
         let pending =
             Arc::new(Pending { last: AtomicU64::new(0), answers: Mutex::new(Some(HashMap::new())) });
         let (started, running) = oneshot::channel();
@@ -93,26 +79,6 @@ impl Process {
 
     pub(super) fn link(&self) -> Link {
         self.link.clone()
-    }
-
-    /// SIGKILL, and waits until the process is gone.
-    pub(super) async fn kill(mut self) -> Result<(), String> {
-        self.child.kill().await.map_err(|error| error.to_string())
-    }
-
-    /// Waits until the process has ended by itself.
-    pub(super) async fn ended(&mut self) -> Result<(), String> {
-        self.child.wait().await.map(drop).map_err(|error| error.to_string())
-    }
-
-    /// Whether the process has ended.
-    pub(super) fn has_ended(&mut self) -> bool {
-        !matches!(self.child.try_wait(), Ok(None))
-    }
-
-    pub(super) fn signal(&self, signal: Signal) -> Result<(), String> {
-        let pid = self.child.id().and_then(|pid| Pid::from_raw(pid.cast_signed()));
-        kill_process(pid.ok_or("the process has ended")?, signal).map_err(|error| error.to_string())
     }
 }
 
@@ -153,7 +119,26 @@ impl Link {
     }
 }
 
-async fn write(mut stdin: ChildStdin, mut lines: mpsc::Receiver<String>) {
+fn spawn(
+    runner: &[String],
+    args: &NodeArgs,
+    log: &Path,
+) -> io::Result<(OwnedChild, pipe::Sender, pipe::Receiver)> {
+    let log = OpenOptions::new().create(true).append(true).open(log)?;
+    let (input, requests) = io::pipe()?;
+    let (responses, output) = io::pipe()?;
+    let mut command = command_on(runner, &binary::program("trial"));
+    command.args(["chaos", "node"]).args(args.words());
+    let child =
+        OwnedChild::redirected(&mut command, |command| command.stdin(input).stdout(output).stderr(log))?;
+    Ok((
+        child,
+        pipe::Sender::from_owned_fd(requests.into())?,
+        pipe::Receiver::from_owned_fd(responses.into())?,
+    ))
+}
+
+async fn write(mut stdin: pipe::Sender, mut lines: mpsc::Receiver<String>) {
     while let Some(line) = lines.recv().await {
         if stdin.write_all(line.as_bytes()).await.is_err() {
             return;
@@ -161,7 +146,7 @@ async fn write(mut stdin: ChildStdin, mut lines: mpsc::Receiver<String>) {
     }
 }
 
-async fn read(stdout: ChildStdout, pending: Arc<Pending>) {
+async fn read(stdout: pipe::Receiver, pending: Arc<Pending>) {
     let mut lines = BufReader::new(stdout).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         let Ok(Response { id, answer }) = serde_json::from_str(&line) else { break };

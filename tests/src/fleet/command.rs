@@ -4,8 +4,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
+use tabularaft_processes::{leader_of, start_cluster};
 
-use super::cluster::{leader_of, start_cluster};
 use super::detection::{self, HangReport, StarveReport};
 use super::formation::{self, Freeze};
 use super::{rolling, soak};
@@ -63,7 +63,7 @@ struct Plan {
 
 /// Runs the program with the arguments of this process.
 pub fn command() -> ExitCode {
-    let (trial, plan) = plan(&Args::parse());
+    let (trial, plan) = plan(&Args::parse_from(std::env::args_os().skip(1)));
     if trial(&plan) {
         println!("passed");
         return ExitCode::SUCCESS;

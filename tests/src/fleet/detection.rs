@@ -5,11 +5,10 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use tabularaft::Reachability;
 use tabularaft::admin::AdminClient;
+use tabularaft_processes::{NodeProcess, await_one_cluster, create_table, leader_of};
 
-use super::cluster::{await_one_cluster, leader_of};
-use super::node::FleetNode;
 use super::throttle::{self, CpuQuota};
-use super::writer::{Writer, block_on, create_table};
+use super::writer::{Writer, block_on};
 use crate::wait::PATIENCE;
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(20);
@@ -25,7 +24,7 @@ pub struct HangReport {
 
 /// Stops one of the nodes for `length`, and at least until it is unreachable to all. Checks that it returns as the
 /// same incarnation, and accuses nobody then.
-pub fn hang(nodes: &[FleetNode], hung: &FleetNode, length: Duration) -> HangReport {
+pub fn hang(nodes: &[NodeProcess], hung: &NodeProcess, length: Duration) -> HangReport {
     let before = await_one_cluster(nodes).members;
     await_all_links(nodes);
     let events = event_count(hung);
@@ -65,7 +64,7 @@ pub struct StarveReport {
 
 /// Starves a follower under write load, by a cgroup if that is wanted and possible. Checks that it reports no member
 /// as unreachable, that no write fails, and that no member changes.
-pub fn starve(nodes: &[FleetNode], length: Duration, wants_cgroup: bool) -> StarveReport {
+pub fn starve(nodes: &[NodeProcess], length: Duration, wants_cgroup: bool) -> StarveReport {
     let before = await_one_cluster(nodes).members;
     let leader = leader_of(nodes);
     let starved = nodes.iter().find(|node| node.name != leader.name).expect("there is a follower");
@@ -97,7 +96,7 @@ pub fn starve(nodes: &[FleetNode], length: Duration, wants_cgroup: bool) -> Star
 }
 
 /// Waits until each node knows that all probes are answered. Up to ten nodes all watch each other.
-fn await_all_links(nodes: &[FleetNode]) {
+fn await_all_links(nodes: &[NodeProcess]) {
     for node in nodes {
         sample_until(node, PATIENCE, |seen| {
             let answered = seen.observers.values().flatten().filter(|(_, answers)| **answers);
@@ -106,12 +105,12 @@ fn await_all_links(nodes: &[FleetNode]) {
     }
 }
 
-fn event_count(node: &FleetNode) -> u64 {
+fn event_count(node: &NodeProcess) -> u64 {
     node.json::<Reachability>("cluster reachability").sequence
 }
 
 /// Uses one connection: a process for each sample would distort the times.
-fn sample_until(node: &FleetNode, within: Duration, mut is_done: impl FnMut(&Reachability) -> bool) {
+fn sample_until(node: &NodeProcess, within: Duration, mut is_done: impl FnMut(&Reachability) -> bool) {
     let began = Instant::now();
     block_on(async {
         let client = AdminClient::connect(&node.address, None, PATIENCE).await.expect("the node runs");

@@ -6,9 +6,7 @@ use std::time::{Duration, Instant};
 use rand::seq::SliceRandom;
 use rustix::process::Signal;
 use tabularaft::Secret;
-
-use super::cluster::{await_one_cluster, await_ready, on_loopback};
-use super::node::FleetNode;
+use tabularaft_processes::{NodeProcess, await_one_cluster, await_ready, on_loopback};
 
 const START_DELAY_MS_MAX: u64 = 400;
 
@@ -25,7 +23,7 @@ pub struct Freeze {
 /// all nodes are ready.
 pub fn run(count: usize, freeze: Option<Freeze>) -> Duration {
     let dir = tempfile::tempdir().expect("a temporary folder can be made");
-    let [mut other_name, mut other_secret, absent] = [100, 101, 102].map(FleetNode::new);
+    let [mut other_name, mut other_secret, absent] = [100, 101, 102].map(NodeProcess::new);
     let secret_file = other_secret.secret_file.insert(dir.path().join("secret"));
     Secret::generate().and_then(|secret| secret.save_new(secret_file)).expect("the folder is writable");
     other_secret.start();
@@ -63,7 +61,7 @@ pub fn run(count: usize, freeze: Option<Freeze>) -> Duration {
 }
 
 /// Each call of this command draws a random number of the addresses, with repetition.
-fn random_discovery<'a>(nodes: impl Iterator<Item = &'a FleetNode>) -> String {
+fn random_discovery<'a>(nodes: impl Iterator<Item = &'a NodeProcess>) -> String {
     let addresses: Vec<&str> = nodes.map(|node| node.address.as_str()).collect();
     format!("--discovery=command:shuf -r -n $(shuf -n 1 -i 0-{}) -e {}", addresses.len(), addresses.join(" "))
 }

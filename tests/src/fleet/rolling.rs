@@ -3,8 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::cluster::{await_one_cluster, start_cluster};
-use super::writer::{Writer, create_table, longest_gap};
+use tabularaft_processes::{await_one_cluster, create_table, start_cluster};
+
+use super::writer::{Writer, longest_gap};
 
 /// What the clients saw.
 #[derive(Debug)]

@@ -7,8 +7,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use rustix::process::Signal;
-
-use super::child::OwnedChild;
+use tabularaft_processes::OwnedChild;
 
 /// Runs `work` while the process is stopped for 95 of each 100 ms.
 pub(super) fn with_signals<T>(process: &OwnedChild, work: impl FnOnce() -> T) -> T {

@@ -8,18 +8,13 @@ use std::time::{Duration, Instant};
 
 use tabularaft::admin::protocol::TableRef;
 use tabularaft::admin::{AdminClient, AdminError};
+use tabularaft_processes::NodeProcess;
 
-use super::node::FleetNode;
 use crate::wait::{PATIENCE, wait_for_blocking};
 
 const PAUSE: Duration = Duration::from_millis(20);
 
 static NEXT_KEY: AtomicU64 = AtomicU64::new(0);
-
-/// Creates the disc table `item`, whose only field is the number `id`.
-pub fn create_table(node: &FleetNode) {
-    node.done("table create item --kind set --copy disc --field id:u64 --key id");
-}
 
 /// When each acknowledged write began and ended.
 pub type Writes = Vec<Range<Instant>>;
@@ -40,7 +35,7 @@ pub struct Writer {
 
 impl Writer {
     /// Waits until the node has the table, and begins to write.
-    pub fn start(node: &FleetNode) -> Self {
+    pub fn start(node: &NodeProcess) -> Self {
         node.await_text("table list", "item");
         let acknowledged = Arc::default();
         let (address, count) = (node.address.clone(), Arc::clone(&acknowledged));

@@ -56,7 +56,7 @@ enum Trial {
 
 /// Runs the program with the arguments of this process.
 pub fn command() -> ExitCode {
-    match run(Args::parse()) {
+    match run(Args::parse_from(std::env::args_os().skip(1))) {
         Ok(()) => {
             println!("passed");
             ExitCode::SUCCESS

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft::discovery::Strategy;
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Node, NodeConfig, Secret};
+use tabularaft_processes::{OwnedChild, command_on};
 use tempfile::TempDir;
 use tracing_subscriber::EnvFilter;
 
@@ -22,11 +23,10 @@ use super::history::{Line, Recorder};
 use super::trials::WEAKENED;
 use super::workload::Failure;
 use crate::binary;
-use crate::fleet::OwnedChild;
 use crate::history::HISTORY_DIR;
 use crate::network::namespaces::Machines;
 use crate::network::reserved_port::ReservedPort;
-use crate::skipped::skipped_without;
+use crate::skipped_without;
 
 /// Fields are dropped in order: the processes end before their machines and files are removed.
 struct Processes {
@@ -108,16 +108,14 @@ impl Testbed for Processes {
             bug: self.bug.map(|bug| bug as u8),
             config,
         };
-        let mut words = runner.iter().map(PathBuf::from).chain([binary::program("services")]);
-        let mut command = std::process::Command::new(words.next().ok_or("no program")?);
+        let mut command = command_on(&runner, &binary::program("trial"));
         command
-            .args(words)
-            .arg("node")
+            .args(["services", "node"])
             .arg(serde_json::to_string(&args).map_err(text)?)
             .current_dir(&self.dir);
         let (input, commands) = io::pipe().map_err(text)?;
-        self.running
-            .insert(node, (OwnedChild::with_input(&mut command, input.into()).map_err(text)?, commands));
+        let child = OwnedChild::redirected(&mut command, |command| command.stdin(input)).map_err(text)?;
+        self.running.insert(node, (child, commands));
         Ok(())
     }
 

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use clap::Parser;
 use tabularaft::simulation::Mutation;
 
+use super::discovering::service_trials;
+use super::discovering::trials::{TRIALS, Trial};
 use super::event_counts::EventCounts;
-use super::fleet::service_trials;
-use super::fleet::trials::{TRIALS, Trial};
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
 use super::{durability, log_output};
@@ -82,7 +82,7 @@ impl Wish {
 
 /// Runs the program with the arguments of this process.
 pub fn command() -> ExitCode {
-    let wish = Wish::parse();
+    let wish = Wish::parse_from(std::env::args_os().skip(1));
     if let Some(filter) = &wish.log {
         log_output::print_log(filter);
     }

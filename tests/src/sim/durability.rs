@@ -12,7 +12,7 @@ use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Durability, Node, NodeConfig, Record, TxError};
 
 use super::clock::Clock;
-use super::fleet::trials::Figures;
+use super::discovering::trials::Figures;
 use super::random::Random;
 use super::world::World;
 use crate::tables::{DiscOnlyWord, DiscWord, RamWord};

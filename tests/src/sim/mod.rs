@@ -14,7 +14,8 @@
 //! | `mutations.rs` | bugs put back on purpose |
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
 //! | `durability.rs` | what synced and written transactions survive |
-//! | `fleet/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
+//! | `scenarios/` | tests of chosen sequences of faults |
+//! | `discovering/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
 //! | `command.rs`, `history.rs` | the command line, and the histories that it writes |
 
 pub(crate) mod client_log;
@@ -22,12 +23,12 @@ mod clients;
 mod command;
 mod copy_modes;
 mod data_dirs;
+mod discovering;
 mod durability;
 pub(crate) mod execute;
 mod fault;
 mod faults;
 mod final_reads;
-mod fleet;
 mod fleet_state;
 pub(crate) mod history;
 mod large;
@@ -40,36 +41,9 @@ mod panics;
 mod plan;
 mod ram_copies;
 mod run;
+#[cfg(test)]
+mod scenarios;
 mod watchdog;
-
-#[cfg(test)]
-mod copied_data;
-#[cfg(test)]
-mod cut_changes;
-#[cfg(test)]
-mod dropped;
-#[cfg(test)]
-mod elections;
-#[cfg(test)]
-mod founding;
-#[cfg(test)]
-mod half_done;
-#[cfg(test)]
-mod health;
-#[cfg(test)]
-mod last_copies;
-#[cfg(test)]
-mod local_tables;
-#[cfg(test)]
-mod log_lines;
-#[cfg(test)]
-mod narrow_links;
-#[cfg(test)]
-mod new_addresses;
-#[cfg(test)]
-mod outlived;
-#[cfg(test)]
-mod tests;
 
 pub(crate) use tabularaft_testing::sim::{
     clock, disk, event_counts, machine, network, pace, polled, random, world,

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use tabularaft::{Node, Tx, WriteError};
-use tabularaft_tests::process::NodeProcess;
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, skipped_without, wait_for_blocking};
 use tokio::time::{Instant, sleep};
@@ -200,10 +200,10 @@ fn a_process_on_a_disk_that_is_really_full_says_so_and_comes_back_when_there_is_
     let Some(disc) = SmallDisk::mount(200) else {
         return skipped_without("right to mount a file system (root has it)");
     };
-    let settings = disc.path().join("node.toml");
-    std::fs::write(&settings, "checkpoint_bytes = 1048576\n").unwrap();
-    let config = ["--config", settings.to_str().unwrap()];
-    let node = NodeProcess::start("n1@127.0.0.1", &disc.path().join("data"), "127.0.0.1:0", &config);
+    let mut node = NodeProcess::new(1);
+    node.data_dir = disc.path().join("data");
+    node.config = "checkpoint_bytes = 1048576".to_owned();
+    node.restart(&[]);
     let fields = ["--field", "id:u64", "--field", "text:string", "--key", "id"];
     node.done(&[&["table", "create", "note", "--kind", "set", "--copy", "disc"], &fields[..]].concat());
     node.done(&["put", "note", r#"{"id":1,"text":"before"}"#]);

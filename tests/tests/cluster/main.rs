@@ -8,8 +8,6 @@ mod machine_crash;
 mod membership;
 mod owned;
 mod panics;
-mod readiness;
-mod recovery;
 mod restarts;
 mod slow_links;
 mod small_disk;

@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::network::relay::{Pace, Relay};
-use tabularaft_tests::process::NodeProcess;
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
 /// Heartbeats much shorter than a round trip; elections that a busy machine does not start by itself.
@@ -29,19 +29,21 @@ fn leader_term(node: &NodeProcess) -> LeaderTerm {
 #[ignore = "`cargo xtask trials` runs it"]
 fn records_of_4_mib_travel_over_slow_links_while_the_leader_stays() {
     let dir = tempfile::tempdir().unwrap();
-    let config = dir.path().join("config.toml");
-    fs::write(&config, CONFIG).unwrap();
+
     let links: Vec<Relay> = (0..3).map(|_| Relay::start(Pace::FAST).unwrap()).collect();
     let founder = links[0].address().to_string();
     let nodes: Vec<NodeProcess> = (0..3)
         .map(|i| {
             let advertise = links[i].address().to_string();
-            let mut more = vec!["--config", config.to_str().unwrap(), "--advertise", &advertise];
+            let mut more = vec!["--advertise", &advertise];
             if i > 0 {
                 more.extend(["--join", &founder]);
             }
-            let (name, data_dir) = (format!("n{}@127.0.0.1", i + 1), dir.path().join(format!("n{i}")));
-            NodeProcess::start(&name, &data_dir, &links[i].listen().to_string(), &more)
+            let mut node = NodeProcess::new(i);
+            node.address = links[i].listen().to_string();
+            node.config = CONFIG.to_owned();
+            node.restart(&more);
+            node
         })
         .collect();
     let fields = ["--field", "k:string", "--field", "v:string", "--key", "k"];

@@ -4,8 +4,8 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::binary::store_admin;
-use tabularaft_tests::process::NodeProcess;
 
 /// The exit code and all output.
 fn run(arguments: &[&str]) -> (i32, String) {
@@ -65,8 +65,7 @@ fn bash_completes_commands() {
 
 #[test]
 fn a_watched_status_outlasts_its_node() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut node = NodeProcess::start("n1@localhost", dir.path(), "127.0.0.1:0", &[]);
+    let mut node = NodeProcess::launch("n1@localhost", &[]);
     let mut watch = Command::new(store_admin());
     watch.args(["cluster", "status", "--watch", "0.05", "--json", "--timeout", "5", "--node", &node.address]);
     let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tabularaft::schema::{Boot, SchemaError, TableName};
 use tabularaft::{BackupOptions, Record, RestoreOptions};
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::TestCluster;
-use tabularaft_tests::process::NodeProcess;
 use tabularaft_tests::tables::RamWord;
 
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
@@ -47,7 +47,7 @@ async fn no_program_gives_a_table_a_name_of_the_stores_own() {
 #[test]
 fn no_operator_gives_a_table_a_name_of_the_stores_own_or_writes_to_one() {
     let dir = tempfile::tempdir().unwrap();
-    let node = NodeProcess::start("n1@127.0.0.1", &dir.path().join("n1"), "127.0.0.1:0", &[]);
+    let node = NodeProcess::launch("n1@127.0.0.1", &[]);
     let create = |name| {
         ["table", "create", name, "--kind", "set", "--copy", "ram", "--field", "id:u64", "--key", "id"]
     };

@@ -11,7 +11,7 @@ use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::TableRef;
 use tabularaft::schema::{register_index_function, register_migration};
 use tabularaft::{Function, Node, Record, TxError, Update, register_function};
-use tabularaft_tests::process::NodeProcess;
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::{PATIENCE, TestCluster};
 
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
@@ -245,9 +245,7 @@ struct Ways {
 impl Ways {
     fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let node = |name: &str| {
-            NodeProcess::start(&format!("{name}@127.0.0.1"), &dir.path().join(name), "127.0.0.1:0", &[])
-        };
+        let node = |name: &str| NodeProcess::launch(&format!("{name}@127.0.0.1"), &[]);
         let (from, to) = (node("from"), node("to"));
         Self { dir, from, to }
     }

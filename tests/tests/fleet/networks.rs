@@ -6,20 +6,20 @@ use std::process::Command;
 
 use serde_json::Value;
 use tabularaft::{Membership, Secret};
-use tabularaft_tests::fleet::{FleetNode, OwnedChild, await_one_cluster, create_table, on_loopback, poll};
+use tabularaft_processes::{
+    NodeProcess, OwnedChild, QUICK, await_one_cluster, create_table, has_program, on_loopback, poll,
+};
 use tabularaft_tests::network::namespaces::Machines;
 use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::{PATIENCE, skipped_without};
 use tempfile::TempDir;
-
-use crate::QUICK;
 
 /// Each machine has its own ports.
 const PORT: u16 = 7100;
 
 /// Nodes on a machine each, and one more machine for a name server.
 struct Site {
-    nodes: Vec<FleetNode>,
+    nodes: Vec<NodeProcess>,
     machines: Machines,
     _secret_dir: TempDir,
 }
@@ -32,7 +32,7 @@ impl Site {
         let secret_file = dir.path().join("secret");
         Secret::generate().unwrap().save_new(&secret_file).unwrap();
         let nodes = (0..count).map(|number| {
-            let mut node = FleetNode::new(number.into());
+            let mut node = NodeProcess::new(number.into());
             node.address = format!("{}:{PORT}", Machines::address(number));
             node.runner = machines.runner(number).unwrap();
             node.secret_file = Some(secret_file.clone());
@@ -72,14 +72,10 @@ impl Site {
     }
 }
 
-fn is_installed(program: &str) -> bool {
-    Command::new(program).arg("--version").output().inspect_err(|_| skipped_without(program)).is_ok()
-}
-
 /// EK-44, AK-4, DI-3
 #[test]
 fn nodes_keep_identity_and_data_when_their_addresses_change_one_by_one_and_all_at_once() {
-    let Some(mut site) = Site::new(3).filter(|_| is_installed("dnsmasq")) else { return };
+    let Some(mut site) = Site::new(3).filter(|_| has_program("dnsmasq")) else { return };
     let name_server = site.name_server();
     let config = format!("{QUICK}dns.servers = ['{}:53']\ndns.timeout_ms = 1000", Machines::address(3));
     for node in &mut site.nodes {
@@ -97,7 +93,7 @@ fn nodes_keep_identity_and_data_when_their_addresses_change_one_by_one_and_all_a
         site.assert_same_cluster(&before, 2 + number);
     }
 
-    site.nodes.iter_mut().for_each(FleetNode::kill);
+    site.nodes.iter_mut().for_each(NodeProcess::kill);
     for number in 0..3 {
         site.restart_at(number, Machines::address(20 + number));
     }
@@ -121,7 +117,7 @@ fn two_clusters_form_on_one_multicast_port() {
 /// EK-32, EK-35, EK-46
 #[test]
 fn nodes_form_through_etcd_and_a_key_is_gone_after_a_leave_or_a_stop() {
-    if !is_installed("etcd") {
+    if !has_program("etcd") {
         return;
     }
     let (port, dir) = (ReservedPort::take().unwrap(), TempDir::new().unwrap());
@@ -132,7 +128,7 @@ fn nodes_form_through_etcd_and_a_key_is_gone_after_a_leave_or_a_stop() {
     for node in &mut nodes {
         node.start_with(&[&format!("--discovery=etcd:{url}"), "--form=alone"], &config);
     }
-    crate::assert_says(&nodes[0].await_text("cluster status", "lock failed"), &[&url]);
+    tabularaft_processes::assert_says(&nodes[0].await_text("cluster status", "lock failed"), &[&url]);
     let line = format!(
         "--listen-client-urls {url} --advertise-client-urls {url} --listen-peer-urls http://127.0.0.1:0 \
          --heartbeat-interval 20 --election-timeout 200"

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use tabularaft_processes::{leader_of, start_cluster};
 use tabularaft_tests::fleet::formation::{self, Freeze};
-use tabularaft_tests::fleet::{detection, leader_of, rolling, start_cluster};
+use tabularaft_tests::fleet::{detection, rolling};
 use tabularaft_tests::services::{Fault, on_processes, trials};
 
 /// EK-37, DI-6

@@ -1,7 +1,12 @@
 //! `docs/reference/errors.md` has a section for each public error enum, and names each of its variants once.
 
+use std::collections::BTreeSet;
+use std::fmt::Debug;
 use std::fs;
 use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use tabularaft::error::{JoinError, ReadError, Rejection, TransactionError, TxError, WriteError};
 
 /// Users meet these only inside another error, whose row covers them.
 const NESTED: &[&str] = &["ConnectError", "TransportError"];
@@ -79,5 +84,78 @@ fn each_public_error_enum_has_a_section() {
         if name.ends_with("Error") && !NESTED.contains(&name.as_str()) {
             assert!(documented.iter().any(|(other, _)| *other == name), "the page lacks {name}");
         }
+    }
+}
+
+/// The variants of a section whose column "retry" is exactly `yes`.
+fn retried_on_page(name: &str) -> BTreeSet<String> {
+    let page = fs::read_to_string(root().join("docs/reference/errors.md")).unwrap();
+    let section = page.split("\n## `").find(|section| identifier(section) == name).unwrap();
+    let rows = section.lines().filter(|row| row.rsplit(" | ").nth(1) == Some("yes"));
+    rows.flat_map(|row| row.split(" | ").next().unwrap().split('`').skip(1).step_by(2))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// The variants of those samples that are retryable.
+fn retried<E: Debug>(samples: &[E], is_retryable: fn(&E) -> bool) -> BTreeSet<String> {
+    samples
+        .iter()
+        .filter(|error| is_retryable(error))
+        .map(|error| identifier(&format!("{error:?}")))
+        .collect()
+}
+
+/// One of each variant.
+fn rejections() -> Vec<Rejection> {
+    let fields = json!({
+        "table": "t", "index": "i", "why": "", "function": "f", "lock": "l", "name": "n", "holder": "n@h", "value": "",
+        "version": 0, "expected": 0, "found": 0, "bytes": 0, "limit": 0, "now": 0, "values": 0, "written": 0,
+        "present": 0, "token": 0, "since_unix_ms": 0, "by_key": true, "of": "Bytes", "first": [],
+    });
+    let mut with_key = fields.clone();
+    with_key["key"] = json!("k");
+    let contents = [fields, with_key, json!(""), json!(0)];
+    let (_, variants) = documented().into_iter().find(|(name, _)| name == "Rejection").unwrap();
+    let sample = |variant: &String| {
+        contents.iter().find_map(|content| serde_json::from_value(json!({ variant: content })).ok())
+    };
+    variants
+        .iter()
+        .map(|variant| sample(variant).unwrap_or_else(|| panic!("no sample of {variant}")))
+        .collect()
+}
+
+#[test]
+fn the_retry_column_agrees_with_is_retryable() {
+    assert_eq!(retried(&rejections(), Rejection::is_retryable), retried_on_page("Rejection"));
+    assert!(!rejections().iter().any(Rejection::is_disk_full));
+    let table = || "t".parse().unwrap();
+    let reads = [
+        ReadError::Loading(table()),
+        ReadError::NoLeader,
+        ReadError::Behind { wanted: Default::default(), applied: Default::default() },
+        ReadError::Stopped,
+        ReadError::NoCopy(table()),
+        ReadError::NoSuchTable(table()),
+        ReadError::Query(String::new()),
+    ];
+    assert_eq!(retried(&reads, ReadError::is_retryable), retried_on_page("ReadError"));
+    let writes = [
+        WriteError::NoLeader,
+        WriteError::Overloaded { waiting: 0 },
+        WriteError::Stopped,
+        WriteError::Unknown { why: String::new() },
+        WriteError::Store(String::new()),
+    ];
+    assert_eq!(retried(&writes, WriteError::is_retryable), retried_on_page("WriteError"));
+    let joins = [JoinError::Busy, JoinError::NotReady(String::new()), JoinError::Stopped];
+    assert_eq!(retried(&joins, JoinError::is_retryable), retried_on_page("JoinError"));
+
+    let reads = reads.into_iter().map(|error| (error.is_retryable(), TxError::Read(error)));
+    let refusals = rejections().into_iter().map(|error| (error.is_retryable(), TxError::Refused(error)));
+    for (is_retryable, inner) in reads.chain(refusals) {
+        let error = TransactionError::from(inner);
+        assert_eq!(error.is_retryable(), is_retryable, "{error:?}");
     }
 }

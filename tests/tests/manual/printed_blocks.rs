@@ -6,7 +6,7 @@
 //! | `sh` | this test: all blocks of a page, from top to bottom, in one shell in an empty directory |
 //! | a line of `sh` that begins with `cargo` | `.ci/run`, which has the same line |
 //!
-//! There are no other blocks. One thing is changed for the test: `127.0.0.1:71xx` has a free port in place of `71xx`.
+//! Other blocks are settings and diagrams. One thing is changed for the test: `127.0.0.1:71xx` has a free port in place of `71xx`.
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -100,10 +100,16 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
                     let repository = format!("repository = \"{url}\"");
                     assert!(manifest.contains(&repository), "{page}: Cargo.toml lacks `{repository}`");
                 }
-                // Settings for a user's manifest are those that this workspace is built with.
+                // A diagram.
+                "text" => {}
+                // Settings for a user's manifest are those that this workspace is built with, in some profile.
                 "toml" => {
                     for line in text.lines().map(|line| line.split("  #").next().unwrap().trim_end()) {
-                        assert!(manifest.lines().any(|own| own == line), "{page}: Cargo.toml lacks `{line}`");
+                        let line = line.trim_start_matches("[profile.dev");
+                        assert!(
+                            manifest.lines().any(|own| own.ends_with(line)),
+                            "{page}: Cargo.toml lacks `{line}`"
+                        );
                     }
                 }
                 other => panic!("{page}: a block of kind {other:?}, which nobody runs"),
@@ -128,7 +134,9 @@ fn every_shell_block_runs_as_it_is_printed() {
     assert!(sessions.iter().any(|(page, _)| page == "README.md"), "the README shows the command at work");
     std::thread::scope(|scope| {
         for (page, script) in &sessions {
-            scope.spawn(move || run(page, script));
+            if !script.contains("curl ") || tabularaft_processes::has_program("curl") {
+                scope.spawn(move || run(page, script));
+            }
         }
     });
 }

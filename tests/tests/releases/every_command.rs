@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
-use tabularaft_tests::fleet::{FleetNode, OwnedChild, poll};
+use tabularaft_processes::{NodeProcess, OwnedChild, poll};
 use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::releases::fields;
 
@@ -99,7 +99,7 @@ pub(crate) struct Session {
 impl Session {
     /// Uses the commands on a cluster of three, with the programs of its first node. Returns the fourth node, which
     /// has left that cluster and is stopped.
-    pub(crate) fn run(&mut self, first: &FleetNode, application: &Path) -> FleetNode {
+    pub(crate) fn run(&mut self, first: &NodeProcess, application: &Path) -> NodeProcess {
         let start = first.json::<Value>("cluster status")["position"].as_str().unwrap().to_owned();
         let port = ReservedPort::take().unwrap();
         let mut command = Command::new(application);
@@ -130,9 +130,9 @@ impl Session {
         spare
     }
 
-    fn with_a_fourth_node(&mut self, first: &FleetNode) -> FleetNode {
+    fn with_a_fourth_node(&mut self, first: &NodeProcess) -> NodeProcess {
         let new_node = || {
-            let mut node = FleetNode::new(3);
+            let mut node = NodeProcess::new(3);
             (node.program, node.operator) = (first.program.clone(), first.operator.clone());
             node
         };
@@ -167,12 +167,12 @@ impl Session {
         spare
     }
 
-    fn done(&mut self, node: &FleetNode, line: &str, address: &str) {
+    fn done(&mut self, node: &NodeProcess, line: &str, address: &str) {
         let output = node.done(&format!("{} --timeout 60", line.replace("FIRST", address)));
         self.note(line, &output);
     }
 
-    fn watch(&mut self, node: &FleetNode, line: &str, from: &str, until: &str) {
+    fn watch(&mut self, node: &NodeProcess, line: &str, from: &str, until: &str) {
         let watch = OwnedChild::spawn(&mut node.command(&format!("{line} --from {from}"))).unwrap();
         let has_it = |output: &String| {
             output.split_inclusive('\n').any(|line| line.contains(until) && line.ends_with("}\n"))

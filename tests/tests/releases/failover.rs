@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use tabularaft_tests::fleet::{FleetNode, Writer, await_one_cluster, create_table, longest_gap};
+use tabularaft_processes::{NodeProcess, await_one_cluster, create_table};
+use tabularaft_tests::fleet::{Writer, longest_gap};
 
 use crate::mixed::{cluster_of, make_leader, released, start_as, todays};
 
 const ROUNDS: usize = 9;
 
-fn gap_at_a_kill(nodes: &mut [FleetNode], victim: usize) -> Duration {
+fn gap_at_a_kill(nodes: &mut [NodeProcess], victim: usize) -> Duration {
     make_leader(nodes, victim);
     let others = nodes.iter().enumerate().filter(|(at, _)| *at != victim);
     let writers: Vec<Writer> = others.map(|(_, node)| Writer::start(node)).collect();

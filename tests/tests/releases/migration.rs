@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use tabularaft_tests::fleet::{FleetNode, on_loopback};
+use tabularaft_processes::{NodeProcess, on_loopback};
 use tabularaft_tests::releases::{archive, program};
 
 use crate::samples::{CLUSTERS, Samples};
@@ -32,7 +32,8 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, u32> {
 #[ignore = "`cargo xtask compat` runs it"]
 fn directories_and_a_backup_are_migrated_whole_and_the_originals_stay_as_they_are() {
     let samples = Samples::of(&archive(BEFORE_THE_FIRST, "stored"));
-    let (before, new, operator) = (files(&samples.path("")), tempfile::tempdir().unwrap(), FleetNode::new(0));
+    let (before, new, operator) =
+        (files(&samples.path("")), tempfile::tempdir().unwrap(), NodeProcess::new(0));
     for (case, count) in CLUSTERS {
         let sources: Vec<_> = (1..=count).map(|number| samples.path(&format!("{case}/n{number}"))).collect();
         operator.done(&line(&sources, &new.path().join(case)));
@@ -47,7 +48,7 @@ fn directories_and_a_backup_are_migrated_whole_and_the_originals_stay_as_they_ar
 #[ignore = "`cargo xtask compat` runs it"]
 fn what_cannot_be_migrated_whole_is_refused_and_leaves_nothing() {
     let samples = Samples::of(&archive(BEFORE_THE_FIRST, "stored"));
-    let (new, operator) = (tempfile::tempdir().unwrap(), FleetNode::new(0));
+    let (new, operator) = (tempfile::tempdir().unwrap(), NodeProcess::new(0));
     let refused = |sources: &[&str], why: &str| {
         let sources: Vec<_> = sources.iter().map(|source| samples.path(source)).collect();
         let said = operator.refused(&line(&sources, &new.path().join("new")));
@@ -69,7 +70,7 @@ fn what_cannot_be_migrated_whole_is_refused_and_leaves_nothing() {
 }
 
 /// Three voters, of which the first has missed a write, and a learner without one of the tables.
-fn old_cluster() -> Vec<FleetNode> {
+fn old_cluster() -> Vec<NodeProcess> {
     let mut nodes = on_loopback(4);
     let join = ["--join", &nodes[0].address.clone()];
     for (at, node) in nodes.iter_mut().enumerate() {
@@ -93,11 +94,11 @@ fn old_cluster() -> Vec<FleetNode> {
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn migrated_members_have_the_newest_writes_keep_their_roles_and_find_each_other_at_their_addresses() {
-    let (mut nodes, operator) = (old_cluster(), FleetNode::new(9));
+    let (mut nodes, operator) = (old_cluster(), NodeProcess::new(9));
     let sources: Vec<_> = nodes.iter().map(|node| node.dir().join("data")).collect();
     let new = operator.dir().join("new");
     assert!(operator.refused(&line(&sources, &new)).contains("is in use"));
-    nodes[1..].iter_mut().for_each(FleetNode::kill);
+    nodes[1..].iter_mut().for_each(NodeProcess::kill);
     operator.done(&line(&sources, &new));
 
     for (node, source) in nodes.iter_mut().zip(&sources) {
@@ -124,7 +125,7 @@ fn migrated_members_have_the_newest_writes_keep_their_roles_and_find_each_other_
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn a_peer_of_that_build_is_named_as_one_of_two_causes() {
-    let (mut old, mut new) = (FleetNode::new(0), FleetNode::new(1));
+    let (mut old, mut new) = (NodeProcess::new(0), NodeProcess::new(1));
     old.done("secret new secret");
     (old.secret_file, new.secret_file) = (Some(old.dir().join("secret")), Some(old.dir().join("secret")));
     old.program = program("RELEASE_STORE_ADMIN");

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use tabularaft_processes::{NodeProcess, await_one_cluster, leader_of, on_loopback, poll, static_seeds};
 use tabularaft_tests::binary;
-use tabularaft_tests::fleet::{FleetNode, await_one_cluster, leader_of, on_loopback, poll, static_seeds};
 use tabularaft_tests::releases::program;
 
 pub(crate) fn released() -> PathBuf {
@@ -15,7 +15,7 @@ pub(crate) fn todays() -> PathBuf {
 }
 
 /// Three nodes of this program, which have formed a cluster. Each is operated by the same program.
-pub(crate) fn cluster_of(program: &Path, config: &str) -> Vec<FleetNode> {
+pub(crate) fn cluster_of(program: &Path, config: &str) -> Vec<NodeProcess> {
     let mut nodes = on_loopback(3);
     let seeds = static_seeds(&nodes);
     for node in &mut nodes {
@@ -27,14 +27,14 @@ pub(crate) fn cluster_of(program: &Path, config: &str) -> Vec<FleetNode> {
 }
 
 /// Starts a stopped node with this program. The other version's `store-admin` operates it.
-pub(crate) fn start_as(node: &mut FleetNode, program: &Path) {
+pub(crate) fn start_as(node: &mut NodeProcess, program: &Path) {
     node.program = program.to_owned();
     node.operator = if program == released() { todays() } else { released() };
     node.start();
     node.await_line("ready name=");
 }
 
-pub(crate) fn make_leader(nodes: &[FleetNode], at: usize) {
+pub(crate) fn make_leader(nodes: &[NodeProcess], at: usize) {
     poll("the node leads", || {
         let output = nodes[at].admin(&format!("cluster transfer-leader {}", nodes[at].name));
         (output.status.success() && leader_of(nodes).name == nodes[at].name)

@@ -4,9 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
-use tabularaft_tests::fleet::{
-    FleetNode, Writer, Writes, await_one_cluster, create_table, longest_gap, poll,
-};
+use tabularaft_processes::{NodeProcess, await_one_cluster, create_table, poll};
+use tabularaft_tests::fleet::{Writer, Writes, longest_gap};
 use tabularaft_tests::releases::program;
 
 use crate::every_command::Session;
@@ -18,7 +17,7 @@ const GAP_MAX: Duration = Duration::from_secs(2);
 
 /// Restarts each node with this program, while a client writes through each of the others. After each step a node of
 /// each version leads, and the leader is killed once. Returns the writes.
-fn roll(nodes: &mut [FleetNode], program: &Path) -> Writes {
+fn roll(nodes: &mut [NodeProcess], program: &Path) -> Writes {
     let mut writers: Vec<Option<Writer>> = nodes.iter().map(|node| Some(Writer::start(node))).collect();
     let mut writes = Writes::new();
     for at in 0..nodes.len() {
@@ -49,7 +48,7 @@ fn roll(nodes: &mut [FleetNode], program: &Path) -> Writes {
     writes
 }
 
-fn assert_whole(nodes: &[FleetNode], records: usize) {
+fn assert_whole(nodes: &[NodeProcess], records: usize) {
     await_one_cluster(nodes);
     for node in nodes {
         assert_eq!(node.done("dump item --read linearizable").lines().count(), records, "on {}", node.name);
@@ -96,7 +95,7 @@ fn old_and_new_nodes_join_and_copy_tables_and_snapshots_from_each_other() {
     // Node 0 runs the release and node 1 today's tree. Each is the source for a node of the other version.
     for (source, program) in [(0, todays()), (1, released())] {
         make_leader(&nodes, source);
-        let mut joiner = FleetNode::new(3 + source);
+        let mut joiner = NodeProcess::new(3 + source);
         (joiner.flags, joiner.config) =
             (vec![format!("--join={}", nodes[source].address)], format!("{SHORT_LOG}voter = false"));
         start_as(&mut joiner, &program);
@@ -148,7 +147,7 @@ fn after_the_level_has_risen_the_release_is_refused_as_a_peer_and_refuses_the_da
         if identity.contains("format 200") { Ok(()) } else { Err(identity) }
     });
 
-    let mut joiner = FleetNode::new(3);
+    let mut joiner = NodeProcess::new(3);
     joiner.program = released();
     joiner.start_with(&["--join", &nodes[0].address], "");
     let why = joiner.await_exit(1);

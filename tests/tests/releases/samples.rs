@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use tabularaft_tests::fleet::FleetNode;
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::releases::unpacked;
 use tempfile::TempDir;
 
@@ -24,8 +24,8 @@ impl Samples {
 
     /// Starts nodes on the directories `n1`, `n2`, … of a folder, or on new ones if there is no such folder. They have
     /// other ports than those that are stored, so each gets the address of the next one.
-    pub(crate) fn start(&self, folder: &Path, count: usize) -> Vec<FleetNode> {
-        let mut nodes: Vec<FleetNode> = (1..=count).map(FleetNode::new).collect();
+    pub(crate) fn start(&self, folder: &Path, count: usize) -> Vec<NodeProcess> {
+        let mut nodes: Vec<NodeProcess> = (1..=count).map(NodeProcess::new).collect();
         let addresses: Vec<String> = nodes.iter().map(|node| node.address.clone()).collect();
         for (at, node) in nodes.iter_mut().enumerate() {
             node.name = format!("n{}@127.0.0.1", at + 1);
@@ -62,7 +62,7 @@ impl Samples {
         self.check("backup", &nodes);
     }
 
-    fn check(&self, case: &str, nodes: &[FleetNode]) {
+    fn check(&self, case: &str, nodes: &[NodeProcess]) {
         let expected = self.path("expected").join(case);
         let files =
             fs::read_dir(&expected).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -82,7 +82,7 @@ impl Samples {
     }
 }
 
-fn check_table(node: &FleetNode, table: &str, definition: &Value, expected: &[Value]) {
+fn check_table(node: &NodeProcess, table: &str, definition: &Value, expected: &[Value]) {
     let now: Value = serde_json::from_str(&node.done(&format!("table info {table} --definition"))).unwrap();
     assert!(is_within(definition, &now), "{table} on {}: {now} lacks parts of {definition}", node.name);
     let records = rows(&node.done(&format!("dump {table} --read linearizable")));

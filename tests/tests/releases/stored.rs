@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft::singletons::{MissedRuns, Schedule};
 use tabularaft::{FieldShape, Node, Record};
+use tabularaft_processes::{NodeProcess, OwnedChild, poll};
 use tabularaft_tests::PATIENCE;
-use tabularaft_tests::fleet::{FleetNode, OwnedChild, poll};
 use tabularaft_tests::releases::{archive, archive_to_write, archives, pack, program, unpacked};
 
 use crate::migration::BEFORE_THE_FIRST;
@@ -134,7 +134,7 @@ fn data_of_the_build_before_the_first_release_is_named_as_such_and_left_alone() 
     let samples = Samples::of(&archive(BEFORE_THE_FIRST, "stored"));
     let (dir, backup) = (samples.path("one/n1"), samples.path("all.backup"));
     let files = || ["identity", "tables.redb", "log/end"].map(|file| fs::read(dir.join(file)).unwrap());
-    let (before, mut node) = (files(), FleetNode::new(1));
+    let (before, mut node) = (files(), NodeProcess::new(1));
     node.start();
     node.await_line("ready name=");
     for line in [

@@ -8,17 +8,7 @@ const SEED: &str = "1";
 
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let (count, seed) = asked(words)?;
-    let test = [
-        "test",
-        "--release",
-        "--package",
-        "tabularaft-store",
-        "--test",
-        "whole_node",
-        "--test",
-        "backup",
-        "--",
-    ];
+    let test = ["test", "--release", "--package", "tabularaft-storage-tests", "--"];
     let mut command = step::cargo(&test);
     command.args(["damage_anywhere", "--nocapture"]);
     // A damaged database may panic, which is caught, and happens often here.

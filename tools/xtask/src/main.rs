@@ -57,7 +57,7 @@ fn main() -> ExitCode {
         words @ ["soak", ..] => trials::form(words),
         ["services", words @ ..] => trials::run("services", words),
         ["broker", words @ ..] => broker::run(words),
-        ["sim", words @ ..] => trials::run("simulate", words),
+        ["sim", words @ ..] => trials::run("sim", words),
         _ => {
             eprint!("{USAGE}");
             return ExitCode::from(2);

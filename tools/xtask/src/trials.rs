@@ -7,17 +7,17 @@ use crate::step;
 /// A test with this attribute is a trial, in whichever test program it is.
 const MARK: &str = "#[ignore = \"`cargo xtask trials` runs it\"]";
 
-/// Passes the arguments on to a program of the test package, which documents them.
-pub(crate) fn run(program: &str, words: &[&str]) -> Result<(), String> {
+/// Passes the arguments on to a command of the program `trial`, which documents them.
+pub(crate) fn run(command: &str, words: &[&str]) -> Result<(), String> {
     let run =
-        ["run", "--quiet", "--profile", "simulation", "--package", "tabularaft-tests", "--bin", program];
-    step::run(step::cargo(&run).arg("--").args(words))
+        ["run", "--quiet", "--profile", "simulation", "--package", "tabularaft-tests", "--bin", "trial"];
+    step::run(step::cargo(&run).args(["--", command]).args(words))
 }
 
-/// The program `form` starts `store-admin-under-test`, which `cargo run` would not build.
+/// The command `form` starts `store-admin-under-test`, which `cargo run` would not build.
 pub(crate) fn form(words: &[&str]) -> Result<(), String> {
     let build = ["build", "--quiet", "--profile", "simulation", "--package", "tabularaft-tests"];
-    step::run(step::cargo(&build).args(["--bin", "store-admin-under-test", "--bin", "form"]))?;
+    step::run(step::cargo(&build).args(["--bin", "store-admin-under-test", "--bin", "trial"]))?;
     run("form", words)
 }
 

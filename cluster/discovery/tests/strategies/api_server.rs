@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use tabularaft_discovery::{Discovery, DiscoveryError};
+use tabularaft_processes::has_program;
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
@@ -13,7 +14,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::certificates;
-use crate::harness::{discover, lacks, open};
+use crate::harness::{discover, open};
 
 pub(crate) struct ApiServer {
     listener: TcpListener,
@@ -27,7 +28,7 @@ pub(crate) struct ApiServer {
 
 impl ApiServer {
     pub(crate) async fn start(settings: &str) -> Option<Self> {
-        if lacks("openssl") {
+        if !has_program("openssl") {
             return None;
         }
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

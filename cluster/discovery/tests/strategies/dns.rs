@@ -3,7 +3,9 @@
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::process::Stdio;
 
-use crate::harness::{Process, assert_fails, command, discover, free_address, lacks, open, wait_until};
+use tabularaft_processes::has_program;
+
+use crate::harness::{Process, assert_fails, command, discover, free_address, open, wait_until};
 
 async fn dnsmasq(address: SocketAddr, records: &str) -> Process {
     let line = format!(
@@ -20,7 +22,7 @@ async fn dnsmasq(address: SocketAddr, records: &str) -> Process {
 /// EK-44
 #[tokio::test]
 async fn address_records_are_seen_at_once_after_nxdomain() {
-    if lacks("dnsmasq") {
+    if !has_program("dnsmasq") {
         return;
     }
     let address = free_address();
@@ -43,7 +45,7 @@ async fn address_records_are_seen_at_once_after_nxdomain() {
 /// EK-44
 #[tokio::test]
 async fn srv_records_give_ports_and_keep_hosts_that_do_not_resolve() {
-    if lacks("dnsmasq") {
+    if !has_program("dnsmasq") {
         return;
     }
     let address = free_address();
@@ -65,7 +67,7 @@ async fn a_silent_name_server_is_an_error() {
 
 #[tokio::test]
 async fn name_servers_are_asked_in_their_order_and_a_name_may_have_an_underscore() {
-    if lacks("dnsmasq") {
+    if !has_program("dnsmasq") {
         return;
     }
     let (silent, site, public) = (UdpSocket::bind("127.0.0.1:0").unwrap(), free_address(), free_address());

@@ -5,12 +5,13 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD as BASE64, Engine as _};
 use rustix::process::Signal;
 use serde_json::json;
+use tabularaft_processes::has_program;
 use tokio::time::timeout;
 
 use crate::certificates;
 use crate::etcd_server::{EtcdServer, PATIENT};
 use crate::harness::{
-    Process, assert_fails, config, discover, free_address, lacks, node, open, wait_for_list, wait_until,
+    Process, assert_fails, config, discover, free_address, node, open, wait_for_list, wait_until,
 };
 
 const SHORT_LEASE: &str = "etcd = {ttl_ms = 2000, timeout_ms = 25000}";
@@ -135,7 +136,7 @@ async fn wrong_credentials_are_named_and_a_lost_token_is_replaced() {
 /// EK-46
 #[tokio::test]
 async fn etcd_is_reached_with_a_client_certificate() {
-    let Some(mut server) = EtcdServer::new().filter(|_| !lacks("openssl")) else { return };
+    let Some(mut server) = EtcdServer::new().filter(|_| has_program("openssl")) else { return };
     certificates::issue(server.dir.path(), server.address.ip());
     server.start(
         "https",

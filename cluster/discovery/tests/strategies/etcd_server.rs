@@ -6,9 +6,10 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use tabularaft_processes::has_program;
 use tempfile::TempDir;
 
-use crate::harness::{Process, command, free_address, lacks, open, wait_for_list};
+use crate::harness::{Process, command, free_address, open, wait_for_list};
 
 /// Patient enough for a busy machine.
 pub(crate) const PATIENT: &str = "etcd.timeout_ms = 25000";
@@ -21,7 +22,7 @@ pub(crate) struct EtcdServer {
 
 impl EtcdServer {
     pub(crate) fn new() -> Option<Self> {
-        (!lacks("etcd")).then(|| Self {
+        (has_program("etcd")).then(|| Self {
             process: None,
             address: free_address(),
             dir: TempDir::new().unwrap(),

@@ -1,7 +1,7 @@
 //! Nodes, processes and waiting.
 
 use std::fmt::Debug;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -60,15 +60,6 @@ pub(crate) async fn wait_for_list(discovery: &Arc<dyn Discovery>, expected: &[&s
 pub(crate) fn free_address() -> std::net::SocketAddr {
     let ip = std::net::Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), 1);
     TcpListener::bind((ip, 0)).or_else(|_| TcpListener::bind("127.0.0.1:0")).unwrap().local_addr().unwrap()
-}
-
-pub(crate) fn skipped_without(missing: &str) {
-    // Bypasses the captured output of the test. `.ci/run` fails on this line.
-    let _ = writeln!(std::io::stderr(), "skipped: no {missing}");
-}
-
-pub(crate) fn lacks(program: &str) -> bool {
-    Command::new(program).arg("--version").output().inspect_err(|_| skipped_without(program)).is_err()
 }
 
 /// A command from words without quotes.

@@ -4,8 +4,9 @@ use std::fs;
 
 use futures::FutureExt as _;
 use tabularaft_discovery::DiscoveryError;
+use tabularaft_processes::has_program;
 
-use crate::harness::{assert_fails, discover, lacks, open, wait_until};
+use crate::harness::{assert_fails, discover, open, wait_until};
 
 /// EK-42
 #[test]
@@ -60,7 +61,7 @@ async fn the_output_of_a_command_is_bounded() {
 #[tokio::test]
 async fn a_command_that_hangs_is_killed_with_its_children() {
     assert_fails(discover(&open("command:sleep 600", "command.timeout_ms = 50")).await, "killed after 50 ms");
-    if lacks("flock") {
+    if !has_program("flock") {
         return;
     }
     let dir = tempfile::tempdir().unwrap();

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
 use tabularaft_discovery::LocalNode;
+use tabularaft_processes::skipped_without;
 use tokio::net::UdpSocket;
 
-use crate::harness::{Process, command, discover, free_address, node, open, skipped_without, wait_for_list};
+use crate::harness::{Process, command, discover, free_address, node, open, wait_for_list};
 
 const SETTINGS: &str = "multicast.wait_ms = 200";
 

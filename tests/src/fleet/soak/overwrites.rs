@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tabularaft::admin::protocol::TableRef;
 use tabularaft::admin::{AdminClient, AdminError};
+use tabularaft_processes::NodeProcess;
 use tokio::time::MissedTickBehavior;
 
-use crate::fleet::FleetNode;
 use crate::fleet::writer::block_on;
 use crate::wait::PATIENCE;
 
@@ -30,7 +30,7 @@ pub(super) struct Overwrites {
 
 impl Overwrites {
     /// Creates the tables, begins to write through this node, and waits until the tables are filled.
-    pub(super) fn start(node: &FleetNode) -> Self {
+    pub(super) fn start(node: &NodeProcess) -> Self {
         for (table, copy) in TABLES {
             let fields = "--field id:u64 --field text:string --key id";
             node.done(&format!("table create {table} --kind ordered-set --copy {copy} {fields}"));

@@ -5,10 +5,10 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use tabularaft::Membership;
+use tabularaft_processes::{NodeProcess, OwnedChild, await_one_cluster, leader_of, poll, start_cluster};
 
 use super::overwrites::{Overwrites, TABLES};
 use super::usage::Peaks;
-use crate::fleet::{FleetNode, OwnedChild, await_one_cluster, leader_of, poll, start_cluster};
 
 /// Small, so that a minute has several checkpoints and purges of the log.
 const CONFIG: &str = "checkpoint_bytes = 4000000\nlog_keep_bytes = 4000000\n";
@@ -40,12 +40,12 @@ pub fn run(length: Duration) -> (Peaks, Peaks) {
     (first, last)
 }
 
-fn first_of(nodes: &[FleetNode]) -> &FleetNode {
+fn first_of(nodes: &[NodeProcess]) -> &NodeProcess {
     nodes.first().expect("there is a node")
 }
 
 /// The five kinds of event take turns, and so do the nodes and the tables.
-fn disturb(nodes: &mut [FleetNode], event: usize, keeps_leader: bool) {
+fn disturb(nodes: &mut [NodeProcess], event: usize, keeps_leader: bool) {
     let round = event / 5;
     let node = nodes.get(round % nodes.len()).expect("the index is in range");
     match event % 5 {
@@ -67,7 +67,7 @@ fn disturb(nodes: &mut [FleetNode], event: usize, keeps_leader: bool) {
     }
 }
 
-fn make_leader(nodes: &[FleetNode], node: &FleetNode) {
+fn make_leader(nodes: &[NodeProcess], node: &NodeProcess) {
     poll("the leadership moves", || {
         let output = node.admin(&format!("cluster transfer-leader {}", node.name));
         (leader_of(nodes).name == node.name).then_some(()).ok_or_else(|| format!("{output:?}"))
@@ -75,7 +75,7 @@ fn make_leader(nodes: &[FleetNode], node: &FleetNode) {
 }
 
 /// Each scan is killed in its first page, since nobody reads what it prints.
-fn abandon_scans(node: &FleetNode) {
+fn abandon_scans(node: &NodeProcess) {
     for (table, _) in TABLES {
         let mut command = node.command(&format!("scan {table}"));
         let mut scan = command.stdout(Stdio::piped()).spawn().expect("the program starts");
@@ -84,7 +84,7 @@ fn abandon_scans(node: &FleetNode) {
     }
 }
 
-fn abandon_watches(node: &FleetNode) {
+fn abandon_watches(node: &NodeProcess) {
     for (table, _) in TABLES {
         let watch =
             OwnedChild::spawn(&mut node.command(&format!("watch {table}"))).expect("the program starts");
@@ -95,8 +95,8 @@ fn abandon_watches(node: &FleetNode) {
 }
 
 /// A fourth node is killed this long after its admission, and removed.
-fn kill_a_join(peer: &FleetNode, after: Duration) {
-    let mut joiner = FleetNode::new(3);
+fn kill_a_join(peer: &NodeProcess, after: Duration) {
+    let mut joiner = NodeProcess::new(3);
     joiner.start_with(&[&format!("--join={}", peer.address)], CONFIG);
     peer.await_json("cluster members", |membership: &Membership| membership.members.len() > 3);
     std::thread::sleep(after);

@@ -6,15 +6,14 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use tabularaft::admin::StatusDetails;
-
-use crate::fleet::FleetNode;
+use tabularaft_processes::NodeProcess;
 
 /// The highest value of each resource of each node.
 #[derive(Debug, Default)]
 pub struct Peaks(BTreeMap<(String, &'static str), u64>);
 
 impl Peaks {
-    pub(super) fn sample(&mut self, nodes: &[FleetNode]) {
+    pub(super) fn sample(&mut self, nodes: &[NodeProcess]) {
         let details: StatusDetails = nodes.first().expect("there is a node").json("cluster status");
         for node in nodes {
             let process = format!("/proc/{}", node.process().pid().as_raw_nonzero());

@@ -111,6 +111,7 @@ async fn nearly_full_volumes_take_deletions_and_no_records_until_a_majority_has_
         retry("a write is refused", PATIENCE, || async { insert().await.err().ok_or("none".to_owned()) })
             .await;
     assert!(refusal.to_string().contains("only deletions are accepted"), "{refusal}");
+    assert!(matches!(refusal, tabularaft::WriteError::Rejected(why) if why.is_disk_full()));
     assert_eq!(words.delete("k").await.unwrap(), 1);
     cluster[0].node().table::<RamWord>().unwrap().insert(&RamWord::new("k", "x")).await.unwrap();
 

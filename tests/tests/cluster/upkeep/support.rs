@@ -1,14 +1,14 @@
 //! What these tests share.
 
 use tabularaft::admin::{AdminClient, ClusterStatus, StatusDetails};
-use tabularaft_tests::process::NodeProcess;
+use tabularaft_processes::NodeProcess;
 use tabularaft_tests::{PATIENCE, TestNode, retry};
 use tempfile::TempDir;
 
 /// A node process with an empty table `t` of the fields `k` and `v`, and a folder for its files.
 pub(crate) fn node_with_table(types: [&str; 2], more: &str) -> (NodeProcess, TempDir) {
     let dir = tempfile::tempdir().unwrap();
-    let node = NodeProcess::start("n1@localhost", &dir.path().join("data"), "127.0.0.1:0", &[]);
+    let node = NodeProcess::launch("n1@localhost", &[]);
     let [k, v] = types;
     let create =
         format!("table create t --kind ordered-set --copy disc --field k:{k} --field v:{v} --key k {more}");

@@ -6,12 +6,13 @@ use serde_json::json;
 use tabularaft::admin::TokenRole;
 use tabularaft::services::Service;
 use tabularaft::{CopyMode, Record as _};
+use tabularaft_processes::has_program;
 use tabularaft_tests::tables::{DiscOnlyWord, DiscWord};
 use tabularaft_tests::{PATIENCE, TestCluster};
 
 use super::chromium::Chromium;
 use super::monitoring::create_many;
-use super::support::{Http, admin, has, one_node, token};
+use super::support::{Http, admin, one_node, token};
 
 const MARKUP: &str = "<img src=x onerror=alert(1)><script>alert(2)</script>";
 /// Each screen, and a text that it shows in each state.
@@ -47,7 +48,7 @@ fn visit_all(browser: &mut Chromium, http: &Http, state: &str, sentence: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "`cargo xtask trials` runs it"]
 async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_error() {
-    if !has("chromium") {
+    if !has_program("chromium") {
         return;
     }
     let mut cluster = TestCluster::start(3).await;
@@ -123,7 +124,7 @@ const HUNDRED_MEMBERS: &str = r#"
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "`cargo xtask trials` runs it"]
 async fn the_console_works_by_keyboard_with_a_token_500_tables_and_100_members() {
-    if !has("chromium") {
+    if !has_program("chromium") {
         return;
     }
     let (node, _) = one_node().await;

@@ -6,10 +6,11 @@ use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use tabularaft_processes::has_program;
 use tabularaft_tests::binary::store_admin;
 use tabularaft_tests::{PATIENCE, skipped_without};
 
-use super::support::{has, in_tools, succeeds};
+use super::support::{in_tools, succeeds};
 
 fn deployed(name: &str) -> String {
     fs::read_to_string(in_tools("deploy").join(name)).unwrap()
@@ -39,7 +40,7 @@ fn systemd_accepts_the_unit_and_the_program_its_command() {
         line = line.replace(&format!("${{{name}}}"), value).replace(&format!("${name}"), value);
     }
     assert_is_accepted(line.split_whitespace().skip(1));
-    if has("systemd-analyze") {
+    if has_program("systemd-analyze") {
         let (dir, program) = (tempfile::tempdir().unwrap(), store_admin());
         let copy = dir.path().join("tabularaft.service");
         fs::write(&copy, unit.replace("/usr/local/bin/store-admin", program.to_str().unwrap())).unwrap();

@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use serde_json::Value;
 use tabularaft::Secret;
 use tabularaft::admin::AdminClient;
+use tabularaft_processes::{NodeProcess, has_program};
 use tabularaft_tests::binary::store_admin;
-use tabularaft_tests::process::NodeProcess;
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
-use super::support::{Http, has, in_tools, succeeds};
+use super::support::{Http, in_tools, succeeds};
 
 struct Fleet {
     nodes: Vec<NodeProcess>,
@@ -38,13 +38,8 @@ impl Fleet {
                 (fleet.file(&format!("{at}.secret")), fleet.nodes.first().map(|node| node.address.clone()));
             let mut flags = vec!["--http", "0", "--secret-file", secret.to_str().unwrap()];
             flags.extend(first.iter().flat_map(|first| ["--join", first]));
-            let node = NodeProcess::start(
-                &format!("n{at}@localhost"),
-                &fleet.file(&format!("n{at}")),
-                "127.0.0.1:0",
-                &flags,
-            );
-            fleet.https.push(Http::at(node.first_line.trim_end().rsplit_once("http=").unwrap().1));
+            let node = NodeProcess::launch(&format!("n{at}@localhost"), &flags);
+            fleet.https.push(Http::at(node.first_line().rsplit_once("http=").unwrap().1));
             fleet.nodes.push(node);
         }
         fleet.admin(
@@ -82,7 +77,7 @@ impl Fleet {
         };
         let before = reloads().len();
         self.hand_out(at);
-        self.nodes[at].hang_up();
+        self.nodes[at].process().signal(rustix::process::Signal::HUP);
         wait_for_blocking("the secret is reloaded", PATIENCE, || reloads().len() > before);
         reloads().pop().unwrap()["error"].as_str().map(str::to_owned)
     }
@@ -155,7 +150,7 @@ async fn the_secret_is_rotated_under_load_and_the_old_one_is_refused_afterwards(
 
 #[test]
 fn a_python_script_writes_reads_and_follows_a_table_across_the_death_of_the_leader() {
-    if !has("python3") {
+    if !has_program("python3") {
         return;
     }
     let mut fleet = Fleet::start();

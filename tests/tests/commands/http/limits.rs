@@ -4,10 +4,11 @@ use std::process::Command;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tabularaft_http::{Server, Settings};
+use tabularaft_processes::has_program;
 use tabularaft_tests::binary::store_admin;
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
-use super::support::{Events, Http, WORDS, has, one_node, put_word, succeeds};
+use super::support::{Events, Http, WORDS, one_node, put_word, succeeds};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_site_a_proxy_and_wrong_tokens_get_only_the_health_checks() {
@@ -92,7 +93,7 @@ async fn beyond_loopback_it_needs_tls_whose_files_are_checked() {
     };
     assert!(refusal("0.0.0.0:0", None).await.contains("unencrypted"));
     assert!(refusal("127.0.0.1:0", Some("absent.pem")).await.contains("absent.pem: No such file"));
-    if !has("openssl") {
+    if !has_program("openssl") {
         return;
     }
     let openssl = |line: &str| succeeds(Command::new("openssl").args(line.split(' ')).current_dir(&dir));

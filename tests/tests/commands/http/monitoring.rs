@@ -10,10 +10,11 @@ use std::time::Duration;
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, SharedString, Unit};
 use serde_json::{Value, json};
 use tabularaft::{Node, Record as _, TableDef};
+use tabularaft_processes::has_program;
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually, wait_for};
 
-use super::support::{Http, has, in_tools, one_node, succeeds};
+use super::support::{Http, in_tools, one_node, succeeds};
 
 fn series(scrape: &str) -> BTreeMap<&str, f64> {
     let lines = scrape.lines().filter(|line| !line.starts_with('#'));
@@ -71,7 +72,7 @@ async fn real_scrapes_pass_promtool_raise_no_alert_and_have_the_documented_names
         total("tabularaft_log_sync_duration_seconds_count") >= 3.0
             && total("tabularaft_disk_free_bytes") > 0.0
     );
-    if !has("promtool") {
+    if !has_program("promtool") {
         return;
     }
     let (dir, mut input) = (tempfile::tempdir().unwrap(), Vec::new());
@@ -117,7 +118,7 @@ fn each_alert_fires_in_its_scenario_and_links_to_its_section_of_the_guide() {
         );
         assert!(rule.contains(&format!("docs/guide/alerts.md#{}\n", name.to_lowercase())), "{name}");
     }
-    if has("promtool") {
+    if has_program("promtool") {
         succeeds(Command::new("promtool").args(["test", "rules"]).arg(in_tools("deploy/alerts.test.yaml")));
     }
 }

@@ -9,14 +9,10 @@ use serde_json::Value;
 use tabularaft::Node;
 use tabularaft::admin::{AdminClient, TokenRole};
 use tabularaft_http::{Server, Settings};
-use tabularaft_tests::{PATIENCE, skipped_without};
+use tabularaft_tests::PATIENCE;
 
 pub(super) fn in_tools(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools").join(path)
-}
-
-pub(super) fn has(program: &str) -> bool {
-    Command::new(program).arg("--version").output().inspect_err(|_| skipped_without(program)).is_ok()
 }
 
 /// The stdout of a command that must succeed.

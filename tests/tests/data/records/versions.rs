@@ -173,9 +173,7 @@ async fn a_program_with_a_migration_does_not_expand_the_table_under_a_leader_wit
     record!(Metres(table = "beam") { #[key] id: u64, size: u64 });
     record!(Millimetres(table = "beam", version = 2) { #[key] id: u64, size: u64 });
     tabularaft::schema::register_migration!("beam", 1 => 2, Ok);
-    let dir = tempfile::tempdir().unwrap();
-    let leader =
-        tabularaft_tests::process::NodeProcess::start("n0@localhost", dir.path(), "127.0.0.1:0", &[]);
+    let leader = tabularaft_processes::NodeProcess::launch("n0@localhost", &[]);
     let node = builder().join(&leader.address).start().await.unwrap();
     node.create_table::<Metres>().await.unwrap();
     says(node.create_table::<Millimetres>().await.unwrap_err(), &["`Node::transform`"]);

@@ -18,16 +18,9 @@ const RUNS: [(u64, u64); 2] = [(1, 2_000), (64, 12_800)];
 pub(crate) fn run() -> Result<(), String> {
     step::output(Command::new("valgrind").arg("--version"))
         .map_err(|why| format!("please install valgrind: {why}"))?;
-    step::run(&mut step::cargo(&[
-        "build",
-        "--release",
-        "--package",
-        "tabularaft-benches",
-        "--bin",
-        "write_cost",
-    ]))?;
+    step::run(&mut step::cargo(&["build", "--release", "--package", "tabularaft-benches"]))?;
     let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| step::root().join("target"), PathBuf::from);
-    let program = target.join("release/write_cost");
+    let program = target.join("release/measure");
     for (callers, writes) in RUNS {
         let (short, long) = (count(&program, callers, writes)?, count(&program, callers, 3 * writes)?);
         let each = |of: fn(&Counts) -> u64| of(&long).saturating_sub(of(&short)) as f64 / (2 * writes) as f64;
@@ -46,7 +39,9 @@ fn count(program: &Path, callers: u64, writes: u64) -> Result<Counts, String> {
     let mut valgrind = Command::new("valgrind");
     valgrind.args(["--quiet", "--tool=callgrind", "--compress-strings=no"]);
     valgrind.arg(format!("--callgrind-out-file={}", profile.display()));
-    step::output(valgrind.arg(program).args([callers, writes].map(|number| number.to_string())))?;
+    step::output(
+        valgrind.arg(program).arg("write-cost").args([callers, writes].map(|number| number.to_string())),
+    )?;
     let text = fs::read_to_string(&profile).map_err(|error| format!("{}: {error}", profile.display()))?;
     Ok(counts_in(&text))
 }

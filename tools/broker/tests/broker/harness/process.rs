@@ -4,14 +4,13 @@ use std::fs::{self, File};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus};
+use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
-use rustix::process::{
-    Pid, Resource, Rlimit, Signal, WaitOptions, getrlimit, kill_process, setrlimit, waitpid,
-};
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use tabularaft::Secret;
 use tabularaft::admin::AdminClient;
+use tabularaft_processes::{OwnedChild, command_on};
 use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::wait_for;
 use tempfile::TempDir;
@@ -40,7 +39,7 @@ pub(crate) struct Broker {
     pub(crate) program: PathBuf,
     machine: Machine,
     settings: Table,
-    child: Option<Child>,
+    child: Option<OwnedChild>,
     _ports: [ReservedPort; 3],
 }
 
@@ -132,12 +131,12 @@ impl Broker {
         assert!(self.child.is_none(), "{} runs already", self.name);
         let dir = self.dir.path();
         fs::write(dir.join("broker.toml"), pairs(&self.settings).join("\n")).unwrap();
-        let mut words = self.machine.runner.iter().map(PathBuf::from).chain([self.program.clone()]);
-        let mut command = Command::new(words.next().unwrap());
-        command.args(words).args(["run", "--config", "broker.toml"]).current_dir(dir);
-        command.stdout(File::create(dir.join("stdout")).unwrap());
-        command.stderr(File::options().create(true).append(true).open(dir.join("stderr")).unwrap());
-        self.child = Some(command.spawn().unwrap());
+        let mut command = command_on(&self.machine.runner, &self.program);
+        command.args(["run", "--config", "broker.toml"]).current_dir(dir);
+        // These files outlast the process.
+        let stdout = File::create(dir.join("stdout")).unwrap();
+        let log = File::options().create(true).append(true).open(dir.join("stderr")).unwrap();
+        self.child = Some(OwnedChild::redirected(&mut command, |it| it.stdout(stdout).stderr(log)).unwrap());
     }
 
     /// Starts a process that does not run, and waits until it is ready.
@@ -163,19 +162,17 @@ impl Broker {
     }
 
     pub(crate) fn pid(&self) -> u32 {
-        self.child.as_ref().expect("the process runs").id()
+        self.process().pid().as_raw_nonzero().get().cast_unsigned()
     }
 
     /// SIGKILL.
     pub(crate) fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            let _ = (child.kill(), child.wait());
-        }
+        self.child = None;
     }
 
     /// SIGTERM, which must end the process with success.
     pub(crate) async fn stop(&mut self) {
-        self.signal(Signal::TERM);
+        self.process().signal(Signal::TERM);
         let status = self.exited().await;
         assert!(status.success(), "{} has ended with {status}", self.name);
     }
@@ -183,27 +180,25 @@ impl Broker {
     pub(crate) async fn exited(&mut self) -> ExitStatus {
         let child = self.child.as_mut().expect("the process was started");
         let status =
-            wait_for("the broker ends", PATIENCE, || child.try_wait().unwrap().ok_or("it runs".into())).await;
+            wait_for("the broker ends", PATIENCE, || child.exit_status().ok_or("it runs".into())).await;
         self.child = None;
         status
     }
 
-    /// Returns when all threads have stopped. The signal alone lets them run on for a moment.
     pub(crate) fn pause(&self) {
-        self.signal(Signal::STOP);
-        waitpid(Pid::from_raw(self.pid().cast_signed()), WaitOptions::UNTRACED).unwrap();
+        self.process().pause();
     }
 
     pub(crate) fn resume(&self) {
-        self.signal(Signal::CONT);
+        self.process().signal(Signal::CONT);
     }
 
     pub(crate) fn hang_up(&self) {
-        self.signal(Signal::HUP);
+        self.process().signal(Signal::HUP);
     }
 
-    fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_raw(self.pid().cast_signed()).unwrap(), signal).unwrap();
+    fn process(&self) -> &OwnedChild {
+        self.child.as_ref().expect("the process runs")
     }
 
     /// The stderr of all starts.

@@ -32,7 +32,10 @@ struct Certificates {
 }
 
 impl Certificates {
-    fn issue() -> Self {
+    fn issue() -> Option<Self> {
+        if !tabularaft_processes::has_program("openssl") {
+            return None;
+        }
         let dir = TempDir::new().unwrap();
         let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -config /dev/null";
         for arguments in [
@@ -47,7 +50,7 @@ impl Certificates {
                 Command::new("openssl").args(arguments.split(' ')).current_dir(&dir).output().unwrap();
             assert!(output.status.success(), "{output:?}");
         }
-        Self { dir, issued_at: Instant::now() }
+        Some(Self { dir, issued_at: Instant::now() })
     }
 
     /// `expired` is valid in the second of its issue.
@@ -87,7 +90,7 @@ impl Certificates {
 
 #[tokio::test]
 async fn only_a_valid_client_certificate_names_a_user() {
-    let certificates = Certificates::issue();
+    let Some(certificates) = Certificates::issue() else { return };
     let broker = Broker::start(&format!(
         "auth.allow_anonymous = false
          acl = {{ default = 'deny', rule = [{{ permission = 'allow', topics = ['%u'] }}] }}
@@ -114,7 +117,7 @@ async fn only_a_valid_client_certificate_names_a_user() {
 
 #[tokio::test]
 async fn a_broker_does_not_start_with_an_expired_or_unfit_certificate() {
-    let certificates = Certificates::issue();
+    let Some(certificates) = Certificates::issue() else { return };
     for (certificate, text) in [
         ("ca", "cannot be used with"),
         ("key", "it has no certificate"),
@@ -136,7 +139,7 @@ fn as_version_1(pem: &Path) -> String {
 
 #[tokio::test]
 async fn a_certificate_of_version_1_is_refused_with_the_way_to_a_new_one() {
-    let certificates = Certificates::issue();
+    let Some(certificates) = Certificates::issue() else { return };
     let dir = certificates.dir.path();
     std::fs::write(dir.join("first"), as_version_1(&dir.join("valid"))).unwrap();
     assert_refused(&certificates.listener("first", ""), "not X.509 version 3").await;
@@ -144,7 +147,8 @@ async fn a_certificate_of_version_1_is_refused_with_the_way_to_a_new_one() {
 
 #[tokio::test]
 async fn sighup_reloads_the_certificates_unless_they_are_broken() {
-    let (old, new) = (Certificates::issue(), Certificates::issue());
+    let Some(old) = Certificates::issue() else { return };
+    let new = Certificates::issue().unwrap();
     let broker = Broker::start(&old.listener("valid", "")).await;
     let mut connected = old.open(broker.listener(1), Some("valid")).await;
     assert_eq!(connected.connect(CONNECT_5).await, Some(0));
@@ -173,7 +177,7 @@ async fn upgrade(
 
 #[tokio::test]
 async fn packets_span_and_share_the_frames_of_a_websocket_with_and_without_tls() {
-    let certificates = Certificates::issue();
+    let Some(certificates) = Certificates::issue() else { return };
     let plain = "[[listener]]\naddress = '127.0.0.1:0'\nwebsocket = true\n";
     let broker =
         Broker::start(&format!("{plain}{}", certificates.listener("valid", "websocket = true"))).await;

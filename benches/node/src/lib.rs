@@ -1,0 +1,116 @@
+//! A node of Tabularaft: a program that embeds it, whose callers take their commands from standard input.
+
+mod callers;
+mod classics;
+mod copy_mode;
+mod reads;
+mod records;
+mod tables;
+mod writers;
+// Not through the crate of the tests, which would switch on the hooks of the simulation in the store and in tokio.
+#[path = "../../../tests/src/classics/mod.rs"]
+#[expect(dead_code, unreachable_pub, reason = "the tests check more")]
+mod workloads;
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use tabularaft::{Lifecycle, Node, Secret};
+use tokio::sync::broadcast::error::RecvError;
+use tracing_subscriber::EnvFilter;
+
+use compare_lines::Failure;
+use compare_lines::Line;
+use compare_lines::served::{self, Served, done, unknown};
+
+/// Longer than anything here takes; what takes longer has failed.
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// A node of Tabularaft, which the measuring process starts.
+#[derive(Debug, clap::Parser)]
+pub struct NodeArgs {
+    /// The node's name, `name@host`.
+    #[arg(long)]
+    name: String,
+    /// Where it keeps its data.
+    #[arg(long)]
+    dir: PathBuf,
+    /// Where it listens; port 0 takes a free one.
+    #[arg(long, default_value = "127.0.0.1:0")]
+    listen: String,
+    /// The cluster's secret, which a node needs outside of loopback.
+    #[arg(long)]
+    secret_file: Option<PathBuf>,
+}
+
+/// Starts the node and serves commands.
+pub async fn run(args: NodeArgs) -> Result<(), Failure> {
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("error"));
+    tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).init();
+    let mut builder = Node::builder(args.name).data_dir(args.dir).listen(args.listen);
+    if let Some(file) = args.secret_file {
+        builder = builder.secret(Secret::load(file)?);
+    }
+    let node = builder.start().await?;
+    let address = node.listen_address().to_string();
+    served::serve(TabularaftNode { node, writers: None }, &address).await
+}
+
+struct TabularaftNode {
+    node: Node,
+    writers: Option<writers::Writers>,
+}
+
+impl Served for TabularaftNode {
+    async fn serve(&mut self, command: &Line) -> Result<Line, Failure> {
+        let began = Instant::now();
+        match command.verb.as_str() {
+            "status" => return Ok(Line::new("status").with("leader", self.node.is_leader())),
+            "join" => drop(self.node.join(command.text("peer")?).await?),
+            "copy" => return self.join_for_a_copy(command.text("peer")?).await,
+            "drop-copy" => self.node.leave().await?,
+            // It has begun with the process.
+            "resume" => {}
+            "create" => tables::create(&self.node, command).await?,
+            "fill" => tables::fill(&self.node, command).await?,
+            "wait" => tables::wait(&self.node, command, PATIENCE).await?,
+            "check" => return classics::check(&self.node, command),
+            "tpcb" | "telecom" => return classics::run(&self.node, command).await,
+            "write" | "rmw" | "bag-insert" => return callers::run(&self.node, command).await,
+            "read-beside-writer" => return reads::beside_writer(&self.node, command).await,
+            "read" | "read-many" | "range" | "bag-read" | "index-read" => {
+                return reads::run(&self.node, command);
+            }
+            "begin-writes" => self.writers = Some(writers::Writers::begin(&self.node.table()?, command)?),
+            "end-writes" => return self.writers.take().ok_or("no writers run")?.end().await,
+            "stop" => self.node.shutdown().await,
+            _ => return Err(unknown(command)),
+        }
+        Ok(done(began))
+    }
+}
+
+impl TabularaftNode {
+    /// Joins, and tells how long the copying of the tables took, from the first record to the last.
+    async fn join_for_a_copy(&self, peer: &str) -> Result<Line, Failure> {
+        let mut events = self.node.lifecycle();
+        let watch = tokio::spawn(async move {
+            let (mut first, mut last) = (None, None);
+            loop {
+                match events.recv().await {
+                    Ok(Lifecycle::Copying { .. }) => {
+                        first.get_or_insert_with(Instant::now);
+                        last = Some(Instant::now());
+                    }
+                    Ok(Lifecycle::CatchingUp) => last = Some(Instant::now()),
+                    Ok(Lifecycle::Running { .. }) | Err(RecvError::Closed) => break,
+                    Ok(_) | Err(RecvError::Lagged(_)) => {}
+                }
+            }
+            first.zip(last).map(|(first, last)| last - first)
+        });
+        self.node.join(peer).await?;
+        let copying = watch.await?.ok_or("no table was copied")?;
+        Ok(Line::new("done").with("seconds", copying.as_secs_f64()))
+    }
+}

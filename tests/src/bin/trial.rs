@@ -1,0 +1,18 @@
+//! The long runs of `cargo xtask`, and their node processes. Each command parses the arguments after its name.
+
+use std::process::ExitCode;
+
+use tabularaft_tests::{chaos, fleet, services, sim};
+
+fn main() -> ExitCode {
+    match std::env::args().nth(1).as_deref() {
+        Some("sim") => sim::command(),
+        Some("chaos") => chaos::command(),
+        Some("form") => fleet::command(),
+        Some("services") => services::command(),
+        _ => {
+            eprintln!("usage: trial sim|chaos|form|services [--help]");
+            ExitCode::from(2)
+        }
+    }
+}

@@ -1,0 +1,16 @@
+//! Tests that each put a simulated cluster through one chosen sequence of faults.
+
+pub(crate) mod basics;
+pub(crate) mod copied_data;
+pub(crate) mod cut_changes;
+pub(crate) mod deaths_in_changes;
+pub(crate) mod dropped_calls;
+pub(crate) mod elections;
+pub(crate) mod founding;
+pub(crate) mod health;
+pub(crate) mod last_copies;
+pub(crate) mod local_tables;
+pub(crate) mod log_lines;
+pub(crate) mod narrow_links;
+pub(crate) mod new_addresses;
+pub(crate) mod voters_lose_power;

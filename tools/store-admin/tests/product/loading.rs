@@ -1,0 +1,79 @@
+//! `store-admin load`: several batches are sent at once, without an effect on the outcome.
+
+use std::fmt::Write as _;
+
+use tabularaft_processes::NodeProcess;
+
+const LINES: u64 = 9_000;
+
+fn line(lines: &mut String, name: &str, size: u64) {
+    writeln!(lines, r#"{{"name":"{name}","size":{size}}}"#).unwrap();
+}
+
+#[test]
+fn lines_with_one_key_keep_their_order_and_a_bad_line_is_named_while_others_travel() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = NodeProcess::launch("n1@127.0.0.1", &[]);
+    let fields = ["--field", "name:string", "--field", "size:u64", "--key", "name"];
+    for (table, kind) in [("fruit", "set"), ("basket", "bag")] {
+        node.done(&[&["table", "create", table, "--kind", kind, "--copy", "ram"], &fields[..]].concat());
+    }
+    let file = dir.path().join("lines");
+    let (path, mut lines) = (file.to_str().unwrap(), String::new());
+    for number in 0..LINES {
+        // Some keys come in every batch, some in every other, and most once.
+        match number % 100 {
+            0 => line(&mut lines, "often", number),
+            1 => line(&mut lines, &format!("seldom {}", number / 2_000 % 2), number),
+            _ => line(&mut lines, &format!("once {number}"), number),
+        }
+    }
+    std::fs::write(&file, &lines).unwrap();
+    assert_eq!(node.done(&["load", "fruit", path]), "wrote 9,000 records to fruit\n");
+    assert!(node.done(&["get", "fruit", "often"]).contains("8900"));
+    assert!(node.done(&["get", "fruit", "seldom 0"]).contains("8901"));
+    assert!(node.done(&["get", "fruit", "seldom 1"]).contains("7901"));
+    node.done(&["load", "basket", path]);
+    assert_eq!(node.done(&["get", "basket", "often"]).lines().count(), 90);
+
+    // Line 9,001 begins a batch that has no bad line, 10,005 is bad.
+    for number in 0..2_000 {
+        match number {
+            1_004 => lines.push_str("{\"name\":7}\n"),
+            _ => line(&mut lines, &format!("late {number}"), number),
+        }
+    }
+    std::fs::write(&file, &lines).unwrap();
+    let why = node.refused(&["load", "fruit", path]);
+    assert!(
+        why.contains("line 10005") && why.contains("nothing of lines 10001 to 10005 was written"),
+        "{why}"
+    );
+    assert!(why.contains("10,000 records of the lines before were written"), "{why}");
+    assert!(node.done(&["get", "fruit", "late 999"]).contains("999"));
+    node.refused(&["get", "fruit", "late 1000"]);
+
+    // The node rejects what the table does not accept.
+    node.done(&["table", "set", "fruit", "--records-max", "9000"]);
+    let others: String = lines.lines().take(9_000).map(|line| line.replace("once", "new") + "\n").collect();
+    std::fs::write(&file, others).unwrap();
+    let why = node.refused(&["load", "fruit", path]);
+    assert!(why.contains(" line ") && why.contains("is full") && why.contains("written"), "{why}");
+}
+
+#[test]
+fn a_line_that_the_node_refuses_is_named_with_the_lines_that_are_in_the_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    let create = "table create u --kind set --copy ram --field k:u64 --field v:u64 --key k --unique-index v";
+    node.done(&create.split(' ').collect::<Vec<_>>());
+    let line = |k: u64| format!("{{\"k\":{k},\"v\":{}}}\n", if k == 1_501 { 1_003 } else { k });
+    let file = dir.path().join("lines");
+    std::fs::write(&file, (1..=2_000).map(line).collect::<String>()).unwrap();
+    let why = node.refused(&["load", "u", file.to_str().unwrap()]);
+    assert!(
+        why.contains(" line 1501: ") && why.ends_with("written: 1,500 records of lines 1 to 1500\n"),
+        "{why}"
+    );
+    assert_eq!(node.done(&["scan", "u"]).lines().count(), 1_500);
+}

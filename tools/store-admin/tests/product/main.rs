@@ -1,0 +1,16 @@
+//! The tests of the README: the library and `store-admin` as they are released, with real processes, sockets and files.
+//! They need no other program and no special rights.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
+
+mod backup_commands;
+mod command_messages;
+mod embedded;
+mod forming;
+mod loading;
+mod members;
+mod processes;
+mod readiness;
+mod recovery;
+mod scans;
+mod settings;
+mod watching;

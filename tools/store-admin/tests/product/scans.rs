@@ -1,0 +1,83 @@
+//! Whichever way the planner chooses, a scan finds what a look at each record finds, in key order.
+
+use proptest::prelude::*;
+use proptest::test_runner::{Config, TestRunner};
+use serde_json::{Value, json};
+use tabularaft_processes::NodeProcess;
+
+const TABLES: [(&str, &str); 3] = [("set", "ram"), ("ordered-set", "disc-only"), ("bag", "disc")];
+const FIELDS: [&str; 5] = ["a", "b", "year", "rank", "plain"];
+const SIGNS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
+
+fn holds(found: Option<i64>, sign: &str, value: i64) -> bool {
+    let Some(found) = found else { return sign == "!=" };
+    match sign {
+        "=" => found == value,
+        "!=" => found != value,
+        "<" => found < value,
+        "<=" => found <= value,
+        ">" => found > value,
+        _ => found >= value,
+    }
+}
+
+/// In key order.
+fn records(count: i64) -> Vec<Value> {
+    let record = |n: i64| {
+        let year = (n % 5 > 0).then_some(n * 7 % 11 - 5);
+        json!({ "a": n / 8 - 4, "b": n % 8, "year": year, "rank": n * 5 % 7, "plain": n % 3 })
+    };
+    (0..count).map(record).collect()
+}
+
+fn node_with(tables: &[(&str, &str)], records: &[Value]) -> NodeProcess {
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    std::fs::write(node.dir().join("records.json"), json!(records).to_string()).unwrap();
+    for (number, (kind, copy)) in tables.iter().enumerate() {
+        node.done(&format!(
+            "table create t{number} --kind {kind} --copy {copy} --field a:i64 --field b:i64 --field year:i64? \
+             --field rank:i64 --field plain:i64 --key a --key b --index year"
+        ));
+        node.done(&format!("index add t{number} both --on rank,year"));
+        node.done(&format!("load t{number} records.json"));
+    }
+    node
+}
+
+fn found(node: &NodeProcess, line: &str) -> Vec<Value> {
+    node.done(line).lines().map(|record| record.parse().unwrap()).collect()
+}
+
+#[test]
+fn random_conditions_find_their_records_in_key_order() {
+    let all = records(80);
+    let node = node_with(&TABLES, &all);
+    let condition = (prop::sample::select(&FIELDS[..]), prop::sample::select(&SIGNS[..]), -5..8_i64);
+    let scans = (0..TABLES.len(), prop::collection::vec(condition, 1..4), any::<bool>(), 1..100_usize);
+    let mut runner = TestRunner::new(Config { cases: 200, failure_persistence: None, ..Config::default() });
+    let outcome = runner.run(&scans, |(table, conditions, reverse, limit)| {
+        let mut line = format!("scan t{table} --limit {limit}");
+        let mut expected = all.clone();
+        for (field, sign, value) in conditions {
+            line += &format!(" --where {field}{sign}{value}");
+            expected.retain(|record| holds(record[field].as_i64(), sign, value));
+        }
+        if reverse {
+            line += " --reverse";
+            expected.reverse();
+        }
+        expected.truncate(limit);
+        prop_assert_eq!(found(&node, &line), expected, "{}", line);
+        Ok(())
+    });
+    outcome.unwrap();
+}
+
+#[test]
+fn a_range_of_an_index_continues_over_pages() {
+    let mut expected = records(13_000);
+    let node = node_with(&TABLES[..1], &expected);
+    assert!(node.done("scan t0 --where rank>0 --explain").starts_with("index both"));
+    expected.retain(|record| record["rank"] != 0);
+    assert!(found(&node, "scan t0 --where rank>0") == expected);
+}
