@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::{BackupReport, OnExisting, RestoreOptions};
+use tabularaft::{BackupReport, OnExisting, RemoveOptions, RestoreOptions};
 
 use super::records::{Attempt, family_of};
 use super::session::Session;
@@ -39,6 +39,16 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
     if warning.contains(&format!("waits for {},", session.node.name())) {
         session.save(vec![known_as.parse()?], ReadMode::Local).await?;
         std::fs::rename(&session.file, saved)?;
+    } else if session.node.is_leader() && !saved.try_exists()? {
+        let half_joined =
+            warning.split_once("`store-admin cluster remove ").ok_or("there is no backup yet")?.1;
+        // If that node still makes no backup, it has no copy.
+        tokio::time::sleep(2 * PATIENCE).await;
+        if !saved.try_exists()? && warnings_at(&session).await?.contains(warning) {
+            let name = half_joined.split(' ').next().unwrap_or_default().parse()?;
+            session.node.remove(&name, RemoveOptions { force: true, ..RemoveOptions::default() }).await?;
+            session.count("advice followed: forced removal", 1);
+        }
     } else if session.node.is_leader() {
         let into = [(known_as.parse()?, table.parse()?)].into();
         let options = RestoreOptions { into, on_existing: OnExisting::Replace, ..RestoreOptions::default() };
