@@ -10,6 +10,7 @@ mod flips;
 mod fuzz;
 mod releases;
 mod step;
+mod systems;
 mod tidy;
 mod trials;
 
@@ -25,6 +26,7 @@ usage: cargo xtask COMMAND
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
   compat  [--short] [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
+  systems the crates compile for macOS and Windows; needs the standard library of both targets
   cost    instructions and task polls per write, alone and in batches; needs valgrind
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
@@ -48,6 +50,7 @@ fn main() -> ExitCode {
         ["trials", words @ ..] => trials::long_tests(words),
         ["compat", words @ ..] => releases::compat(words),
         ["upgrade", words @ ..] => releases::upgrade(words),
+        ["systems"] => systems::run(),
         ["cost"] => cost::run(),
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),
