@@ -15,7 +15,6 @@
 //! `record` (encryption), `frame` (requests and replies, or parts of them), `parts` (messages larger than a
 //! frame). A refused side receives the reason at once.
 
-mod config;
 #[cfg(feature = "test-hooks")]
 mod decoders;
 pub(crate) mod dial;
@@ -29,7 +28,6 @@ pub(crate) mod fault_log;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use config::TransportConfig;
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{connection as decode_connection, handshake as decode_handshake};
 pub(crate) use dial::connection::Connection;
@@ -46,6 +44,7 @@ pub(crate) use listen::listener::Listener;
 pub(crate) use listen::reply::Reply;
 pub(crate) use listen::session::{Session, SessionFactory};
 pub use net::address::{check_address, split_address};
+pub(crate) use net::config::TransportConfig;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use net::links::Links;

@@ -140,3 +140,17 @@ fn every_json_field_of_store_admin_is_kept() {
         "the session lacks commands"
     );
 }
+
+#[test]
+#[ignore = "`cargo xtask compat` runs it"]
+fn a_scan_with_comparisons_works_on_a_node_of_the_release() {
+    let mut node = tabularaft_processes::NodeProcess::new(0);
+    node.program = released();
+    node.restart(&[]);
+    tabularaft_processes::create_table(&node);
+    for id in 0..5 {
+        node.done(&format!("put item {{\"id\":{id}}}"));
+    }
+    assert_eq!(node.done("scan item --where id>1 --where id!=2 --limit 1"), "{\"id\":3}\n");
+    assert!(node.done("scan item --where id>1 --explain").contains("5 records"));
+}

@@ -43,16 +43,16 @@ pub const BATCH_RECORDS_MAX: usize = 10_000;
 pub enum AdminRequest {
     /// The status of the cluster. Answered with [`AdminReply::Status`] even when the node is not ready.
     Status,
-    /// The node joins the cluster of `peer`. An operation that ends in [`Outcome::Joined`].
+    /// The node joins the cluster of `peer`. An operation that ends in [`Outcome::Joined`](super::Outcome::Joined).
     Join {
         /// Address of any member, `host:port`.
         peer: String,
         /// What happens to the records that the node has now.
         on_local_data: LocalData,
     },
-    /// The node leaves its cluster and serves alone. An operation that ends in [`Outcome::Done`].
+    /// The node leaves its cluster and serves alone. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     Leave,
-    /// A node is removed from the cluster. An operation that ends in [`Outcome::Removed`].
+    /// A node is removed from the cluster. An operation that ends in [`Outcome::Removed`](super::Outcome::Removed).
     Remove {
         /// The node to remove.
         name: NodeName,
@@ -61,7 +61,7 @@ pub enum AdminRequest {
         /// Remove it although too few of the other voters answer. Voters that do not answer lose their votes.
         force: bool,
     },
-    /// A member may be a voter, or may not. An operation that ends in [`Outcome::Done`].
+    /// A member may be a voter, or may not. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     MayVote {
         /// The member.
         name: NodeName,
@@ -92,7 +92,7 @@ pub enum AdminRequest {
         table: TableName,
     },
     /// A node gets a copy of the table in this mode, or its copy changes to this mode. An operation that ends in
-    /// [`Outcome::Copied`].
+    /// [`Outcome::Copied`](super::Outcome::Copied).
     CopyTable {
         /// The table.
         table: TableName,
@@ -103,7 +103,7 @@ pub enum AdminRequest {
         /// The mode of the copy.
         mode: CopyMode,
     },
-    /// A node's copy of a table is deleted. An operation that ends in [`Outcome::Done`].
+    /// A node's copy of a table is deleted. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     DeleteCopy {
         /// The table.
         table: TableName,
@@ -138,7 +138,7 @@ pub enum AdminRequest {
     /// The next page of a scan. Answered with [`AdminReply::Page`].
     Scan(ScanRequest),
     /// The copies of every table are compared at one log index. An operation that ends in
-    /// [`Outcome::Verified`].
+    /// [`Outcome::Verified`](super::Outcome::Verified).
     Verify {
         /// Whether the digests cover only the content of the records and not their versions, so that they can be
         /// compared with those of a backup or of another cluster.
@@ -163,14 +163,14 @@ pub enum AdminRequest {
         /// The options with their new values.
         options: Vec<TableOption>,
     },
-    /// All nodes hold the table in this mode from now on. An operation that ends in [`Outcome::Done`].
+    /// All nodes hold the table in this mode from now on. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     TableCopyMode {
         /// The table.
         table: TableName,
         /// The mode.
         mode: CopyMode,
     },
-    /// A node holds the table instead of another one. An operation that ends in [`Outcome::Copied`].
+    /// A node holds the table instead of another one. An operation that ends in [`Outcome::Copied`](super::Outcome::Copied).
     MoveCopy {
         /// The table.
         table: TableName,
@@ -216,7 +216,7 @@ pub enum AdminRequest {
     /// [`AdminReply::Watched`].
     Watch(WatchRequest),
     /// The records of a table get another shape, of a higher record version. An operation that ends in
-    /// [`Outcome::Done`].
+    /// [`Outcome::Done`](super::Outcome::Done).
     TableTransform {
         /// The table.
         table: TableName,
@@ -232,7 +232,7 @@ pub enum AdminRequest {
         /// The table.
         table: TableName,
     },
-    /// A table in use gets a secondary index. An operation that ends in [`Outcome::Done`].
+    /// A table in use gets a secondary index. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     IndexAdd {
         /// The table.
         table: TableName,

@@ -1,6 +1,7 @@
-//! Addresses and sockets, and what tests put in their place.
+//! Addresses, sockets and their settings, and what tests put in their place.
 
 pub(crate) mod address;
+pub(crate) mod config;
 #[cfg(any(test, feature = "test-hooks"))]
 pub(crate) mod links;
 #[cfg(not(any(test, feature = "test-hooks")))]

@@ -7,13 +7,13 @@ use tabularaft_discovery::dial::Resolutions;
 use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
-#[cfg(any(test, feature = "test-hooks"))]
-use super::Links;
-use super::handshake::secret::SharedSecret;
-use super::listen::known_addresses::KnownAddresses;
-use super::net::network::Network;
+use super::network::Network;
 use crate::base::counters::Counters;
 use crate::base::runtimes::Runtimes;
+#[cfg(any(test, feature = "test-hooks"))]
+use crate::transport::Links;
+use crate::transport::handshake::secret::SharedSecret;
+use crate::transport::listen::known_addresses::KnownAddresses;
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
 /// Nothing that a node sends to others, or appends to its log, may be larger.
