@@ -2,6 +2,8 @@
 // run with the documentation's other examples. The first definition of a link counts, so those here replace the
 // pages' links to files.
 
+//! [modules.md]: crate::guide::modules
+//! [testing.md]: crate::guide::testing
 //! [tables.md]: crate::guide::tables
 //! [changing-records.md]: crate::guide::changing_records
 //! [reading-and-writing.md]: crate::guide::reading_and_writing
@@ -53,6 +55,7 @@ pub mod tables {}
 pub mod changing_records {}
 
 /// [errors.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/errors.md
+/// [survives]: crate::guide::comparison#what-an-acknowledged-write-survives
 ///
 #[doc = include_str!("../guide/reading-and-writing.md")]
 pub mod reading_and_writing {}
@@ -82,6 +85,7 @@ pub mod events {}
 pub mod backup {}
 
 /// [failures.md]: crate::guide::failures
+/// [modules.md]: crate::guide::modules
 ///
 #[doc = include_str!("../guide/membership.md")]
 pub mod membership {}
@@ -159,6 +163,7 @@ pub mod operations {}
 
 /// [operations.md]: crate::guide::operations
 /// [backup.md]: crate::guide::backup
+/// [survives]: crate::guide::comparison#what-an-acknowledged-write-survives
 ///
 #[doc = include_str!("../guide/failures.md")]
 pub mod failures {}
@@ -168,3 +173,16 @@ pub mod coming_from_mnesia {}
 
 #[doc = include_str!("../guide/comparison.md")]
 pub mod comparison {}
+
+/// [membership.md]: crate::guide::membership
+/// [changing-records.md]: crate::guide::changing_records
+/// [drain.md]: crate::guide::drain
+/// [member-events.md]: crate::guide::member_events
+///
+#[doc = include_str!("../guide/modules.md")]
+pub mod modules {}
+
+// The crate `tabularaft-testing` runs the programs of this chapter.
+#[cfg(not(doctest))]
+#[doc = include_str!("../guide/testing.md")]
+pub mod testing {}

@@ -35,7 +35,7 @@ impl fmt::Display for Position {
     }
 }
 
-/// A place in the log: what a write returns and `AtLeast` reads wait for.
+/// The number of an entry in the log. A view shows all entries up to one of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LogIndex(pub u64);

@@ -1,4 +1,4 @@
-//! Invariants that are checked while the cluster runs (DESIGN §10).
+//! Invariants that are checked while the cluster runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 

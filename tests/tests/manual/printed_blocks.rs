@@ -71,7 +71,9 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
     let included =
         ["lib.rs", "guide.rs"].map(|file| fs::read_to_string(root().join("cluster/src").join(file)).unwrap());
     let ci = fs::read_to_string(root().join(".ci/run")).unwrap();
-    let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let manifest = ["Cargo.toml", ".cargo/config.toml"]
+        .map(|file| fs::read_to_string(root().join(file)).unwrap())
+        .concat();
     for (page, blocks) in pages() {
         for Block { kind, text } in blocks {
             match kind.as_str() {

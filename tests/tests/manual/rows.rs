@@ -68,7 +68,9 @@ fn every_row_has_its_tests_or_a_reason_and_every_cited_id_has_its_row() {
         let words = doc.split(|letter: char| !letter.is_alphanumeric() && letter != '-');
         cited.extend(words.filter(|word| is_id(word)).map(|id| (id, test.as_str())));
     }
-    let (mut listed, mut tested, mut later, mut not_applying) = (BTreeSet::new(), 0, 0, 0);
+    let mut listed = BTreeSet::new();
+    let mut tested = 0;
+    let mut not_applying = 0;
     for (id, rest) in page.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | ")) {
         let named: Vec<&str> = rest.split('`').filter(|part| part.contains(".rs::")).collect();
         assert!(
@@ -80,7 +82,7 @@ fn every_row_has_its_tests_or_a_reason_and_every_cited_id_has_its_row() {
         }
         match named.is_empty() {
             false => tested += 1,
-            true if rest.contains("| later: ") => later += 1,
+
             true if rest.contains("| does not apply: ") => not_applying += 1,
             true => panic!("{id} has neither a test nor a reason"),
         }
@@ -97,6 +99,6 @@ fn every_row_has_its_tests_or_a_reason_and_every_cited_id_has_its_row() {
             assert!(page.contains(&format!("\n| {kind}-{number} |")), "{kind}-{number} has no row");
         }
     }
-    let counts = format!("{tested} rows have tests, {later} follow later, {not_applying} do not apply.");
+    let counts = format!("{tested} rows have tests, {not_applying} do not apply.");
     assert!(page.contains(&counts), "the page must say: {counts}");
 }

@@ -1,7 +1,8 @@
 //! The order of one caller's requests, also when some of them are sent again.
 //!
 //! Requests are numbered, and only the first of those that wait is sent. One that comes back without an answer takes its old
-//! place. So that it is not overtaken meanwhile, a request waits briefly for earlier ones on a way that has ended.
+//! place. So that it is not overtaken meanwhile, a request waits briefly for earlier requests whose connection or
+//! provider is gone. A *way* is one connection to one provider.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;

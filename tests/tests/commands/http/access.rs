@@ -42,6 +42,7 @@ const FOR_ADMINISTRATORS: [&str; 16] = [
     "scan tabularaft_token",
 ];
 
+/// AT-5
 #[tokio::test(flavor = "multi_thread")]
 async fn no_route_lets_a_caller_do_more_than_its_role() {
     let (node, writer) = one_node().await;

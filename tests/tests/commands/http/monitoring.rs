@@ -123,6 +123,7 @@ fn each_alert_fires_in_its_scenario_and_links_to_its_section_of_the_guide() {
     }
 }
 
+/// AT-6
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minority_is_not_ready_after_two_election_timeouts_and_stays_live() {
     let cluster = TestCluster::builder(3).diskless().start().await;

@@ -56,6 +56,8 @@ pub(super) fn link(build: &Build, package: &Value, file: &Path, folder: &Path) -
 fn compiler(build: &Build, package: &Value, file: &Path) -> Command {
     let mut rustc = build.on_file("rustc", file, package);
     rustc.args(build.extern_flag(&library_name(package), text(package, "/version")));
+    // For the chapter on testing.
+    rustc.args(build.extern_flag("tabularaft_testing", text(package, "/version")));
     rustc
 }
 

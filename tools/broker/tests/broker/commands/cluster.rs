@@ -7,8 +7,8 @@ use crate::harness::{Broker, Cluster, QoS, retained};
 
 /// EM-1, EM-2, EM-3, EM-4, EM-5, EM-6, EM-7, EM-8, EM-9
 #[tokio::test]
-async fn the_cluster_commands_print_what_the_page_of_rows_shows() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/rows.md")).unwrap();
+async fn the_cluster_commands_print_what_the_manual_shows() {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/COMMANDS.md")).unwrap();
     let mut session = page.split("```").find_map(|part| part.strip_prefix("console")).unwrap().to_owned();
     let mut cluster = Cluster::start("").await;
     for (broker, number) in cluster.iter().zip(1..) {

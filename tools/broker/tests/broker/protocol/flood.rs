@@ -1,4 +1,4 @@
-//! Scenario 15: three brokers under hostile load. `BROKER_SCALE=full` runs it at full size.
+//! Three brokers under hostile load. `BROKER_SCALE=full` runs it at full size.
 
 use std::net::SocketAddr;
 use std::time::Duration;
