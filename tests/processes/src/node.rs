@@ -106,6 +106,7 @@ impl NodeProcess {
         let line = format!("node run --name {name} --listen {address} --config node.toml --data-dir");
         let mut command = self.command_of(&self.program, &line.words());
         command
+            .env_remove("STORE_NODE")
             .arg(&self.data_dir)
             .args(&self.flags)
             .envs(self.has_trial_level.then_some(("TABULARAFT_TRIAL_LEVEL", "1")));
