@@ -1,5 +1,6 @@
 //! The async runtime for openraft: tokio, with the sources of `runtime`.
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, resume_unwind};
@@ -68,9 +69,11 @@ impl AsyncRuntime for RaftRuntime {
 
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
         // openraft holds back the news of a finished write for up to a microsecond, which tokio would round up to a millisecond.
-        match deadline <= <Self::Instant as openraft::Instant>::now() + Duration::from_micros(1) {
-            true => Either::Right(ready(())),
-            false => Either::Left(TokioRuntime::sleep_until(deadline)),
+        let is_due = deadline <= <Self::Instant as openraft::Instant>::now() + Duration::from_micros(1);
+        if is_due && !is_spinning(deadline) {
+            Either::Right(ready(()))
+        } else {
+            Either::Left(TokioRuntime::sleep_until(deadline))
         }
     }
 
@@ -140,6 +143,20 @@ impl rand::TryRng for RaftRng {
     }
 }
 
+type RaftInstant = <RaftRuntime as AsyncRuntime>::Instant;
+
+/// Whether this thread keeps asking for the same deadline. A paused clock, as in a simulation, advances only when all
+/// tasks sleep, so a timer that is woken early and set again would never reach it.
+fn is_spinning(deadline: RaftInstant) -> bool {
+    const REPEATS_MAX: u32 = 1_000;
+    thread_local! {
+        static LAST: Cell<Option<(RaftInstant, u32)>> = const { Cell::new(None) };
+    }
+    let repeats = LAST.get().filter(|(last, _)| *last == deadline).map_or(0, |(_, repeats)| repeats + 1);
+    LAST.set(Some((deadline, repeats)));
+    repeats > REPEATS_MAX
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -158,5 +175,15 @@ mod tests {
         handover::run(|| (end.send(7), drop(fail))).0.unwrap();
         assert_eq!(task.now_or_never().unwrap().unwrap(), Ok(7));
         assert!(RaftRuntime::is_panic(&faulty.now_or_never().unwrap().unwrap_err()));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timer_reaches_a_near_deadline_on_a_paused_clock() {
+        let now = <super::RaftInstant as openraft::Instant>::now;
+        let deadline = now() + Duration::from_nanos(500);
+        for _ in 0..10_000 {
+            RaftRuntime::sleep_until(deadline).await;
+        }
+        assert!(now() >= deadline);
     }
 }
