@@ -95,7 +95,7 @@ pub enum JoinError {
         differences: Vec<Mismatch>,
     },
     /// This node holds records that joining would discard.
-    #[error("joining would discard local data: {}; --on-local-data export or discard allows it", counts(.tables))]
+    #[error("joining would discard local data: {}; --on-local-data export or discard allows it, as does `Node::join_with`", counts(.tables))]
     WouldDiscardData {
         /// The tables with their record counts.
         tables: Vec<(TableName, u64)>,
@@ -124,7 +124,7 @@ pub enum JoinError {
         by: String,
     },
     /// A prepare hook stopped the change.
-    #[error("prepare hook {hook} stopped the join: {why}")]
+    #[error("hook {hook} stopped the join: {why}")]
     Hook {
         /// The hook's name.
         hook: String,

@@ -1,14 +1,15 @@
 //! The joiner's side of the reboot cycle.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tabularaft_schema::{CopyMode, NodeId, TableId, TableName};
+use tabularaft_schema::{NodeId, TableId, TableName};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
+use super::copy_hooks::{self, Copies};
 use super::export_tables::{self, LocalData};
 use super::former_state::Former;
 use super::join_request::{Welcome, check};
@@ -45,7 +46,9 @@ const ADMISSION_STEP: &str = "being admitted";
 struct Joining {
     peer: String,
     welcome: Welcome,
-    copies: BTreeMap<TableName, Option<CopyMode>>,
+    copies: Copies,
+    /// The same for the tables that the cluster lacks.
+    later_copies: Copies,
     reason: Reason,
     /// Whether local records must be exported first.
     exports: bool,
@@ -88,7 +91,7 @@ pub(crate) fn join_cluster<'a>(
             return Err(JoinError::Singleton(node.name.to_string()));
         }
         node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
-        let copies = declared_copies(node)?;
+        let mut copies = copy_hooks::declared(node)?;
         let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
@@ -105,7 +108,9 @@ pub(crate) fn join_cluster<'a>(
             last_copy::check_join(node, peer).await?;
             BTreeSet::new()
         };
-        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports, on_disk };
+        let later_copies = copy_hooks::take_unknown(node, &welcome.leader, &mut copies).await;
+        let joining =
+            Joining { peer: peer.to_owned(), welcome, copies, later_copies, reason, exports, on_disk };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let joined = run_join(&node, joining).await;
@@ -156,6 +161,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             if let Some(wanted) = boot_tables::wanted(node).ok().filter(|wanted| !wanted.is_empty()) {
                 boot_tables::update_tables(node, wanted, true).await;
             }
+            copy_hooks::apply(node, &joining.later_copies).await;
             node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
             node.lifecycle.rebooted(reason).await;
             Ok(Joined::Joined { exported })
@@ -171,19 +177,6 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             Err(failed)
         }
     }
-}
-
-/// What the modules' copy hooks say about this node.
-fn declared_copies(node: &NodeShared) -> Result<BTreeMap<TableName, Option<CopyMode>>, JoinError> {
-    let copies = tabularaft_schema::copy_modules()
-        .map_err(|error| JoinError::Hook { hook: "copy".to_owned(), why: error.to_string() })?;
-    let skipped = copies.iter().find(|(_, mode)| mode.is_none());
-    if let (Some((table, _)), true) = (skipped, node.config.voter) {
-        let why =
-            format!("a voter holds every table, and the hook skips {table}; set voter = false for this node");
-        return Err(JoinError::Hook { hook: "copy".to_owned(), why });
-    }
-    Ok(copies)
 }
 
 /// The tables with records that a join would discard.

@@ -76,7 +76,7 @@ pub(super) async fn check_join(node: &NodeShared, peer: &str) -> Result<(), Join
     }
 }
 
-async fn ask(node: &NodeShared, peer: &str, call: &Call) -> Result<Answer, PeerError> {
+pub(super) async fn ask(node: &NodeShared, peer: &str, call: &Call) -> Result<Answer, PeerError> {
     let peers = node.peers_without_id(None);
     let answer = peers.call(peer, call).await;
     peers.close().await;

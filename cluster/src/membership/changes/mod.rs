@@ -15,6 +15,7 @@ pub(crate) mod admissions;
 pub(crate) mod admit;
 pub(crate) mod api;
 pub(crate) mod compatibility;
+mod copy_hooks;
 pub(crate) mod crash_rejoin;
 pub(crate) mod crash_rejoin_decision;
 pub(crate) mod deleted_records;

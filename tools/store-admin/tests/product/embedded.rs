@@ -116,6 +116,14 @@ async fn join_with_hooks(place: &NodeProcess, peer: &str) -> Node {
     node
 }
 
+async fn hooks_apply_to_tables_that_the_cluster_lacks() {
+    let without_modules = NodeProcess::launch("a@localhost", &[]);
+    let place = NodeProcess::new(0);
+    let node = builder(&place).join(&without_modules.address).start().await.unwrap();
+    assert_eq!(modes_of_accounts(&place), [CopyMode::Disc, CopyMode::DiscOnly]);
+    node.shutdown().await;
+}
+
 async fn only_a_learner_skips_a_table(peer: &str) {
     SKIPS_PAYMENTS.store(true, Ordering::Relaxed);
     let place = NodeProcess::new(3);
@@ -162,6 +170,8 @@ async fn typed_tables_go_through_joins_copies_a_restart_and_a_restore() {
     assert_all_hold(&nodes, (2, 250, 1)).await;
     first.done("verify");
 
+    // In this test, and in this order, because all nodes of the process have the same copy hook.
+    hooks_apply_to_tables_that_the_cluster_lacks().await;
     only_a_learner_skips_a_table(&first.address).await;
     futures::future::join_all(nodes.iter().map(Node::shutdown)).await;
 }
