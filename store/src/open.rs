@@ -39,6 +39,7 @@ pub(crate) fn open(
     state.retained = retained.filter(|retained| retained.upto <= reached);
     if let Some(retained) = &mut state.retained {
         retained.keep_newer_than(state.cluster.applied);
+        state.local.version = retained.local_version;
     }
     state.replayed_upto = state.retained.as_ref().map(|retained| retained.upto).or(options.replayed_upto);
     if let Some(loaded) = loaded {

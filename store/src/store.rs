@@ -158,7 +158,13 @@ impl Store {
     pub fn retained(&self) -> RetainedTables {
         let state = self.shared.lock();
         let first_term = self.shared.first_term.load(Ordering::Acquire);
-        RetainedTables::of(&self.view(), |id| state.is_in_checkpoint(id), state.replayed_upto, first_term)
+        RetainedTables::of(
+            &self.view(),
+            |id| state.is_in_checkpoint(id),
+            state.replayed_upto,
+            first_term,
+            state.local.version,
+        )
     }
 
     /// How many more bytes the volume of the store takes; `None` without a disk, or if the volume does not say.

@@ -122,7 +122,8 @@ impl State {
             return Ok(());
         }
         let state = if def.options.local_content {
-            self.local.open(&self.cluster.system, table.id, def, mode)?
+            let retained = self.retained.as_mut().and_then(|retained| retained.take(table.id));
+            self.local.open(&self.cluster.system, table.id, def, mode, retained.map(|table| table.records))?
         } else {
             TableState::empty(table.id, def, mode, at.0, self.file.as_ref())
         };

@@ -23,6 +23,8 @@ pub struct RetainedTables {
     pub(crate) upto: LogIndex,
     /// See [`Store::note_leader`](crate::store::Store::note_leader).
     pub(crate) first_term: u64,
+    /// The greatest version of a record with local content.
+    pub(crate) local_version: u64,
     tables: BTreeMap<TableId, RetainedTable>,
 }
 
@@ -41,15 +43,22 @@ impl RetainedTables {
         in_checkpoint: impl Fn(TableId) -> bool,
         replayed_upto: Option<LogIndex>,
         first_term: u64,
+        local_version: u64,
     ) -> Self {
-        let replicated = view.tables().filter(|table| !table.def().options.local_content);
-        let tables = replicated.filter(|table| !in_checkpoint(table.id())).filter_map(|table| {
+        let is_saved = |table: &TableView| {
+            if table.def().options.local_content {
+                table.mode().is_on_disk()
+            } else {
+                in_checkpoint(table.id())
+            }
+        };
+        let tables = view.tables().filter(|table| !is_saved(table)).filter_map(|table| {
             let Records::Memory(records) = &table.records else { return None };
             let from = table.complete_from(view.applied_index())?;
             Some((table.id(), RetainedTable { records: records.clone(), from }))
         });
         let upto = replayed_upto.unwrap_or_default().max(view.applied_index());
-        Self { upto, first_term, tables: tables.collect() }
+        Self { upto, first_term, local_version, tables: tables.collect() }
     }
 
     /// Drops tables that lack entries which will not be applied again.

@@ -17,6 +17,7 @@ use crate::checkpoint::{
 use crate::data_dir::LOCAL;
 use crate::entry::effect::Effect;
 use crate::error::StoreError;
+use crate::maps::MemoryTable;
 use crate::options::StoreOptions;
 use crate::os::files::FileSystem;
 use crate::os::threads::Threads;
@@ -40,7 +41,7 @@ pub(crate) struct LocalTables {
     pub(crate) file: Option<Arc<TablesFile>>,
     saved: BTreeMap<TableId, OnDisk>,
     /// The greatest version that a local change has carried.
-    version: u64,
+    pub(crate) version: u64,
 }
 
 struct OnDisk {
@@ -84,11 +85,15 @@ impl LocalTables {
         id: TableId,
         def: Arc<TableDef>,
         mode: CopyMode,
+        retained: Option<MemoryTable>,
     ) -> Result<TableState, StoreError> {
         let mut table = TableState::empty(id, def, mode, 0, None);
         if self.keeps(mode) {
             self.open_file(system)?;
             table.body = self.body(id, &table.def, mode)?;
+            table.indexes.want_all();
+        } else if let Some(records) = retained {
+            table.body = Body::in_memory(records, false);
             table.indexes.want_all();
         }
         Ok(table)

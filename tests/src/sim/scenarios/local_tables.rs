@@ -138,3 +138,22 @@ fn private_records_survive_a_loss_of_power_though_the_node_rejoins_under_another
     assert!(world.wait(30_000, is_back), "{:?}", world.machines()[OTHER].start_error());
     assert_eq!(count::<LocalB>(&world), Some(1));
 }
+
+#[test]
+fn a_compaction_keeps_local_records_in_ram_and_their_versions() {
+    #[derive(Record, Serialize, Deserialize)]
+    #[record(table = "local_ram", copy = "ram", local_content)]
+    struct LocalRam {
+        #[key]
+        key: u64,
+    }
+
+    in_time(&mut formed(1), OTHER, |node| async move {
+        node.create_table::<LocalRam>().await.unwrap();
+        let table = node.table::<LocalRam>().unwrap();
+        let before = table.insert(&LocalRam { key: 1 }).await.unwrap();
+        node.compact().await.unwrap();
+        assert!(table.contains(1).unwrap());
+        assert!(table.insert(&LocalRam { key: 1 }).await.unwrap() > before);
+    });
+}
