@@ -51,6 +51,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
             }
         }
     }
+    pages.close().await;
     if args.count { output::print(&format!("{found}\n")) } else { writer.finish() }
 }
 
@@ -113,5 +114,14 @@ impl<'t> Pages<'t> {
         self.has_ended = page.next.is_none();
         self.request.after = page.next;
         Ok(Some(page.records))
+    }
+
+    /// Lets the node release the view of a scan that has not reached its end. Nodes of every release do so after a last
+    /// page, so this asks for an empty one.
+    async fn close(self) {
+        let Some(cursor) = self.request.after else { return };
+        let nothing = ScanRequest { to: Some(Bytes::new()), ..whole_table(self.table, ReadMode::Local) };
+        // Otherwise the view expires.
+        let _ = self.table.client.scan(&nothing, Some(cursor)).await;
     }
 }

@@ -81,3 +81,11 @@ fn a_range_of_an_index_continues_over_pages() {
     expected.retain(|record| record["rank"] != 0);
     assert!(found(&node, "scan t0 --where rank>0") == expected);
 }
+
+#[test]
+fn scans_that_end_at_their_limit_leave_no_view_open() {
+    let node = node_with(&TABLES, &records(9));
+    for scan in 0..70 * TABLES.len() {
+        assert_eq!(found(&node, &format!("scan t{} --where b>0 --limit 1", scan % TABLES.len())).len(), 1);
+    }
+}
