@@ -44,6 +44,10 @@ macro_rules! impl_number {
 impl_number!(i64: u8, u16, u32, u64, usize, i8, i16, i32, i64, isize);
 impl_number!(f64: f32, f64);
 
+impl<T: Number> Number for Option<T> {
+    type Step = T::Step;
+}
+
 impl<R, T> Field<R, T> {
     fn update(self, how: FieldChange) -> FieldUpdate<R> {
         FieldUpdate { field: self.name(), how, record: PhantomData }

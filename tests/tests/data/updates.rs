@@ -230,3 +230,20 @@ async fn more_writes_than_may_wait_are_refused_while_no_leader_takes_them() {
     patient.flush().await.unwrap();
     assert!(sensors(cluster[2].node()).contains("later").unwrap());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn update_adds_to_an_optional_number() {
+    #[derive(tabularaft::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "bonus", copy = "ram")]
+    struct Bonus {
+        #[key]
+        id: u64,
+        points: Option<u32>,
+    }
+
+    let cluster = TestCluster::start(1).await;
+    cluster.create::<Bonus>().await;
+    let table = cluster[0].node().table::<Bonus>().unwrap();
+    table.update(1, Bonus::fields().points.plus(2), Some(&Bonus { id: 1, points: Some(5) })).await.unwrap();
+    assert_eq!(table.get(1).unwrap().unwrap().points, Some(7));
+}
