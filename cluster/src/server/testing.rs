@@ -66,6 +66,7 @@ pub struct Remains {
     pub synced: Option<SyncedMark>,
 }
 
+#[doc(hidden)]
 impl NodeBuilder {
     /// Faults of the links between the nodes of a test cluster.
     pub fn links(mut self, links: Arc<Links>) -> Self {
@@ -117,6 +118,7 @@ impl NodeBuilder {
     }
 }
 
+#[doc(hidden)]
 impl Node {
     /// Stops the log at once, as a crash of the process does: entries that wait to be written are lost, and nothing
     /// is checkpointed. The caller then ends the runtime that the node was started on, and with it the node's tasks
@@ -188,6 +190,7 @@ impl Node {
     }
 }
 
+#[doc(hidden)]
 impl Node {
     /// The Raft state of this node; `None` while it restarts, and while it does not participate in Raft.
     pub fn standing(&self) -> Option<Standing> {

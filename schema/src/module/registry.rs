@@ -48,11 +48,10 @@ use crate::table::definition::TableDef;
 /// # }
 /// ```
 ///
-/// Hooks MUST be pure declarations: they may run more than once, and on every node of a cluster they MUST declare the
-/// same, or nodes will refuse to join each other (see [`fingerprint`](crate::module::fingerprint::fingerprint)).
+/// Hooks MUST be pure declarations: they may run more than once, and must then declare the same. Nodes may have
+/// different modules, but a node cannot join a cluster whose table contradicts its declaration.
 pub trait Module: Sync {
-    /// The module's name, unique in the program. It is compared between nodes, so it is chosen and not derived
-    /// from a type's name.
+    /// The module's name, unique in the program. [`require_modules`] looks for it.
     fn name(&self) -> &'static str;
 
     /// Declares the tables the module needs. They are created when the node boots, if they do not exist.

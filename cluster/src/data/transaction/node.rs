@@ -93,7 +93,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`ReadError::Stopped`] while the node restarts.
+    /// [`ReadError::Stopped`] while the node joins or leaves a cluster, and after its shutdown.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {

@@ -175,6 +175,7 @@ impl Node {
     /// [`MembershipError::Refused`] if the node has no disk or cannot write to it, and
     /// [`MembershipError::NotSafeToStop`] if the other voters are not a quorum. [`MembershipError::NotDone`] if the
     /// compaction or the restart has failed; the node keeps trying to restart.
+    /// [`MembershipError::Busy`] during a join, a leave or another restart.
     ///
     /// # Cancel safety
     ///
