@@ -169,7 +169,8 @@ impl NodeShared {
         request: &Request,
         deadline: Instant,
     ) -> Result<Committed, WriteError> {
-        let may_pass = |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_retryable());
+        let may_pass =
+            |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_leader_preparing());
         // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
         let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
         runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {

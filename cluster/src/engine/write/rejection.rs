@@ -328,12 +328,14 @@ const VOLUMES: &str = "the volumes ";
 impl Rejection {
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
+        self.is_leader_preparing() || matches!(self, Rejection::LockQueueFull { .. })
+    }
+
+    /// Whether the leader is still at work on the table. A write waits for that by itself.
+    pub(crate) fn is_leader_preparing(&self) -> bool {
         matches!(
             self,
-            Rejection::TableLoading { .. }
-                | Rejection::IndexBuilding { .. }
-                | Rejection::NotExpanded { .. }
-                | Rejection::LockQueueFull { .. }
+            Rejection::TableLoading { .. } | Rejection::IndexBuilding { .. } | Rejection::NotExpanded { .. }
         )
     }
 
