@@ -286,19 +286,3 @@ fn a_learner_never_both_loses_a_copy_and_gets_a_vote() {
     }
     assert_eq!(outcomes.len(), 2, "each of the two requests wins at some time");
 }
-
-#[test]
-fn reads_continue_while_a_compaction_restarts_the_store() {
-    let mut world = cluster(3, fast());
-    fill_log(&mut world, 1, 1);
-    let compacting = node(&world, 1).unwrap().clone();
-    let compacted = world.machine(1).spawn(|node| async move { node.compact().await.unwrap() }).unwrap();
-    let mut reads_without_store = 0;
-    assert!(world.wait(30_000, |_| {
-        assert!(compacting.table::<DiscWord>().unwrap().contains("first").unwrap());
-        assert_eq!(compacting.table::<RamWord>().unwrap().iter().unwrap().count(), 1);
-        reads_without_store += usize::from(compacting.store_view().is_none());
-        compacted.is_finished()
-    }));
-    assert!(reads_without_store > 0);
-}

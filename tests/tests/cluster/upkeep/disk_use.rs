@@ -1,6 +1,6 @@
 //! A node's files stay in proportion to its records.
 
-use tabularaft_tests::tables::{DiscOnlyWord, RamWord};
+use tabularaft_tests::tables::{DiscOnlyWord, DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, TestNode, eventually, retry};
 
 use crate::upkeep::support::until_status;
@@ -135,4 +135,27 @@ async fn a_leader_with_space_accepts_only_what_fits_on_a_majority() {
     assert!(too_many.to_string().contains("fewer records at once"), "{too_many}");
     assert_eq!(words.query().limit(10).delete().await.unwrap(), 10);
     words.clear().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_continue_while_a_compaction_restarts_the_store() {
+    let cluster = TestCluster::start(1).await;
+    cluster.create::<DiscWord>().await;
+    cluster.create::<RamWord>().await;
+    let node = cluster[0].node();
+    node.table().unwrap().insert(&DiscWord::new("k", "v")).await.unwrap();
+    node.table().unwrap().insert(&RamWord::new("k", "v")).await.unwrap();
+    cluster[0].disk().delay_syncs(std::time::Duration::from_millis(20));
+    let mut has_read_without_store = false;
+    while !has_read_without_store {
+        let compacted = cluster[0].begin(|node| async move { node.compact().await });
+        eventually("the compaction ends", PATIENCE, || {
+            has_read_without_store |= node.store_view().is_none();
+            assert!(node.table::<DiscWord>().unwrap().contains("k").unwrap());
+            assert_eq!(node.table::<RamWord>().unwrap().iter().unwrap().count(), 1);
+            compacted.is_finished()
+        })
+        .await;
+        compacted.await.unwrap().unwrap();
+    }
 }

@@ -98,7 +98,7 @@ mod tests {
                 "use crate::admin::state::State;\nuse crate::admin::client::Client;",
             ),
             ("cluster/src/admin/state.rs", "use crate::engine::replica::Replica;"),
-            ("cluster/src/admin/client/admin_client.rs", "impl NodeShared {\n}"),
+            ("cluster/src/admin/client.rs", "impl NodeShared {\n}"),
             ("cluster/src/misc/thing.rs", ""),
             ("cluster/src/admin/mod.rs", ""),
             ("cluster/src/engine/mod.rs", ""),
@@ -108,8 +108,8 @@ mod tests {
         let expected = [
             "cluster/src/engine/replica.rs: imports from cluster/src/node/shared.rs",
             "cluster/src/misc/thing.rs: its folder is none of the layers",
-            "cluster/src/node/shared.rs: imports from cluster/src/admin/client/admin_client.rs",
-            "cluster/src/admin/client/admin_client.rs:1: methods of NodeShared belong in node/",
+            "cluster/src/node/shared.rs: imports from cluster/src/admin/client.rs",
+            "cluster/src/admin/client.rs:1: methods of NodeShared belong in node/",
         ];
         assert_eq!(found.len(), expected.len(), "{found:?}");
         assert!(found.iter().zip(expected).all(|(found, expected)| found.starts_with(expected)), "{found:?}");
