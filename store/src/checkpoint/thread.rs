@@ -71,6 +71,8 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     state.signal_checkpoint(shared);
     drop(state);
 
+    // After the freeze, so that the sync covers every entry of this checkpoint.
+    shared.options.purge_limit.sync_log();
     let position = job.cluster.applied;
     let is_current = || shared.epoch() == epoch;
     let written = job.write(file, is_current)?;

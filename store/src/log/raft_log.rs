@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 use std::path::Path;
+use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -35,11 +36,11 @@ use crate::os::threads::Running;
 /// method returns an error, nothing happened and its callback is dropped without being called.
 #[derive(Clone)]
 pub struct RaftLog {
-    owner: Arc<Owner>,
+    pub(super) owner: Arc<Owner>,
 }
 
 /// Ends the writer thread with the last handle.
-struct Owner {
+pub(super) struct Owner {
     shared: Arc<Shared>,
     purge_limit: PurgeLimit,
     /// `None`: a log without a disk.
@@ -168,7 +169,7 @@ impl RaftLog {
     /// For the store whose checkpoint lets this log be purged.
     #[must_use]
     pub fn purge_limit(&self) -> PurgeLimit {
-        self.owner.purge_limit.clone()
+        self.owner.purge_limit.of(&self.owner)
     }
 
     /// Calls `done` when everything that was handed in before is synced, whatever its class.
@@ -177,6 +178,18 @@ impl RaftLog {
     /// See the type.
     pub fn sync(&self, done: OnDone) -> Result<(), LogError> {
         self.submit(Change::Sync, done)
+    }
+
+    /// Returns at once if the log has failed or is closed: a checkpoint is still wanted then, to free a full volume.
+    pub(super) fn wait_until_synced(self) {
+        let Some(disk) = &self.owner.disk else { return };
+        let (done, synced) = sync_channel(1);
+        if self.sync(Box::new(move |_| _ = done.send(()))).is_ok() {
+            disk.thread.help();
+            // The log ends with its last handle, which must not be one that waits for it.
+            drop(self);
+            let _ = synced.recv();
+        }
     }
 
     /// The entries of `range` that are there, in order, without gaps: as many as fit `bytes_max` of payload, but at least one

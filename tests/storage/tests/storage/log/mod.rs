@@ -7,4 +7,4 @@ mod fixtures;
 mod groups;
 mod model;
 mod segments;
-mod support;
+pub(crate) mod support;

@@ -1,10 +1,12 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, TableKind};
+use tabularaft_store::log::{Durability, LogOptions, RaftLog, simulate_power_loss};
 use tabularaft_store::os::faulty_disk::FaultyDisk;
 use tabularaft_store::{Store, StoreOptions};
 
 use super::harness::*;
+use crate::log::support::{done, entry};
 
 #[test]
 fn a_checkpoint_that_hangs_on_the_disk_stops_neither_writer_nor_readers() {
@@ -98,4 +100,27 @@ fn what_is_staged_is_in_no_checkpoint_before_it_is_published() {
     store.writer().publish();
     wait_until("the checkpoint that had to wait is written", || store.checkpointed() == Some(put));
     assert_eq!(value(&store, id, "a").as_deref(), Some("1"));
+}
+
+#[test]
+fn a_power_loss_leaves_no_checkpoint_that_is_ahead_of_the_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let log_dir = dir.path().join("log");
+    let (raft_log, _) = RaftLog::open(&log_dir, LogOptions::default()).unwrap();
+    let options = StoreOptions { purge_limit: raft_log.purge_limit(), ..options().with_dir(dir.path()) };
+    let store = Store::open(options).unwrap();
+    let mut log = Log::new();
+    let id = log.create("t", TableKind::Set, CopyMode::Disc);
+    let last = log.put(id, "a", "1");
+    let unsynced =
+        log.entries.iter().map(|(at, bytes)| (entry(at.term, at.index, bytes), Durability::Written));
+    done(|done| raft_log.append(unsynced.collect(), done)).unwrap();
+    log.feed(&store);
+    store.checkpoint_now(true).unwrap();
+
+    let synced = raft_log.synced();
+    raft_log.abandon();
+    simulate_power_loss(&log_dir, synced).unwrap();
+    let options = LogOptions { machine_crashed: true, ..LogOptions::default() };
+    assert_eq!(RaftLog::open(&log_dir, options).unwrap().1.last, Some(last));
 }
