@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_store::Position;
 use tabularaft_store::log::RaftLog;
 
 use super::Replica;
@@ -14,6 +15,8 @@ use crate::engine::raft::RaftHandle;
 pub(crate) struct LogPurge {
     /// The log index of the oldest copy that is being made from this node, or after which a follower still catches up.
     copied_at: Option<u64>,
+    /// The end of the log when the replica started.
+    started_with: Option<Position>,
 }
 
 impl Reconcile for LogPurge {
@@ -25,6 +28,11 @@ impl Reconcile for LogPurge {
         if is_short {
             // A failure is reported by the task that watches the disk.
             let _ = replica.store.checkpoint_now(false);
+        }
+        self.started_with = self.started_with.or(replica.log.bounds().last);
+        // Until a new entry commits, the quorum may depend on a voter that needs the log and can take no snapshot.
+        if !is_short && replica.store.view().applied() <= self.started_with {
+            return Next::OnChange;
         }
         let keep_bytes = if is_short { 0 } else { replica.config.log_keep_bytes };
         let checkpointed = replica.store.checkpointed();

@@ -286,3 +286,20 @@ fn a_learner_never_both_loses_a_copy_and_gets_a_vote() {
     }
     assert_eq!(outcomes.len(), 2, "each of the two requests wins at some time");
 }
+
+#[test]
+fn the_holder_catches_up_from_the_log_of_a_voter_that_has_restarted_without_a_quorum() {
+    let mut world = cluster(3, NodeConfig { log_keep_bytes: 0, ..fast() });
+    for host in [0, 1] {
+        copy(&mut world, host, CopyMode::Ram);
+    }
+    stop(&mut world, HOLDER);
+    write(&mut world, 0, "second");
+    for host in [1, 0] {
+        stop(&mut world, host);
+    }
+    world.start(0, None);
+    assert!(!world.wait(3_000, |world| is_ready(world, 0)));
+    world.start(HOLDER, None);
+    await_records(&mut world, 1, 2);
+}
