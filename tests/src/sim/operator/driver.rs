@@ -259,9 +259,9 @@ impl Operator {
             Fault::Kill(host) | Fault::KillJoiner(host) | Fault::Move(host) | Fault::Shutdown(host) => {
                 has_spare || diskless != Some(*host)
             }
-            // These end the process at a later time.
+            // These end the process at a later time, at which a learner may have become a voter.
             Fault::Misadvertise(host) | Fault::EndSequencer(host) => {
-                diskless != Some(*host) && situation.sound.contains(host)
+                self.swarm.diskless() != Some(*host) && situation.sound.contains(host)
             }
             Fault::KillAll | Fault::Blackout | Fault::BlackoutOfVoters => has_spare || diskless.is_none(),
             // The model does not follow data directories that are replaced.
