@@ -194,7 +194,12 @@ impl Restore<'_> {
         }
         let def = TableDef { name: name.clone(), options: while_loading(&def.options), ..def.clone() };
         match self.create_table(planned, def, |def| AdminRequest::TableCreateReserved { def }).await? {
-            AdminReply::TableCreated { id, .. } => Ok(TableRef { name, id }),
+            AdminReply::TableCreated { id, new: true } => Ok(TableRef { name, id }),
+            AdminReply::TableCreated { .. } => Err(AdminError::refused(format!(
+                "another restore is loading table {}; wait for its end",
+                planned.def.name
+            ))
+            .into()),
             other => Err(unexpected(&other).into()),
         }
     }

@@ -117,8 +117,11 @@ pub(crate) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec
     for swap in swaps {
         ops.extend(swap_ops(&replica, swap)?);
     }
-    let empty = empty.into_iter().map(|table| Guard::Empty { table }).collect();
-    let request = Request::transaction(empty, ops, None);
+    let empty = empty.into_iter().map(|table| Guard::Empty { table });
+    // The changes go by name, and another restore may have put a new table under the hidden one. No record has the empty
+    // key, so this guard holds as long as the table with that id exists.
+    let exists = |swap: &TableSwap| Guard::Version { table: swap.table.id, key: Bytes::new(), version: 0 };
+    let request = Request::transaction(empty.chain(swaps.iter().map(exists)).collect(), ops, None);
     let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
     Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
 }

@@ -12,7 +12,7 @@ use tabularaft::{
 
 use super::basics::{fast, form_with};
 use super::dropped_calls::{in_time, node};
-use crate::sim::network::Host;
+use crate::sim::network::{Host, Pace};
 use crate::sim::world::World;
 use crate::tables::{DiscWord, RamWord};
 
@@ -302,4 +302,33 @@ fn the_holder_catches_up_from_the_log_of_a_voter_that_has_restarted_without_a_qu
     assert!(!world.wait(3_000, |world| is_ready(world, 0)));
     world.start(HOLDER, None);
     await_records(&mut world, 1, 2);
+}
+
+#[test]
+fn of_two_simultaneous_restores_none_leaves_a_half_loaded_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("backup");
+    let mut world = cluster(3, fast());
+    let saved = file.clone();
+    let options = BackupOptions { tables: vec![table()], ..BackupOptions::default() };
+    in_time(&mut world, 0, |node| async move { node.backup(saved, &options).await }).unwrap();
+    // The first restore runs far from the leader, so that the second overtakes each of its steps in some round.
+    world.network.wires().paces.set(0, 1, Some(Pace { bytes_per_ms: 1_000, delay_ms: 20 }));
+    for delay_ms in (0..400).step_by(10) {
+        let restores = [(1, 0), (0, delay_ms)].map(|(host, delay_ms)| {
+            let file = file.clone();
+            world.machine(host).spawn(|node| async move {
+                tokio::time::sleep(std::time::Duration::from_millis(delay_ms)).await;
+                node.restore(
+                    file,
+                    &RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() },
+                )
+                .await
+            })
+        });
+        assert!(world.wait(10_000, |world| {
+            assert_eq!(records(world, 0), Some(1), "{delay_ms} ms apart");
+            restores.iter().flatten().all(|restore| restore.is_finished())
+        }));
+    }
 }
