@@ -100,6 +100,12 @@ impl Swarm {
                 kinds.extend([before, kind]);
             }
         }
+        // A prepared node has to restart, which ends a cluster whose only member has no disk.
+        if self.diskless().is_some()
+            && kinds.iter().any(|kind| matches!(kind, NodeKind::Leave | NodeKind::Remove))
+        {
+            kinds.retain(|kind| *kind != NodeKind::PrepareShutdown);
+        }
         kinds
     }
 

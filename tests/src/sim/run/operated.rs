@@ -203,7 +203,9 @@ impl Run {
             };
             let before = term(self);
             self.pass(LOOK_EVERY_MS)?;
-            if self.command(0, |session| probe(session.node, 1))?.is_err() || term(self) != before {
+            // A leave whose outcome was unknown may have taken effect since.
+            let host = self.stage.situation().members.first().copied().unwrap_or(0);
+            if self.command(host, |session| probe(session.node, 1))?.is_err() || term(self) != before {
                 since_ms = self.stage.world.now_ms();
             }
             let backlog_ms = if term(self) == before { BACKLOG_MS } else { 0 };

@@ -208,6 +208,11 @@ impl Machine {
         }
     }
 
+    /// Whether the start of its node has not returned yet.
+    pub fn is_starting(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| matches!(process.start, Start::UnderWay(_)))
+    }
+
     /// Why the process did not start.
     pub fn start_error(&self) -> Option<&str> {
         match &self.process.as_ref()?.start {
