@@ -86,14 +86,11 @@ struct Process;
 
 impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let figures = system::process_figures();
         let gauges = [
-            (
-                "process_resident_memory_bytes",
-                "The resident memory.",
-                system::process_figures().resident_bytes,
-            ),
+            ("process_resident_memory_bytes", "The resident memory.", figures.resident_bytes),
             ("process_open_fds", "The open file descriptors.", system::open_files()),
-            ("process_max_fds", "Their limit.", system::process_figures().files_max),
+            ("process_max_fds", "Their limit.", figures.files_max),
         ];
         for (name, help, value) in gauges {
             if let Some(value) = value {
@@ -105,7 +102,7 @@ impl Collector for Process {
                 )?)?;
             }
         }
-        let Some(seconds) = system::process_figures().cpu_seconds else { return Ok(()) };
+        let Some(seconds) = figures.cpu_seconds else { return Ok(()) };
         let help = "The processor time in user and system mode.";
         ConstCounter::new(seconds).encode(encoder.encode_descriptor(
             "process_cpu_seconds",
