@@ -12,7 +12,8 @@ use tabularaft::{
 
 use super::basics::{fast, form_with};
 use super::dropped_calls::{in_time, node};
-use crate::sim::network::{Host, Pace};
+use crate::sim::network::Host;
+use crate::sim::pace::Pace;
 use crate::sim::world::World;
 use crate::tables::{DiscWord, RamWord};
 
