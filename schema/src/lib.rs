@@ -1,5 +1,5 @@
 //! Table definitions, records, order-preserving keys, copy modes, node names and module hooks of the Tabularaft table
-//! store. Everything here is pure: no files, no sockets, no clocks, no threads.
+//! store. Everything here is pure: no files, no sockets, no threads.
 //!
 //! | to … | see |
 //! |---|---|
@@ -92,18 +92,23 @@ pub mod __private {
         FunctionTypes, gather as gather_index_values, types as index_function_types,
         value_type as index_value_type,
     };
+    pub use crate::layout::expiry::{EXPIRY_INDEX, time_value, unix_ms_of};
     pub use crate::layout::path::FieldPath;
     pub use crate::logical::integer::Integer;
     pub use crate::logical::logical_type::{LogicalType, Named};
+    pub use crate::logical::marks::Mark;
     pub use crate::logical::scalars::parse_duration;
+    pub use crate::logical::tagged::Tagged;
     pub use crate::module::registry::{Registration, boot_all};
     pub use crate::panics::unless_it_panics;
-    pub use crate::record::declaration::{Declaration, Fit};
+    pub use crate::record::declaration::{Declaration, Fit, Reader, SerdeCode};
+    pub use crate::record::defaults::{default_of, null_if_read};
     pub use crate::record::derive_support::migrate_records;
     pub use crate::record::derive_support::{
-        ListOfKeys, declare, default_of, each_index, fields_index, finish, function_index, index,
-        indexed_path, named, null_if_read, table,
+        ListOfKeys, declare, each_index, fields_index, finish, function_index, index, indexed_path, named,
+        table,
     };
+    pub use crate::record::describe::{Lacks, Probe, tagged};
     pub use crate::record::stored::{Stored, StoredKey};
     pub use {inventory, serde, serde_json};
 }

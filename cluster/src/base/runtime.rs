@@ -28,7 +28,7 @@ pub(crate) fn is_paused() -> bool {
     now() == before
 }
 
-/// Milliseconds since 1970, for reports and for the schedules of jobs. The age of records does not depend on
+/// Milliseconds since 1970, for reports, the schedules of jobs and `#[expires]`. The age of records does not depend on
 /// it: see `engine::replica::cluster_time`.
 pub(crate) fn unix_ms() -> u64 {
     let since_1970 =

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 
 use crate::admin::monitoring::observer::Observer;
 use crate::coordination::locks::expiry::{LockSweep, SessionExpiry};
-use crate::data::ddl::declare::Ranges;
+use crate::data::ddl::renewal::Renewal;
 use crate::data::indexes::IndexCompletion;
 use crate::engine::raft;
 use crate::engine::replica::commit_index::CommitIndex;
@@ -19,6 +19,7 @@ use crate::engine::replica::log_purge::LogPurge;
 use crate::engine::replica::migration::Migrations;
 use crate::engine::replica::owner_cleanup::OwnerCleanup;
 use crate::engine::replica::reconcile::run;
+use crate::engine::replica::record_ends::RecordEnds;
 use crate::engine::replica::ttl::Expiry;
 use crate::engine::replica::view_ages::ViewAges;
 use crate::engine::replica::{Replica, failover, supervisor};
@@ -46,7 +47,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 32] = [
+const TASKS: [(&str, When, Run); 33] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
@@ -58,6 +59,7 @@ const TASKS: [(&str, When, Run); 32] = [
     ("expiry", When::Raft, |_, replica| run(Expiry::default(), replica)),
     ("lock sessions", When::Raft, |node, replica| run(SessionExpiry::new(node), replica)),
     ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
+    ("record ends", When::Leading, |_, replica| run(RecordEnds::default(), replica)),
     ("owned records", When::Leading, |_, replica| run(OwnerCleanup::default(), replica)),
     ("member changes", When::Leading, |_, replica| run(MemberChanges, replica)),
     ("placement", When::Leading, |node, replica| run(Placement::new(node), replica)),
@@ -76,7 +78,7 @@ const TASKS: [(&str, When, Run); 32] = [
     }),
     ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
     ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
-    ("ranges", When::Member, |node, replica| run(Ranges::new(node), replica)),
+    ("declarations", When::Member, |node, replica| run(Renewal::new(node), replica)),
     ("events", When::Member, |node, replica| run(Observer::new(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
     ("full volumes", When::Leading, |_, replica| run(FullVolumes::default(), replica)),

@@ -390,7 +390,7 @@ impl NodeBuilder {
                 }
                 let wanted = boot_tables::wanted(inner)?;
                 boot_tables::check_tables(inner, &wanted).await?;
-                boot_tables::update_tables(inner, wanted, false).await;
+                boot_tables::update_tables(inner, wanted, false).await?;
                 match join {
                     Some(peer) if removed || self.is_alone(inner) => self.join_now(inner, peer).await,
                     _ => Ok(()),

@@ -124,7 +124,9 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         }
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Details => details::answer(node, Some(&replica)),
-        Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &table),
+        Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &replica, &table),
+        Call::Time => Answer::Time { node: replica.node(), unix_ms: crate::base::runtime::unix_ms() },
+        Call::TryChange(change) => crate::data::ddl::trial::answer(node, change).await,
         Call::AuditEvents => reports::as_answer(&node.lifecycle.journal.audits()),
         Call::Report => reports::as_answer(&reports::own(node)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),

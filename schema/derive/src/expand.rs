@@ -18,7 +18,9 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
         return Err(Error::new_spanned(&input.generics, message));
     }
     let serde = Serde::of(&input.attrs)?;
-    if let Some(span) = serde.reshaped.or(serde.transparent.then(|| input.ident.span())) {
+    if let Some(span) =
+        serde.reshaped.or((serde.transparent || serde.tag.is_some()).then(|| input.ident.span()))
+    {
         return Err(Error::new(
             span,
             "serde would not write the record as its fields, which the table consists of",
@@ -141,7 +143,11 @@ fn key(table: &Table, fields: &[Field]) -> TokenStream {
 
 fn declaration(table: &Table, fields: &[Field], serde: &Serde) -> TokenStream {
     let root = &table.crate_path;
-    let named = fields.iter().map(|field| field.named(root, serde.default.as_ref()));
+    let named = fields.iter().map(|field| {
+        let named = field.named(root, serde.default.as_ref());
+        let expires = field.expires;
+        quote!(#named.marked(#root::__private::Mark::Expires, #expires))
+    });
     let by_hand = fields.iter().map(|field| {
         let (ty, verified) = (&field.ty, field.verified(root));
         let of_key = field.is_key.then(
@@ -150,8 +156,9 @@ fn declaration(table: &Table, fields: &[Field], serde: &Serde) -> TokenStream {
         quote!(!(#verified #of_key))
     });
     let skips = fields.iter().any(|field| field.serde.skips_sometimes);
-    let def = quote!(<Self as #root::Record>::table_def());
-    quote!(#root::__private::declare(#def, ::std::vec![#(#named),*], &[#(#by_hand),*], #skips))
+    let derived = fields.iter().map(|field| field.shape(root, quote!(DERIVED)));
+    let code = quote!(#root::__private::SerdeCode { skips: #skips, has_derived: #(#derived)|* });
+    quote!(#root::__private::declare::<Self>(::std::vec![#(#named),*], &[#(#by_hand),*], #code))
 }
 
 fn handles(input: &DeriveInput, table: &Table, fields: &[Field]) -> Result<TokenStream> {

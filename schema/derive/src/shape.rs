@@ -1,12 +1,12 @@
 //! The implementation of `FieldShape` for a struct or an enum, with `KeyField` where it has a natural order.
 
 use proc_macro2::TokenStream;
-use quote::quote;
-use syn::ext::IdentExt as _;
+use quote::{ToTokens as _, quote};
 use syn::{Data, DataEnum, DeriveInput, Error, Fields, LitStr, Path, Result, parse_quote};
 
-use crate::attributes::serde_attributes::{Serde, variant_name};
+use crate::attributes::serde_attributes::Serde;
 use crate::attributes::stored_field::{self, StoredField};
+use crate::{tagged, types};
 
 /// What the derive has found out about a type.
 #[derive(Default)]
@@ -21,20 +21,39 @@ struct Shape {
 
 pub(crate) fn field_shape(input: &DeriveInput) -> Result<TokenStream> {
     let (root, serde) = (&crate_path(input)?, Serde::of(&input.attrs)?);
-    let mut shape = Shape { is_json: serde.reshaped.or(serde.refused).is_some(), ..Shape::default() };
+    let mut shape = Shape {
+        is_json: serde.reshaped.or(serde.refused).is_some() || serde.tag.is_some(),
+        ..Shape::default()
+    };
     shape.of = match &input.data {
         Data::Struct(data) => shape.of_fields(&data.fields, &serde, serde.rename_all.as_ref(), root)?,
         Data::Enum(data) => shape.of_enum(data, &serde, root)?,
         Data::Union(_) => return Err(Error::new(input.ident.span(), "a union cannot be stored")),
     };
     if shape.is_json {
-        shape = Shape { of: quote!(#root::__private::LogicalType::Json), fields: Vec::new(), is_json: true };
+        let of = tagged::logical_type(input, &serde, root)?;
+        shape = Shape { of, fields: Vec::new(), is_json: true };
     }
     let Shape { of, fields, is_json } = &shape;
     let mut generics = input.generics.clone();
     for parameter in input.generics.type_params().map(|parameter| &parameter.ident).filter(|_| !is_json) {
         let bounds = quote!(#root::__private::Stored + #root::__private::serde::Serialize);
         generics.make_where_clause().predicates.push(parse_quote!(#parameter: #bounds));
+    }
+    for StoredField { ty, .. } in fields.iter().filter(|field| !field.is_json) {
+        if types::contains(ty, &input.ident) {
+            let message =
+                "a type that contains itself needs #[record(serde)] on this field, which stores it as JSON";
+            return Err(Error::new_spanned(ty, message));
+        }
+        // `T: Stored` does not imply `Vec<T>: Stored`, since a list of `u8` has an implementation of its own.
+        if input
+            .generics
+            .type_params()
+            .any(|parameter| types::mentions(ty.to_token_stream(), &parameter.ident))
+        {
+            generics.make_where_clause().predicates.push(parse_quote!(#ty: #root::__private::Stored));
+        }
     }
     let (ident, (parameters, arguments, bounds)) = (&input.ident, generics.split_for_impl());
     let ordered = fields.iter().map(|field| field.shape(root, quote!(ORDERED)));
@@ -49,12 +68,15 @@ pub(crate) fn field_shape(input: &DeriveInput) -> Result<TokenStream> {
         impl #parameters #root::FieldShape for #ident #arguments #bounds {
             const ORDERED: bool = true #(& #ordered)*;
             const VERIFIED: bool = !#is_json #(& #verified)*;
+            const DERIVED: bool = true;
 
             fn field_type() -> #root::FieldType {
                 <Self as #root::FieldShape>::logical_type().stored()
             }
 
             fn logical_type() -> #root::__private::LogicalType {
+                #[allow(unused_imports)]
+                use #root::__private::Lacks as _;
                 #of
             }
         }
@@ -103,7 +125,9 @@ impl Shape {
         let of = match stored.as_slice() {
             [only] if is_newtype(fields, serde) => only.shape(root, quote!(logical_type())),
             all if is_named => {
-                let all = all.iter().map(|field| field.named(root, serde.default.as_ref()));
+                let all = all.iter().map(|field| {
+                    TokenStream::from_iter([field.named(root, serde.default.as_ref()), field.key_mark(root)])
+                });
                 quote!(#root::__private::LogicalType::Struct(::std::vec![#(#all),*]))
             }
             all => {
@@ -117,17 +141,20 @@ impl Shape {
 
     fn of_enum(&mut self, data: &DataEnum, of_enum: &Serde, root: &Path) -> Result<TokenStream> {
         let mut variants = Vec::new();
-        for variant in &data.variants {
+        let has_data = data.variants.iter().any(|variant| !variant.fields.is_empty());
+        for (variant, place) in data.variants.iter().zip(0_u64..) {
             let serde = Serde::of(&variant.attrs)?;
             // Serde numbers the variants differently for writing and for reading if one is skipped.
             self.is_json |= serde.skip || serde.reshaped.or(serde.refused).is_some();
-            let own = variant_name(of_enum.rename_all.as_ref(), &variant.ident.unraw().to_string());
-            let (name, aliases) = (serde.rename.as_ref().map_or(own, LitStr::value), &serde.aliases);
+
             let rule = serde.rename_all.as_ref().or(of_enum.rename_all_fields.as_ref());
             let of = self.of_fields(&variant.fields, &serde, rule, root)?;
-            variants.push(
-                quote!(#root::__private::named(#name, #of, &[#(#aliases),*], ::core::option::Option::None)),
-            );
+            let named = tagged::named_variant(variant, &serde, of_enum, &of, root);
+            let ident = &variant.ident;
+            let probe = tagged::probe(&quote!(Self), root);
+            let is_numbered = quote!(#probe.json(&Self::#ident {}).is_some_and(|json| json == #place));
+            let mark = (!has_data).then(|| quote!(.marked(#root::__private::Mark::Numbered, #is_numbered)));
+            variants.push(quote!(#named #mark));
         }
         Ok(quote!(#root::__private::LogicalType::Enum(::std::vec![#(#variants),*])))
     }

@@ -5,6 +5,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::table::Table;
+use crate::logical::expansion::Expansion;
+
+use crate::catalog::declared::settle;
 use crate::error::SchemaError;
 use crate::index::definition::IndexDef;
 use crate::layout::table_layout::Layout;
@@ -28,6 +31,16 @@ pub enum LayoutChange {
 }
 
 impl LayoutChange {
+    /// The layout that it gives the table.
+    #[must_use]
+    pub fn layout(&self) -> &Arc<Layout> {
+        let (Self::Create(_, layout)
+        | Self::Expand(_, layout)
+        | Self::Contract(_, layout)
+        | Self::Transform(_, layout)) = self;
+        layout
+    }
+
     /// The table that it creates or changes.
     #[must_use]
     pub fn table(&self) -> &TableName {
@@ -49,25 +62,11 @@ pub(super) fn reshape(
 ) -> Result<Option<Reshaped>, SchemaError> {
     let (name, mut layouts) = (&table.def.name, layouts.to_vec());
     let present = layouts.pop().ok_or_else(|| SchemaError::NoSuchTable { table: name.clone() })?;
-    let (LayoutChange::Create(_, layout)
-    | LayoutChange::Expand(_, layout)
-    | LayoutChange::Contract(_, layout)
-    | LayoutChange::Transform(_, layout)) = change;
+    let layout = change.layout();
     if *layout == present && (present.is_declared || !layout.is_declared) {
         return Ok(None);
     }
-    let is_covered = || present.fit(layout).is_ok_and(|fit| fit != Fit::Unexpanded);
-    let is_rewritten = match change {
-        LayoutChange::Contract(..) if layout.version == present.version && is_covered() => {
-            !present.encodes_as(layout) || !layout.serves(&present)
-        }
-        LayoutChange::Expand(..) => !present.encodes_as(layout),
-        LayoutChange::Transform(..) if layout.version > present.version => true,
-        _ => {
-            let (present, asked) = (present.version, layout.version);
-            return Err(SchemaError::VersionNotRaised { table: name.clone(), present, asked });
-        }
-    };
+    let is_rewritten = is_rewritten(change, &present, layout)?;
     if is_rewritten && table.def.options.local_content && !matches!(change, LayoutChange::Expand(..)) {
         return Err(SchemaError::LocalTransform { table: name.clone() });
     }
@@ -77,22 +76,61 @@ pub(super) fn reshape(
     def.key =
         def.key.iter().map(|field| key_field(name, field, &present, layout)).collect::<Result<_, _>>()?;
     let is_contracted = matches!(change, LayoutChange::Contract(..));
-    let kept = |index: &IndexDef| match index.on.renamed(&present, layout) {
-        Some(on) => Some(IndexDef { on, ..index.clone() }),
-        None => (!is_contracted).then(|| index.clone()),
+    let is_declared = !layout.history.declared.is_empty();
+    let goes_with_its_field =
+        |index: &IndexDef| is_contracted || (is_declared && present.history.has_declared(index));
+    let kept = |index: &IndexDef| {
+        index.renamed(&present, layout).or_else(|| (!goes_with_its_field(index)).then(|| index.clone()))
     };
     def.indexes = def.indexes.iter().filter_map(kept).collect();
+    let unbuilt: Vec<IndexDef> =
+        def.indexes.iter().filter(|index| table.building.contains(&index.name)).cloned().collect();
+    let history = settle(&mut def, &present, layout, !matches!(change, LayoutChange::Expand(..)));
+    let layout = Layout::clone(layout).with_history(history);
+    if present.expires().or(layout.expires()).is_some() {
+        layout.set_expiry_index(&mut def);
+    }
+    if layout == *present && def == *table.def && present.is_declared {
+        return Ok(None);
+    }
     def.validate()?;
     layout.check_table(&def)?;
     let mut next = table.clone();
-    next.building.retain(|index| def.index(index).is_some());
+    let building = def.indexes.iter().filter(|index| {
+        unbuilt.iter().any(|unbuilt| {
+            unbuilt.stands_for(index) && (unbuilt.name == index.name || def.index(&unbuilt.name).is_none())
+        })
+    });
+    next.building = building.map(|index| index.name.clone()).collect();
+    // Only deviations from the default are stored.
+    next.copies.retain(|_, mode| *mode != Some(def.copy));
     next.def = Arc::new(def);
     if is_rewritten {
         next.former.push(table.def.shape.clone());
         layouts.push(present);
     }
-    layouts.push(Arc::clone(layout));
+    layouts.push(Arc::new(layout));
     Ok(Some((next, layouts)))
+}
+
+/// Whether the stored records change with the layout.
+fn is_rewritten(change: &LayoutChange, present: &Layout, layout: &Layout) -> Result<bool, SchemaError> {
+    // Below feature level 3 a table is contracted only to its newest version.
+    let is_known =
+        layout.version == present.version || (layout.version < present.version && layout.has_details());
+    let is_covered = || present.fit(layout).is_ok_and(|fit| fit != Fit::Unexpanded);
+    match change {
+        LayoutChange::Contract(..) if is_known && is_covered() => {
+            Ok(!present.encodes_as(layout) || !layout.serves(present))
+        }
+        LayoutChange::Expand(..) => Ok(!present.encodes_as(layout)),
+        LayoutChange::Transform(..) if layout.version > present.version => Ok(true),
+        _ => Err(SchemaError::VersionNotRaised {
+            table: change.table().clone(),
+            present: present.version,
+            asked: layout.version,
+        }),
+    }
 }
 
 /// The name that a key field has in the next layout. Records are found by their keys, so its encoding must stay.
@@ -122,24 +160,55 @@ pub(super) fn expansion(
         why,
     };
     present.fit_table(&table.def, program, def).map_err(refused)?;
-    let expanded = present.expanded(program).map_err(refused)?;
-    // A program gives all its new records the same value of a field that it does not have.
-    let unique = table.def.indexes.iter().chain(&def.indexes).filter(|index| index.unique);
-    for (index, path) in unique.filter_map(|index| Some((index, index.on.paths().first()?))) {
-        let Ok(path) = expanded.path(path) else { continue };
-        let is_in = |layout: &Layout| expanded.path_in(&path, layout).is_some();
-        let has_no_entry = matches!(path.of().stored(), crate::record::field_type::FieldType::Optional(_))
-            || path.of().item().is_some();
-        if index.on.paths().len() == 1 && !has_no_entry && !(is_in(present) && is_in(program)) {
-            return Err(refused(format!(
-                "programs without the field `{}` would all write the same value into the unique index {}; make the \
-                 field optional, or drop the index",
-                path.name(),
-                index.name
-            )));
-        }
+    let merged = present.expanded(program).map_err(refused)?;
+    if program.version < present.version {
+        return Ok(merged);
     }
-    Ok(expanded)
+    let is_newer = program.version > present.version;
+    let expansion = Expansion { is_newer, is_open: present.oldest < present.version, is_in_json: false };
+    let mut root = merged.root.clone();
+    expansion.complete(&mut root, &present.root, &program.root, "").map_err(refused)?;
+    let expanded = merged.changed(|merged| *merged = root);
+    for index in table.def.indexes.iter().chain(&def.indexes).filter(|index| index.unique) {
+        check_unique(index, def, &expanded, present, program).map_err(refused)?;
+    }
+    let is_added = |name: &str| present.field(name).is_none();
+    let expanded = match is_newer || program.expires().is_some_and(is_added) {
+        true => expanded.with_safe_expiry(present, program),
+        false => expanded,
+    };
+    Ok(expanded.with_history(program.history.clone()))
+}
+
+/// A program gives all its new records the same value of a field that it does not have.
+fn check_unique(
+    index: &IndexDef,
+    def: &TableDef,
+    expanded: &Layout,
+    present: &Layout,
+    program: &Layout,
+) -> Result<(), String> {
+    let paths = index.on.paths();
+    let has_key = def.key.iter().all(|field| paths.contains(field));
+    for path in paths.iter().filter_map(|path| expanded.path(path).ok()) {
+        let is_in = |layout: &Layout| expanded.path_in(&path, layout).is_some();
+        let has_entry = path.of() == path.of().required() && path.of().item().is_none();
+        let way_out = match paths.len() {
+            1 if has_entry && !(is_in(present) && is_in(program)) => {
+                "make the field optional, or drop the index"
+            }
+            2.. if program.version > present.version && !is_in(program) && !has_key && !path.is_added => {
+                "drop the index first"
+            }
+            _ => continue,
+        };
+        return Err(format!(
+            "programs without the field `{}` would all write the same value into the unique index {}; {way_out}",
+            path.name(),
+            index.name
+        ));
+    }
+    Ok(())
 }
 
 /// The layouts of a table that was read, given those that were stored with it.

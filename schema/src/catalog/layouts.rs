@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::catalog::alter_table::add_index;
+use crate::catalog::alter_table::{add_index, drop_index};
 use crate::catalog::layout_change::{LayoutChange, expansion, reshape};
 use crate::catalog::schema::Schema;
 use crate::catalog::table::Table;
-use crate::error::SchemaError;
+use crate::error::{SchemaError, TableDefError};
 use crate::index::definition::IndexDef;
+use crate::layout::expiry::EXPIRY_INDEX;
 use crate::layout::table_layout::Layout;
 use crate::name::TableName;
 use crate::record::migration::Upgrade;
@@ -34,21 +35,33 @@ impl Schema {
     }
 
     /// The change after which there is a table for the records of a program; `None` if there is one already.
+    /// `has_details` says whether the cluster has feature level 3.
     #[doc(hidden)]
     pub fn declare(
         &self,
         def: &TableDef,
-        program: &Arc<Layout>,
+        program: &Layout,
+        has_details: bool,
     ) -> Result<Option<LayoutChange>, SchemaError> {
         def.validate()?;
         program.check_table(def)?;
+        let at_level =
+            |layout: &Layout| Arc::new(if has_details { layout.clone() } else { layout.without_details() });
         let Some(table) = self.table(&def.name) else {
-            return Ok(Some(LayoutChange::Create(Box::new(def.clone()), Arc::clone(program))));
+            return Ok(Some(LayoutChange::Create(Box::new(def.clone()), at_level(program))));
         };
-        let present = self.layout(table);
-        let expanded = expansion(table, &present, def, program)?;
-        let is_there = present.is_declared() && expanded == *present;
-        Ok((!is_there).then(|| LayoutChange::Expand(def.name.clone(), Arc::new(expanded))))
+        let expanded = expansion(table, &self.layout(table), def, program)?;
+        let change = LayoutChange::Expand(def.name.clone(), at_level(&expanded));
+        Ok(reshape(table, self.layouts_of(table), &change)?.map(|_| change))
+    }
+
+    pub(super) fn without_index(&self, table: &Table, index: &str) -> Result<Table, SchemaError> {
+        if index == EXPIRY_INDEX && self.layout(table).expires().is_some() {
+            let problem =
+                format!("its records expire by the index {index}, which goes when `expires` is removed");
+            return Err(TableDefError::Layout { table: table.def.name.clone(), problem }.into());
+        }
+        drop_index(table, index)
     }
 
     /// As [`Schema::apply`], for a change with a layout.

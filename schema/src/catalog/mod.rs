@@ -2,6 +2,8 @@
 
 pub(crate) mod alter_table;
 pub(crate) mod change;
+mod declared;
+mod drift;
 pub(crate) mod layout_change;
 pub(crate) mod layouts;
 pub(crate) mod schema;

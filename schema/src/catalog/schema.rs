@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rpds::RedBlackTreeMapSync;
 
-use crate::catalog::alter_table::{activate_index, drop_index, forget_former, set_default_copy, set_option};
+use crate::catalog::alter_table::{activate_index, forget_former, set_default_copy, set_option};
 use crate::catalog::change::SchemaChange;
 use crate::catalog::layout_change::layouts_of;
 use crate::catalog::table::{Table, TableId};
@@ -145,7 +145,7 @@ impl Schema {
                 self.alter(table, |table| activate_index(table, index))
             }
             SchemaChange::DropIndex { table, index } => {
-                self.alter(table, |table| drop_index(table, index).map(Some))
+                self.alter(table, |table| self.without_index(table, index).map(Some))
             }
             SchemaChange::Transform { table, shape } => self.transform(table, shape),
             SchemaChange::ForgetFormerShapes { table } => self.alter(table, |table| Ok(forget_former(table))),
@@ -173,9 +173,14 @@ impl Schema {
         }
         let layout = layout.map_or_else(|| Arc::new(Layout::of_shape(&def.shape)), Arc::clone);
         layout.check_table(def)?;
+        let mut def = def.clone();
+        if layout.expires().is_some() {
+            layout.set_expiry_index(&mut def);
+            def.validate()?;
+        }
         let mut next = self.next_version();
         next.next_table_id += 1;
-        next.insert(Table::new(self.next_table_id(), Arc::new(def.clone())), vec![layout]);
+        next.insert(Table::new(self.next_table_id(), Arc::new(def)), vec![layout]);
         Ok(Some(next))
     }
 

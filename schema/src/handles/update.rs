@@ -77,7 +77,7 @@ impl<R, T> Field<R, T> {
         self.update(FieldChange::AtLeast(limit.into()))
     }
 
-    /// Appends an item to a list, or adds it to a set.
+    /// Appends an item to a list or text to a text, or adds an item to a set. A missing value counts as empty.
     pub fn append(self, item: impl ValueFor<T::Item>) -> FieldUpdate<R>
     where
         T: HasItems,

@@ -10,8 +10,9 @@ use crate::key::codec;
 use crate::layout::path::FieldPath;
 use crate::layout::table_layout::Layout;
 use crate::logical::logical_type::LogicalType;
-use crate::logical::merge::Merge;
+use crate::logical::merge::{Merge, Relation};
 use crate::panics::unless_it_panics;
+use crate::record::declaration::Declaration;
 use crate::record::field_type::FieldType;
 use crate::record::shape::RecordShape;
 use crate::record::value::Value;
@@ -47,6 +48,8 @@ pub struct IndexKeys {
     value_type: FieldType,
     /// What the values mean; of an index over several fields, what each of them means.
     parts: Vec<LogicalType>,
+    /// The table's layout and a record type, if the values are those that this type reads.
+    read_by: Option<(Arc<Layout>, &'static Declaration)>,
 }
 
 #[derive(Clone, Debug)]
@@ -63,6 +66,16 @@ enum Source {
         conversion: Option<(Arc<Layout>, Arc<Layout>)>,
         may_refuse: bool,
     },
+}
+
+impl Source {
+    fn reads(&self, field: usize) -> bool {
+        match self {
+            Self::Field(place) | Self::Each(place) => *place == field,
+            Self::Paths(paths) => paths.iter().any(|path| path.first_field() == field),
+            Self::Function { .. } => true,
+        }
+    }
 }
 
 impl IndexKeys {
@@ -105,7 +118,18 @@ impl IndexKeys {
             }
         };
         let value_type = if let [only] = parts.as_slice() { only.stored() } else { FieldType::Bytes };
-        Ok(Self { source, value_type, parts })
+        Ok(Self { source, value_type, parts, read_by: None })
+    }
+
+    /// The values of an index as a program finds them in the records that it reads from a table with this layout.
+    #[doc(hidden)]
+    pub fn of_program(
+        own: &'static Declaration,
+        index: &IndexDef,
+        table: &Arc<Layout>,
+    ) -> Result<Self, IndexError> {
+        let read_by = (Arc::clone(table), own);
+        Ok(Self { read_by: Some(read_by), ..Self::with_layout(&own.def, &own.layout, index)? })
     }
 
     /// The logical types of the values' parts: one, or one for each field.
@@ -170,7 +194,19 @@ impl IndexKeys {
     /// Whether this encoded value represents a missing one. Even a unique index may hold any number of these.
     #[must_use]
     pub fn is_missing(&self, value: &[u8]) -> bool {
-        matches!((&self.value_type, value), (FieldType::Optional(_), [0]))
+        let (Source::Paths(paths), true) = (&self.source, self.has_added_part()) else {
+            return matches!((&self.value_type, value), (FieldType::Optional(_), [0]));
+        };
+        let Some(Value::List(parts)) = self.readable(value) else { return false };
+        paths.iter().zip(parts).any(|(path, part)| path.is_added && part.is_null())
+    }
+
+    /// Whether an open expansion has added one of several fields. Older programs leave it missing in every record, so
+    /// it is no value until the contraction.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_added_part(&self) -> bool {
+        matches!(&self.source, Source::Paths(paths) if paths.len() > 1 && paths.iter().any(|path| path.is_added))
     }
 
     /// Replaces the content of `values` by the values of an encoded record.
@@ -184,7 +220,14 @@ impl IndexKeys {
         values: &mut IndexValues,
     ) -> Result<(), RecordError> {
         values.clear();
-        let gathered = self.gather(shape, record, values);
+        let gathered = match &self.read_by {
+            Some((table, own)) => {
+                // A record that the program cannot read as a whole is found, so that reading it gives the error.
+                let read = own.layout.convert_only(record, table, |place| self.source.reads(place));
+                read.and_then(|read| self.gather(&own.def.shape, &read, values))
+            }
+            None => self.gather(shape, record, values),
+        };
         match gathered {
             Ok(()) => values.sort_and_dedup(),
             Err(_) => values.clear(),
@@ -253,7 +296,7 @@ impl IndexKeys {
                 return values.try_push(|key| self.gather_paths(paths, &fields, key));
             }
             Source::Function { function, conversion, .. } => {
-                let converted = conversion.as_ref().map(|(table, own)| own.convert(record, table, None));
+                let converted = conversion.as_ref().map(|(table, own)| own.convert(record, table));
                 function.gather(converted.transpose()?.as_deref().unwrap_or(record), values)?;
                 return self.check_encoding(function.name(), values);
             }
@@ -285,7 +328,9 @@ fn of_function(
     };
     let types = function.types.map(|types| types());
     let own = types.as_ref().map(|types| &types.record.layout).filter(|own| !own.encodes_as(layout));
-    if let Some(Err(why)) = own.map(|own| Merge::Beside.fields(layout.fields(), own.fields(), "")) {
+    if let Some(Err(why)) =
+        own.map(|own| Merge::of(Relation::Older).fields(layout.fields(), own.fields(), ""))
+    {
         return Err(IndexError::OtherRecords { table, index, why });
     }
     let conversion = own.map(|own| (Arc::clone(layout), Arc::clone(own)));

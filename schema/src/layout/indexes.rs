@@ -1,7 +1,7 @@
 //! What becomes of an index when the layout of its table changes.
 
 use super::table_layout::Layout;
-use crate::index::definition::IndexOn;
+use crate::index::definition::{IndexDef, IndexOn};
 
 impl IndexOn {
     /// The same in another version of the layout, where fields may have other names; `None` if one is gone.
@@ -33,5 +33,33 @@ impl IndexOn {
             Self::Function(_) => next.oldest_version() <= layout.version(),
             _ => self.paths().iter().all(|path| is_kept(path).is_some()),
         }
+    }
+}
+
+/// Persistent: between the declared name of an index and the record version, while a former index has that name.
+const INTERIM: &str = ".v";
+
+#[doc(hidden)]
+impl IndexDef {
+    /// As [`IndexOn::renamed`].
+    #[must_use]
+    pub fn renamed(&self, layout: &Layout, next: &Layout) -> Option<Self> {
+        Some(Self { on: self.on.renamed(layout, next)?, ..self.clone() })
+    }
+
+    /// The same under the name that it has until the contraction.
+    #[must_use]
+    pub fn interim(&self, version: u32) -> Self {
+        Self { name: format!("{}{INTERIM}{version}", self.name), ..self.clone() }
+    }
+
+    /// Whether this index of a table is the declared one, or a stricter form of it.
+    #[must_use]
+    pub fn stands_for(&self, declared: &Self) -> bool {
+        let is_version =
+            |rest: &str| rest.strip_prefix(INTERIM).is_some_and(|version| version.parse::<u32>().is_ok());
+        let has_name =
+            self.name.strip_prefix(&declared.name).is_some_and(|rest| rest.is_empty() || is_version(rest));
+        has_name && self.on == declared.on && (self.unique || !declared.unique)
     }
 }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::table_layout::Layout;
 use crate::error::RecordError;
 use crate::logical::logical_type::{LogicalType, Named};
+use crate::logical::marks::Mark;
 use crate::record::value::Value;
 
 /// A field of a record, or one inside it: a field of a struct, an item of a tuple by its number, or the data of a
@@ -16,6 +17,8 @@ pub struct FieldPath {
     /// Each type on the way, and the place of the next one in it.
     steps: Vec<(LogicalType, usize)>,
     of: LogicalType,
+    /// Whether an open expansion has added one of its fields.
+    pub(crate) is_added: bool,
 }
 
 impl FieldPath {
@@ -57,6 +60,14 @@ impl FieldPath {
         Ok(value)
     }
 
+    /// The value of the field with which it begins, with another value at its end.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the path leads through a missing value or an enum.
+    pub fn with_value(&self, first: &Value, end: Value) -> Result<Value, RecordError> {
+        replaced(&self.steps, first, end).map_err(|error| error.within(&self.name))
+    }
+
     /// Continues by the first name of `rest`, and returns what is left of that.
     fn step<'r>(&mut self, rest: &'r str, is_optional: &mut bool) -> Option<Option<&'r str>> {
         let of = self.of.required().clone();
@@ -70,9 +81,22 @@ impl FieldPath {
         let (place, next, rest) = first_of(&within, rest)?;
         self.name = format!("{}.{}", self.name, next.name);
         self.of = next.of.clone();
+        self.is_added |= next.is(Mark::Added);
         self.steps.push((of, place));
         Some(rest)
     }
+}
+
+fn replaced(steps: &[(LogicalType, usize)], value: &Value, end: Value) -> Result<Value, RecordError> {
+    let Some(((of, place), rest)) = steps.split_first() else { return Ok(end) };
+    if matches!(of, LogicalType::Enum(_)) {
+        return Err(of.mistyped("a struct"));
+    }
+    let mut fields = of.fields_in(value)?;
+    if let Some(field) = fields.get_mut(*place) {
+        *field = replaced(rest, field, end)?;
+    }
+    of.with_fields(&fields)
 }
 
 /// The field with which a path begins, and the rest of the path. A name may contain dots, so the longest one counts.
@@ -95,7 +119,13 @@ impl Layout {
             |detail: String| format!("there is no field `{}`; {detail}", crate::error::shortened(text));
         let (place, field, mut rest) = first_of(self.fields(), text)
             .ok_or_else(|| missing(format!("the fields are {}", Named::names(self.fields()))))?;
-        let mut path = FieldPath { name: field.name.clone(), place, steps: Vec::new(), of: field.of.clone() };
+        let mut path = FieldPath {
+            name: field.name.clone(),
+            place,
+            steps: Vec::new(),
+            of: field.of.clone(),
+            is_added: field.is(Mark::Added),
+        };
         let mut is_optional = false;
         while let Some(next) = rest {
             rest = path
@@ -109,7 +139,9 @@ impl Layout {
     }
 
     /// The same field as at a path of this layout, in another version of it, where it may have another name.
-    pub(crate) fn path_in(&self, path: &FieldPath, other: &Self) -> Option<FieldPath> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn path_in(&self, path: &FieldPath, other: &Self) -> Option<FieldPath> {
         let mut names = Vec::new();
         let (mut ours, mut theirs) = (&self.root, &other.root);
         for place in std::iter::once(path.place).chain(path.steps.iter().map(|(_, place)| *place)) {

@@ -1,16 +1,21 @@
 //! Records of a layout: their JSON, their check, and their conversion from another layout.
 
+use std::borrow::Cow;
+
 use serde::Serialize;
 use serde_json::Value as Json;
 
 use super::table_layout::Layout;
 use crate::error::RecordError;
-use crate::logical::convert::{convert, convert_fields};
+use crate::logical::convert::Convert;
 use crate::logical::integer::Integer;
 use crate::logical::json::{fields_to_json, parse_fields};
 use crate::logical::logical_type::{LogicalType, Named};
+use crate::logical::moves::check_moves;
+use crate::logical::overwrite::overwrite_fields;
 use crate::logical::parts::{join, split, types};
 use crate::logical::serializer;
+use crate::logical::tagged_input::complete;
 use crate::record::json::kind_name;
 use crate::record::value::Value;
 use crate::record::value_codec::{self, Reader};
@@ -29,10 +34,14 @@ impl Layout {
     /// # Errors
     /// [`RecordError`] names the field that is missing, unknown or of another type, and says what was expected.
     pub fn from_json(&self, json: &Json) -> Result<Vec<u8>, RecordError> {
-        let Json::Object(object) = json else {
+        let mut json = Cow::Borrowed(json);
+        if self.has_tagged_enums() {
+            complete(json.to_mut(), &self.root, false).map_err(RecordError::at_top)?;
+        }
+        let Json::Object(object) = &*json else {
             return Err(RecordError::NotAnObject {
                 known: Named::names(self.fields()),
-                found: kind_name(json),
+                found: kind_name(&json),
             });
         };
         self.encode(&parse_fields(self.fields(), object).map_err(RecordError::at_top)?)
@@ -81,17 +90,50 @@ impl Layout {
         if is_within { Ok(()) } else { self.check(record) }
     }
 
-    /// A record of the layout `from` as one of this layout. Fields that `from` lacks keep what they have in
-    /// `replaced`, the record of this layout that is being overwritten, or else get their defaults.
+    /// A record of the layout `from` as a reader with this layout sees it. Fields that `from` lacks get their defaults.
     #[doc(hidden)]
-    pub fn convert(
+    pub fn convert(&self, record: &[u8], from: &Self) -> Result<Vec<u8>, RecordError> {
+        let values = Convert::Read.fields(&from.values(record)?, from.fields(), self.fields());
+        self.encode(&values.map_err(RecordError::at_top)?)
+    }
+
+    /// As [`convert`](Self::convert), for a reader of the fields at these places. The others get their defaults.
+    pub(crate) fn convert_only(
         &self,
         record: &[u8],
         from: &Self,
+        is_read: impl Fn(usize) -> bool,
+    ) -> Result<Vec<u8>, RecordError> {
+        let stored = from.values(record)?;
+        let value = |(place, field): (usize, &Named)| {
+            let theirs = field.counterpart(self.fields(), from.fields()).filter(|_| is_read(place));
+            match theirs.and_then(|(at, theirs)| Some((stored.get(at)?, theirs))) {
+                Some((value, theirs)) => field.of.read(value, &theirs.of),
+                None => field.initial(),
+            }
+        };
+        self.encode(&self.fields().iter().enumerate().map(value).collect::<Result<Vec<_>, _>>()?)
+    }
+
+    /// What the table with this layout stores for a program's record. Fields that the program lacks keep what they have in
+    /// `replaced`, the record that is being overwritten, or else get their defaults.
+    #[doc(hidden)]
+    pub fn written(
+        &self,
+        record: &[u8],
+        program: &Self,
         replaced: Option<&[u8]>,
     ) -> Result<Vec<u8>, RecordError> {
-        let replaced = replaced.map(|replaced| self.values(replaced)).transpose()?;
-        let values = convert_fields(&from.values(record)?, from.fields(), self.fields(), replaced.as_deref());
+        let written = program.values(record)?;
+        let values = match replaced {
+            Some(replaced) => {
+                let before = self.values(replaced)?;
+                overwrite_fields(&written, program.fields(), &before, self.fields()).and_then(|after| {
+                    check_moves(&before, &after, program.fields(), self.fields()).map(|()| after)
+                })
+            }
+            None => Convert::Write.fields(&written, program.fields(), self.fields()),
+        };
         self.encode(&values.map_err(RecordError::at_top)?)
     }
 }
@@ -105,7 +147,7 @@ impl LogicalType {
         let mut bytes = Vec::new();
         serializer::write(value, self, &mut bytes)?;
         let value = value_codec::decode(&mut Reader::of_unordered_maps(&bytes), &self.stored())?;
-        convert(&value, self, self, None)
+        self.canonical(&value)
     }
 
     /// The encoding of a stored value.
@@ -122,6 +164,6 @@ impl LogicalType {
     /// [`RecordError`] if the bytes are no value of this type.
     pub fn decode(&self, bytes: &[u8]) -> Result<Value, RecordError> {
         let value = split([self], bytes)?.pop().unwrap_or(Value::Null);
-        convert(&value, self, self, None)
+        self.canonical(&value)
     }
 }

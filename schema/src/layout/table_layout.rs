@@ -2,11 +2,9 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
-use serde::de::Error as _;
-use serde::ser::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
 
+use super::history::History;
 use crate::logical::logical_type::{LogicalType, Named, validate_names};
 use crate::record::field_type::FieldDef;
 use crate::record::shape::RecordShape;
@@ -43,24 +41,17 @@ pub struct Layout {
     pub(crate) root: LogicalType,
     /// False if it only stands for a shape: it is not stored then, and the first program gives it its ranges.
     pub(crate) is_declared: bool,
+    /// What the programs have declared beside the fields. Since feature level 3.
+    pub(crate) history: History,
     /// A hash of the version and of the fields without their ranges.
     encoding: u64,
-    /// A hash of everything.
+    /// The same with the structures of tagged enums; 0 if it describes none.
+    structure: u64,
+    /// A hash of everything but the history.
     pub(crate) stamp: u64,
     /// The number of fields up to the last one in which a Rust type of this encoding can have a value that the table
     /// cannot hold.
     pub(crate) limited_fields: usize,
-}
-
-// Persistent, as JSON: add fields, never change one.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Form {
-    version: u32,
-    oldest: u32,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    record: Option<String>,
-    fields: Vec<Named>,
 }
 
 fn hash_of(value: impl Hash) -> u64 {
@@ -91,14 +82,59 @@ impl Layout {
         fields: Vec<Named>,
         is_declared: bool,
     ) -> Self {
-        let encoding = hash_of((version, Named::widest(&fields)));
+        let mut widest = LogicalType::Struct(Named::widest(&fields));
+        let mut structure = 0;
+        if widest.has(|of| matches!(of, LogicalType::Tagged(_))) {
+            structure = hash_of(&widest) | 1;
+            widest = widest.without_details();
+        }
+        let encoding = hash_of((version, widest));
         let stamp = hash_of((version, oldest, &record, &fields, is_declared));
         let last_limited = fields.iter().rposition(|field| {
             let stored = field.of.stored();
             stored.has_floats() || field.of != LogicalType::plain(&stored)
         });
         let (root, limited_fields) = (LogicalType::Struct(fields), last_limited.map_or(0, |last| last + 1));
-        Self { version, oldest, record, root, is_declared, encoding, stamp, limited_fields }
+        let history = History::default();
+        Self {
+            version,
+            oldest,
+            record,
+            root,
+            is_declared,
+            history,
+            encoding,
+            structure,
+            stamp,
+            limited_fields,
+        }
+    }
+
+    /// The same with other fields. `change` gets their struct.
+    pub(crate) fn changed(&self, change: impl FnOnce(&mut LogicalType)) -> Self {
+        let mut root = self.root.clone();
+        change(&mut root);
+        let fields = if let LogicalType::Struct(fields) = root { fields } else { Vec::new() };
+        let changed =
+            Self::from_parts(self.version, self.oldest, self.record.clone(), fields, self.is_declared);
+        changed.with_history(self.history.clone())
+    }
+
+    /// The same, after a change of each field.
+    pub(crate) fn with_each_field(&self, change: impl FnMut(&mut Named)) -> Self {
+        self.changed(|root| {
+            if let LogicalType::Struct(fields) = root {
+                fields.iter_mut().for_each(change);
+            }
+        })
+    }
+
+    pub(crate) fn with_history(self, history: History) -> Self {
+        Self { history, ..self }
+    }
+
+    pub(crate) const fn has_tagged_enums(&self) -> bool {
+        self.structure != 0
     }
 
     /// The record version of the newest program that has declared the table.
@@ -148,7 +184,9 @@ impl Layout {
     #[must_use]
     #[inline]
     pub const fn encodes_as(&self, other: &Self) -> bool {
+        // A layout below feature level 3 has plain JSON in the place of each tagged enum.
         self.encoding == other.encoding
+            && (self.structure == other.structure || self.structure == 0 || other.structure == 0)
     }
 
     /// Whether the shape alone can store the records. Only ranges, aliases and defaults are lost without the layout.
@@ -164,6 +202,7 @@ impl Layout {
     pub fn is_only(&self, shape: &RecordShape) -> bool {
         (self.version, self.oldest) == (shape.version, shape.version)
             && self.fields() == Self::of_shape(shape).fields()
+            && self.history == History::default()
     }
 
     /// How the fields are stored.
@@ -186,7 +225,7 @@ impl Layout {
             kept.unwrap_or_else(|| Named::new(field.name.as_str(), LogicalType::plain(&field.field_type)))
         };
         let fields = shape.fields.iter().map(field).collect();
-        Self::from_parts(shape.version, shape.version, self.record.clone(), fields, self.is_declared)
+        Self::from_parts(shape.version, shape.version, self.record.clone(), fields, self.is_declared).closed()
     }
 
     /// The same with another type for one field.
@@ -223,7 +262,9 @@ impl Layout {
     #[must_use]
     pub fn with_definition(&self, def: &TableDef) -> Json {
         let mut json = serde_json::json!(def);
-        if let Some(object) = json.as_object_mut().filter(|_| !self.is_only(&def.shape)) {
+        // Programs read the definition of a plain table as a `TableDef`, which refuses other properties.
+        let is_plain = self.clone().with_history(History::default()).is_only(&def.shape);
+        if let Some(object) = json.as_object_mut().filter(|_| !is_plain) {
             object.insert("layout".to_owned(), serde_json::json!(self));
         }
         json
@@ -254,32 +295,9 @@ fn check_defaults(of: &LogicalType) -> Result<(), String> {
 
 impl PartialEq for Layout {
     fn eq(&self, other: &Self) -> bool {
-        (self.version, self.oldest, &self.record, &self.root)
-            == (other.version, other.oldest, &other.record, &other.root)
+        (self.version, self.oldest, &self.record, &self.root, &self.history)
+            == (other.version, other.oldest, &other.record, &other.root, &other.history)
     }
 }
 
 impl Eq for Layout {}
-
-/// Binary formats hold the JSON as text, whose reader bounds the nesting.
-impl Serialize for Layout {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { version, oldest, .. } = *self;
-        let form = Form { version, oldest, record: self.record.clone(), fields: self.fields().to_vec() };
-        match serializer.is_human_readable() {
-            true => form.serialize(serializer),
-            false => serializer.serialize_str(&serde_json::to_string(&form).map_err(S::Error::custom)?),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for Layout {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Form { version, oldest, record, fields } = match deserializer.is_human_readable() {
-            true => Form::deserialize(deserializer)?,
-            false => serde_json::from_str(&String::deserialize(deserializer)?).map_err(D::Error::custom)?,
-        };
-        let layout = Self::from_parts(version, oldest, record, fields, true);
-        layout.validate().map(|()| layout).map_err(D::Error::custom)
-    }
-}

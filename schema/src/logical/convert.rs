@@ -2,144 +2,132 @@
 //!
 //! Converting to the same type checks a value and gives it its one encoding.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
+use super::items::{Form as _, Types};
 use super::logical_type::{LogicalType, Named};
+use super::tagged_versions::read_json;
 use crate::error::RecordError;
 use crate::name::{NodeName, TableName};
+use crate::record::json_text::json_text;
 use crate::record::value::Value;
 use crate::record::value_codec::{self, Reader};
 
 type Converted = Result<Value, RecordError>;
 
-/// The value of type `from` as one of type `to`. Fields that `from` lacks keep what they have in `replaced`, the value
-/// of type `to` that is being overwritten, or else get their initial values.
-pub(crate) fn convert(
-    value: &Value,
-    from: &LogicalType,
-    to: &LogicalType,
-    replaced: Option<&Value>,
-) -> Converted {
-    use LogicalType::{Enum, Integer, Json, Map, Optional, Struct, Tuple};
-    let replaced = replaced.filter(|replaced| !replaced.is_null());
-    match (from.required(), to, value) {
-        (_, Optional(_), Value::Null) => Ok(Value::Null),
-        (_, _, Value::Null) => Err(to.mistyped("null")),
-        (Json, Optional(_), Value::String(text)) if text == "null" => {
-            Err(to.mistyped("Some(null), which JSON cannot tell from None"))
+/// The direction of a conversion. It matters in tagged enums, whose members the table may not all know.
+#[derive(Clone, Copy)]
+pub(crate) enum Convert {
+    /// What the new type lacks is dropped.
+    Read,
+    /// From a program to its table: nothing is dropped.
+    Write,
+}
+
+impl Convert {
+    /// The value of type `from` as one of type `to`. Fields that `from` lacks get their initial values.
+    pub(crate) fn value(self, value: &Value, from: &LogicalType, to: &LogicalType) -> Converted {
+        use LogicalType::{Enum, Integer, Json, Map, Optional, Struct, Tagged, Tuple};
+        match (from.required(), to, value) {
+            (_, Optional(_), Value::Null) => Ok(Value::Null),
+            (_, _, Value::Null) => Err(to.mistyped("null")),
+            (Json, Optional(_), Value::String(text)) if text == "null" => {
+                Err(to.mistyped("Some(null), which JSON cannot tell from None"))
+            }
+            (from, Optional(to), _) => self.value(value, from, to),
+            (Integer(theirs), Integer(ours), _) => {
+                let number = theirs.number(value).ok_or_else(|| to.mistyped(value.kind_name()))?;
+                ours.value(number).ok_or_else(|| to.mistyped(format!("the number {number}")))
+            }
+            (from @ Struct(theirs), Struct(ours), _) => {
+                to.with_fields(&self.fields(&from.fields_in(value)?, theirs, ours)?)
+            }
+            (from @ Tuple(theirs), Tuple(ours), _) => {
+                to.with_fields(&self.each(&from.fields_in(value)?, theirs.iter().zip(ours))?)
+            }
+            (from @ Enum(theirs), Enum(ours), _) => {
+                let (variant, data) = from.variant_in(value)?;
+                let unknown = || to.mistyped(format!("the variant {}", variant.name));
+                let (place, same) = variant.read_as(theirs, ours).ok_or_else(unknown)?;
+                let data =
+                    if same.of.is_unit() { Ok(data) } else { self.value(&data, &variant.of, &same.of) };
+                to.with_variant(place, &data.map_err(|error| error.within_name(&same.name))?)
+            }
+            (from @ Map(their_key, their_item), Map(key, item), _) => {
+                let entry = |(name, value): (Value, Value)| {
+                    Ok((self.value(&name, their_key, key)?, self.value(&value, their_item, item)?))
+                };
+                to.with_entries(from.entries_in(value)?.into_iter().map(entry).collect::<Result<_, _>>()?)
+            }
+            // `canonical` passes one type twice, and leaves the members as their writer has given them.
+            (from @ Tagged(_), Tagged(_), _) if !std::ptr::eq(from, to) => {
+                let json = from.to_json(value)?;
+                to.parse_json(&match self {
+                    Self::Read => read_json(&json, from, to),
+                    Self::Write => json.fresh(Types { program: from, table: to })?,
+                })
+            }
+            (from, _, _) => match (from.item().zip(to.item()), value) {
+                (Some(types), Value::List(items)) => {
+                    to.with_items(self.each(items, std::iter::repeat(types))?)
+                }
+                _ => to.checked(value.clone()),
+            },
         }
-        (from, Optional(to), _) => convert(value, from, to, replaced),
-        (Integer(theirs), Integer(ours), _) => {
-            let number = theirs.number(value).ok_or_else(|| to.mistyped(value.kind_name()))?;
-            ours.value(number).ok_or_else(|| to.mistyped(format!("the number {number}")))
-        }
-        (from @ Struct(theirs), Struct(ours), _) => {
-            let replaced = replaced.map(|replaced| to.fields_in(replaced)).transpose()?;
-            to.with_fields(&convert_fields(&from.fields_in(value)?, theirs, ours, replaced.as_deref())?)
-        }
-        (from @ Tuple(_), Tuple(_), _) => convert_tuple(value, from, to, replaced),
-        (from @ Enum(theirs), Enum(ours), _) => {
-            let (variant, data) = from.variant_in(value)?;
-            let unknown = || to.mistyped(format!("the variant {}", variant.name));
-            let (place, same) = variant.counterpart(theirs, ours).ok_or_else(unknown)?;
-            let replaced = replaced.map(|replaced| to.variant_in(replaced)).transpose()?;
-            let replaced = replaced.filter(|(was, _)| was.name == same.name).map(|(_, data)| data);
-            let data = convert(&data, &variant.of, &same.of, replaced.as_ref());
-            to.with_variant(place, &data.map_err(|error| error.within_name(&same.name))?)
-        }
-        (from @ Map(their_key, their_item), Map(key, item), _) => {
-            let replaced = replaced.map(|replaced| to.entries_in(replaced)).transpose()?;
-            let replaced: BTreeMap<Value, Value> = replaced.into_iter().flatten().collect();
-            let entry = |(name, value): (Value, Value)| {
-                let name = convert(&name, their_key, key, None)?;
-                let value = convert(&value, their_item, item, replaced.get(&name))?;
-                Ok((name, value))
+    }
+
+    /// As [`value`](Self::value), for the fields of a struct or a record.
+    pub(crate) fn fields(
+        self,
+        values: &[Value],
+        from: &[Named],
+        to: &[Named],
+    ) -> Result<Vec<Value>, RecordError> {
+        let field = |field: &Named| {
+            let given = field.counterpart(to, from).and_then(|(at, theirs)| Some((values.get(at)?, theirs)));
+            let value = match given {
+                Some((value, theirs)) => self.value(value, &theirs.of, &field.of),
+                None => field.initial(),
             };
-            to.with_entries(from.entries_in(value)?.into_iter().map(entry).collect::<Result<_, _>>()?)
-        }
-        (from, _, _) => match (from.item(), to.item(), value) {
-            (Some(theirs), Some(ours), Value::List(items)) => to.with_items(convert_items(
-                items,
-                theirs,
-                ours,
-                replaced,
-                !matches!(to, LogicalType::Set(_)),
-            )?),
-            _ => to.checked(value.clone()),
-        },
-    }
-}
-
-/// As [`convert`], for the fields of a struct or a record.
-pub(crate) fn convert_fields(
-    values: &[Value],
-    from: &[Named],
-    to: &[Named],
-    replaced: Option<&[Value]>,
-) -> Result<Vec<Value>, RecordError> {
-    let field = |(place, field): (usize, &Named)| {
-        let replaced = replaced.and_then(|replaced| replaced.get(place));
-        let given = field.counterpart(to, from).and_then(|(at, theirs)| Some((values.get(at)?, theirs)));
-        let value = match given {
-            Some((value, theirs)) => convert(value, &theirs.of, &field.of, replaced),
-            None => replaced.cloned().map_or_else(|| field.initial(), Ok),
+            value.map_err(|error| error.within_name(&field.name))
         };
-        value.map_err(|error| error.within_name(&field.name))
-    };
-    to.iter().enumerate().map(field).collect()
-}
-
-fn convert_tuple(value: &Value, from: &LogicalType, to: &LogicalType, replaced: Option<&Value>) -> Converted {
-    let replaced = replaced.map(|replaced| to.fields_in(replaced)).transpose()?.unwrap_or_default();
-    let types = from.children().into_iter().zip(to.children());
-    let items =
-        from.fields_in(value)?.into_iter().zip(types).enumerate().map(|(place, (item, (from, to)))| {
-            convert(&item, from, to, replaced.get(place)).map_err(|error| error.within_item(place))
-        });
-    to.with_fields(&items.collect::<Result<Vec<_>, _>>()?)
-}
-
-/// Items have no identity. One that the writer has left unchanged replaces itself, wherever it has moved. Another one
-/// replaces the item that was at its position, unless that has moved; otherwise it is new.
-fn convert_items(
-    items: &[Value],
-    from: &LogicalType,
-    to: &LogicalType,
-    replaced: Option<&Value>,
-    has_positions: bool,
-) -> Result<Vec<Value>, RecordError> {
-    let before = match replaced {
-        Some(Value::List(before)) if !to.children().is_empty() => before.as_slice(),
-        _ => &[],
-    };
-    let mut as_read: BTreeMap<Option<Value>, VecDeque<usize>> = BTreeMap::new();
-    for (place, item) in before.iter().enumerate() {
-        as_read.entry(convert(item, to, from, None).ok()).or_default().push_back(place);
+        to.iter().map(field).collect()
     }
-    let mut same = |item: &Value| match as_read.is_empty() {
-        true => None,
-        false => as_read.get_mut(&Some(item.clone()))?.pop_front(),
-    };
-    let unchanged: Vec<Option<usize>> = items.iter().map(&mut same).collect();
-    let others: BTreeSet<usize> = as_read.into_values().flatten().filter(|_| has_positions).collect();
-    let item = |(place, (item, unchanged)): (usize, (&Value, Option<usize>))| {
-        let replaced = unchanged.or_else(|| others.get(&place).copied()).and_then(|at| before.get(at));
-        convert(item, from, to, replaced).map_err(|error| error.within_item(place))
-    };
-    items.iter().zip(unchanged).enumerate().map(item).collect()
+
+    fn each<'t>(
+        self,
+        items: &[Value],
+        types: impl Iterator<Item = (&'t LogicalType, &'t LogicalType)>,
+    ) -> Result<Vec<Value>, RecordError> {
+        let numbered = items.iter().zip(types).enumerate();
+        numbered
+            .map(|(at, (item, (from, to)))| self.value(item, from, to).map_err(|error| error.within_item(at)))
+            .collect()
+    }
 }
 
 impl LogicalType {
+    /// The value in its one encoding, if it is one of this type.
+    pub(crate) fn canonical(&self, value: &Value) -> Converted {
+        Convert::Read.value(value, self, self)
+    }
+
+    /// A value of another version of this type, as a program with this one reads it.
+    ///
+    /// # Errors
+    /// [`RecordError`] if this type cannot hold it.
+    pub fn read(&self, value: &Value, from: &Self) -> Converted {
+        Convert::Read.value(value, from, self)
+    }
+
     /// The value of a type without inner types, if it is within its range.
     pub(crate) fn checked(&self, value: Value) -> Converted {
         let holds = match (self, &value) {
-            (Self::Integer(_), _) => return convert(&value, self, self, None),
+            (Self::Integer(_), _) => return self.canonical(&value),
             (Self::F32, Value::F64(number)) => f64::from(*number as f32) == *number,
             (Self::Char, Value::String(text)) => text.chars().count() == 1,
             (Self::NodeName, Value::String(text)) => text.parse::<NodeName>().is_ok(),
             (Self::TableName, Value::String(text)) => TableName::new(text.as_str()).is_ok(),
             (Self::Position, Value::String(text)) => is_position(text),
-            (Self::Json, Value::String(text)) => {
+            (Self::Json | Self::Tagged(_), Value::String(text)) => {
                 let json = serde_json::from_str(text).map_err(|error| self.mistyped(error.to_string()))?;
                 return Ok(Value::String(json_text(json)));
             }
@@ -176,19 +164,13 @@ impl LogicalType {
                 .try_for_each(|place| item.check(reader).map_err(|error| error.within_item(place))),
             _ => {
                 let value = value_codec::decode(reader, &self.stored())?;
-                match convert(&value, self, self, None)? == value {
+                match self.canonical(&value)? == value {
                     true => Ok(()),
                     false => Err(self.mistyped("a value that is not in its canonical encoding")),
                 }
             }
         }
     }
-}
-
-/// The one text of a JSON value.
-pub(crate) fn json_text(mut json: serde_json::Value) -> String {
-    json.sort_all_objects();
-    json.to_string()
 }
 
 /// The token of a position in a cluster's changes: `0` and four groups of hexadecimal digits.

@@ -65,7 +65,7 @@ fn find_field<'t>(
     }
     match of {
         // Only the record type knows the functions of serde's `with`.
-        LogicalType::Json => Err(RecordError::Refused {
+        LogicalType::Json | LogicalType::Tagged(_) => Err(RecordError::Refused {
             field: String::new(),
             problem: "it is stored as JSON, so it is read with the whole record: use `to_record`".to_owned(),
         }),
@@ -80,7 +80,7 @@ fn read<'de, S: DeserializeSeed<'de>>(
     is_bare: bool,
 ) -> Result<S::Value, Failed> {
     match of {
-        LogicalType::Json => seed
+        LogicalType::Json | LogicalType::Tagged(_) => seed
             .deserialize(&mut serde_json::Deserializer::from_str(reader.string()?))
             .map_err(Failed::custom),
         _ => seed.deserialize(One { of, reader, is_bare }),
@@ -168,7 +168,7 @@ impl<'de> de::Deserializer<'de> for One<'_, 'de> {
             }
             LogicalType::Optional(inner) => match (self.reader.is_some()?, &**inner) {
                 (false, _) => visitor.visit_none(),
-                (true, LogicalType::Json) => {
+                (true, LogicalType::Json | LogicalType::Tagged(_)) => {
                     let mut json = serde_json::Deserializer::from_str(self.reader.string()?);
                     visitor.visit_some(&mut json).map_err(Failed::custom)
                 }

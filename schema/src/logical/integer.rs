@@ -22,7 +22,8 @@ pub(crate) struct Whole {
 }
 
 impl Integer {
-    pub(crate) const U8: Self = Self { bits: 8, ..Self::U64 };
+    /// One byte.
+    pub const U8: Self = Self { bits: 8, ..Self::U64 };
     pub(crate) const U64: Self = Self { signed: false, bits: 64, nonzero: false };
     pub(crate) const I64: Self = Self { signed: true, ..Self::U64 };
 

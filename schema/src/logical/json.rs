@@ -2,13 +2,13 @@
 
 use serde_json::{Map, Value as Json};
 
-use super::convert::{convert, json_text};
 use super::integer::Whole;
 use super::logical_type::{LogicalType, Named};
+use super::marks::Mark;
 use crate::error::{RecordError, shortened};
 use crate::record::field_type::FieldType;
 use crate::record::json::describe;
-use crate::record::json_text::read_json;
+use crate::record::json_text::{json_text, read_json};
 use crate::record::value::Value;
 
 /// The fields of a struct or a record as an object. Errors name the field with a dot before it.
@@ -31,9 +31,11 @@ pub(crate) fn parse_fields(fields: &[Named], object: &Map<String, Json>) -> Resu
         }
     }
     let field = |(field, given): (&Named, Option<&Json>)| {
-        let value = match (given.or(field.default.as_ref()), &field.of) {
+        // Release 0.1.1 stored the first result of a default that varies.
+        let default = field.default.as_ref().filter(|_| !field.is(Mark::Varies));
+        let value = match (given.or(default), &field.of) {
             (Some(json), of) => of.parse_json(json),
-            (None, LogicalType::Optional(_)) => Ok(Value::Null),
+            (None, LogicalType::Optional(_)) if !field.is(Mark::Varies) => Ok(Value::Null),
             (None, of) => Err(RecordError::MissingField { field: String::new(), expected: of.to_string() }),
         };
         value.map_err(|error| error.within_name(&field.name))
@@ -71,7 +73,9 @@ impl LogicalType {
                 Value::F64(short.filter(|short| f64::from(*short as f32) == *number).unwrap_or(*number))
                     .to_json()
             }
-            (Self::Json, Value::String(text)) => serde_json::from_str(text).map_err(|_| wrong()),
+            (Self::Json | Self::Tagged(_), Value::String(text)) => {
+                serde_json::from_str(text).map_err(|_| wrong())
+            }
             (_, Value::Bytes(bytes)) if self.is_scalar() => {
                 Ok(self.scalar_text(bytes).ok_or_else(wrong)?.into())
             }
@@ -103,7 +107,7 @@ impl LogicalType {
     pub fn to_text(&self, value: &Value) -> Result<String, RecordError> {
         let is_ambiguous = |text: &str| match self {
             Self::Optional(_) if text == "null" || text.starts_with('"') => true,
-            _ => *self.required() == Self::Json,
+            _ => self.required().is_json(),
         };
         Ok(match self.to_json(value)? {
             Json::String(text) if !is_ambiguous(&text) => text,
@@ -126,7 +130,7 @@ impl LogicalType {
         match (self, json) {
             (Self::Optional(_), Json::Null) => Ok(Value::Null),
             (Self::Optional(inner), _) => inner.parse_json(json),
-            (Self::Json, _) => Ok(Value::String(json_text(json.clone()))),
+            (Self::Json | Self::Tagged(_), _) => Ok(Value::String(json_text(json.clone()))),
             (Self::Integer(integer), Json::Number(number)) => {
                 number.as_i128().and_then(|number| integer.value(number.into())).ok_or_else(wrong)
             }
@@ -237,7 +241,7 @@ impl LogicalType {
     /// # Errors
     /// As [`to_json`](Self::to_json).
     pub fn readable(&self, value: Value) -> Result<Value, RecordError> {
-        let value = convert(&value, self, self, None)?;
+        let value = self.canonical(&value)?;
         if self.is_plain() { Ok(value) } else { self.to_json(&value).map(json_value) }
     }
 

@@ -1,9 +1,13 @@
 //! The logical types, and the field type that stores each of them.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::integer::Integer;
+use super::marks::Mark;
+use super::tagged::Tagged;
 use crate::record::field_type::FieldType;
 
 /// What the values of a field mean. `docs/reference/records.md` has the stored form and the JSON form of each type.
@@ -43,6 +47,8 @@ pub enum LogicalType {
     Tuple(Vec<Self>),
     Struct(Vec<Named>),
     Enum(Vec<Named>),
+    /// JSON whose structure is known. Since feature level 3.
+    Tagged(Box<Tagged>),
 }
 
 /// A field of a record or of a struct, or a variant of an enum with the type of its data.
@@ -61,6 +67,9 @@ pub struct Named {
     /// The value of a field that is not given.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "null_too")]
     pub default: Option<Json>,
+    /// Since feature level 3.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub marks: BTreeSet<Mark>,
 }
 
 fn null_too<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
@@ -70,7 +79,24 @@ fn null_too<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<
 impl Named {
     /// A field or variant without aliases and without a default.
     pub fn new(name: impl Into<String>, of: LogicalType) -> Self {
-        Self { name: name.into(), of, aliases: Vec::new(), default: None }
+        Self { name: name.into(), of, aliases: Vec::new(), default: None, marks: BTreeSet::new() }
+    }
+
+    /// The same, with this mark if `holds`.
+    #[must_use]
+    pub fn marked(mut self, mark: Mark, holds: bool) -> Self {
+        self.marks.extend(holds.then_some(mark));
+        self
+    }
+
+    pub(crate) fn is(&self, mark: Mark) -> bool {
+        self.marks.contains(&mark)
+    }
+
+    /// As [`counterpart`](Self::counterpart), or else the variant that stands for all others.
+    pub(crate) fn read_as<'o>(&self, siblings: &[Self], others: &'o [Self]) -> Option<(usize, &'o Self)> {
+        let other = || others.iter().enumerate().find(|(_, variant)| variant.is(Mark::Other));
+        self.counterpart(siblings, others).or_else(other)
     }
 
     /// The place of the one that has this name, or else this alias.
@@ -107,7 +133,9 @@ impl Named {
     /// Whether records that were written without this field have a value for it.
     pub(crate) fn may_be_new(&self) -> bool {
         use LogicalType::{List, Map, Optional, Set};
-        self.default.is_some() || matches!(self.of, Optional(_) | List(_) | Set(_) | Map(..))
+        self.default.is_some()
+            || self.is(Mark::Omitted)
+            || matches!(self.of, Optional(_) | List(_) | Set(_) | Map(..))
     }
 
     pub(crate) fn names(all: &[Self]) -> String {
@@ -157,9 +185,13 @@ impl LogicalType {
             Self::Bool => FieldType::Bool,
             Self::Integer(integer) => integer.stored(),
             Self::F32 | Self::F64 => FieldType::F64,
-            Self::Char | Self::String | Self::NodeName | Self::TableName | Self::Position | Self::Json => {
-                FieldType::String
-            }
+            Self::Char
+            | Self::String
+            | Self::NodeName
+            | Self::TableName
+            | Self::Position
+            | Self::Json
+            | Self::Tagged(_) => FieldType::String,
             Self::Optional(inner) => FieldType::optional(inner.stored()),
             Self::List(item) | Self::Set(item) | Self::Array(item, _) => FieldType::list(item.stored()),
             Self::Map(key, item) if key.is_stored_as_text() => FieldType::map(item.stored()),
@@ -213,6 +245,7 @@ impl LogicalType {
             Self::Tuple(items) => Self::Tuple(items.iter().map(Self::widest).collect()),
             Self::Struct(fields) => Self::Struct(Named::widest(fields)),
             Self::Enum(variants) => Self::Enum(Named::widest(variants)),
+            Self::Tagged(tagged) => tagged.with_variants(tagged.variants.widest()),
             other => other.clone(),
         }
     }
@@ -230,12 +263,54 @@ impl LogicalType {
         }
     }
 
+    pub(crate) fn children_mut(&mut self) -> Vec<&mut Self> {
+        match self {
+            Self::Optional(inner) | Self::List(inner) | Self::Set(inner) | Self::Array(inner, _) => {
+                vec![inner]
+            }
+            Self::Map(key, item) => vec![key, item],
+            Self::Tuple(items) => items.iter_mut().collect(),
+            Self::Struct(all) | Self::Enum(all) => all.iter_mut().map(|named| &mut named.of).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Whether the values are stored as the JSON that serde writes.
+    pub(crate) const fn is_json(&self) -> bool {
+        matches!(self, Self::Json | Self::Tagged(_))
+    }
+
+    /// Whether the test holds for this type or for one inside it. A tagged enum is not looked into.
+    pub(crate) fn has(&self, test: fn(&Self) -> bool) -> bool {
+        test(self) || self.children().into_iter().any(|child| child.has(test))
+    }
+
+    /// Changes this type and then each one inside it, also in tagged enums.
+    pub(crate) fn change_all(&mut self, change: &impl Fn(&mut Self)) {
+        change(self);
+        if let Self::Tagged(tagged) = self {
+            tagged.variants.change_all(change);
+        }
+        self.children_mut().into_iter().for_each(|child| child.change_all(change));
+    }
+
+    /// The type as feature level 2 knows it.
+    pub(crate) fn without_details(&self) -> Self {
+        let mut bare = self.clone();
+        bare.change_all(&|of| match of {
+            Self::Tagged(_) => *of = Self::Json,
+            Self::Struct(all) | Self::Enum(all) => all.iter_mut().for_each(|named| named.marks.clear()),
+            _ => {}
+        });
+        bare
+    }
+
     /// Whether stored values are in the order of what they mean.
     #[must_use]
     pub fn has_order(&self) -> bool {
         match self {
             Self::Enum(_) => self.is_unit_enum(),
-            Self::Json | Self::Tuple(_) | Self::Struct(_) => false,
+            Self::Json | Self::Tagged(_) | Self::Tuple(_) | Self::Struct(_) => false,
             Self::Map(key, _) if !key.is_stored_as_text() => false,
             other => other.children().into_iter().all(Self::has_order),
         }
@@ -280,6 +355,7 @@ impl LogicalType {
                 Err(format!("an array has at most {ARRAY_ITEMS_MAX} items"))
             }
             Self::Struct(all) | Self::Enum(all) => validate_names(all),
+            Self::Tagged(tagged) => tagged.variants.validate(1),
             _ => Ok(()),
         }
     }
@@ -289,7 +365,7 @@ impl LogicalType {
 const ARRAY_ITEMS_MAX: usize = 1_024;
 
 pub(crate) fn validate_names(all: &[Named]) -> Result<(), String> {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = BTreeSet::new();
     match all.iter().find(|named| !seen.insert(&named.name)) {
         Some(twice) => Err(format!("the name `{}` occurs twice", twice.name)),
         None => Ok(()),

@@ -5,12 +5,21 @@
 
 pub(crate) mod convert;
 pub(crate) mod deserializer;
+pub(crate) mod expansion;
+mod finite;
 pub(crate) mod integer;
+mod items;
 pub(crate) mod json;
 pub(crate) mod logical_type;
+pub(crate) mod marks;
 pub(crate) mod merge;
+pub(crate) mod moves;
+pub(crate) mod overwrite;
 pub(crate) mod parts;
 pub(crate) mod scalars;
 pub(crate) mod serializer;
 pub(crate) mod serializer_parts;
+pub(crate) mod tagged;
+pub(crate) mod tagged_input;
+mod tagged_versions;
 mod text;

@@ -150,7 +150,10 @@ impl LogicalType {
     }
 
     /// The value that stands for a field without a default: zero, empty, or the first variant.
-    pub(crate) fn zero(&self) -> Result<Value, RecordError> {
+    ///
+    /// # Errors
+    /// [`RecordError`] if a default inside it is invalid.
+    pub fn zero(&self) -> Result<Value, RecordError> {
         let text = |text: &str| self.parse_text(text);
         match self {
             Self::Bool => Ok(Value::Bool(false)),
@@ -164,6 +167,7 @@ impl LogicalType {
             Self::TableName => text("none"),
             Self::Position => text(&format!("0-{0:04}-{0:016}-{0:016}-{0:032}", 0)),
             Self::Json => text("null"),
+            Self::Tagged(_) => self.parse_json(&self.zero_json().unwrap_or_default()),
             Self::ByteArray(length) => Ok(Value::Bytes(vec![0; *length])),
             Self::Uuid => Ok(Value::Bytes(vec![0; 16])),
             Self::Timestamp | Self::SystemTime => Ok(Value::Bytes(scalars::time_bytes(0, 0))),

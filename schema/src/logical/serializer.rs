@@ -5,12 +5,14 @@ use std::fmt::Display;
 
 use serde::ser::{self, Serialize};
 
-use super::convert::json_text;
+use super::finite::Finite;
 use super::integer::Whole;
 use super::logical_type::{LogicalType, Named};
+use super::marks::Mark;
 use super::serializer_parts::{Failed, Parts, Write};
 use crate::error::RecordError;
 use crate::key::single_value::exact_f64;
+use crate::record::json_text::json_text;
 use crate::record::value::Value;
 use crate::record::value_codec::{self, put_bytes, put_varint};
 
@@ -39,9 +41,10 @@ pub(super) struct Writer<'a> {
 
 impl Write for Writer<'_> {
     fn write<T: Serialize + ?Sized>(value: &T, of: &LogicalType, out: &mut Vec<u8>) -> Result<(), Failed> {
-        if !matches!(of, LogicalType::Json) {
+        if !of.is_json() {
             return value.serialize(Writer { of, out, is_bare: false });
         }
+        value.serialize(Finite)?;
         let json = serde_json::to_value(value).map_err(<Failed as ser::Error>::custom)?;
         put_bytes(out, json_text(json).as_bytes());
         Ok(())
@@ -79,6 +82,10 @@ impl<'a> Writer<'a> {
         }
         self.put(format_args!("the number {number}"), |of| match of {
             LogicalType::Integer(integer) => integer.value(number),
+            LogicalType::Enum(_) => {
+                let place = u64::try_from(number.unsigned()?).ok()?;
+                of.variant_at(place).ok()?.is(Mark::Numbered).then_some(Value::U64(place))
+            }
             _ => float(of, exact_f64(number.signed()?)?),
         })
     }

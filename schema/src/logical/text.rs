@@ -52,6 +52,7 @@ impl fmt::Display for LogicalType {
             all.iter().map(text).collect::<Vec<_>>().join(",")
         };
         match self {
+            Self::Tagged(_) => Self::Json.fmt(f),
             Self::Integer(integer) => integer.fmt(f),
             Self::ByteArray(length) => write!(f, "bytes<{length}>"),
             Self::Optional(inner) => write!(f, "{inner}?"),
@@ -122,7 +123,7 @@ fn arguments(text: &str) -> Vec<&str> {
 
 impl LogicalType {
     fn has_names(&self) -> bool {
-        matches!(self, Self::Struct(_) | Self::Enum(_)) || self.children().into_iter().any(Self::has_names)
+        self.has(|of| matches!(of, Self::Struct(_) | Self::Enum(_) | Self::Tagged(_)))
     }
 
     /// The error for something that is no value of this type. `found` describes it, without its content.

@@ -9,15 +9,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::RwLock;
 
 use crate::error::RecordError;
+use crate::layout::history::History;
 use crate::layout::table_layout::Layout;
 use crate::logical::deserializer::read_record;
-use crate::logical::logical_type::Named;
-use crate::logical::merge::Merge;
+use crate::logical::logical_type::{LogicalType, Named};
 use crate::logical::serializer::write_record;
-use crate::record::migration::Migration;
 use crate::record::typed::Record;
 use crate::table::definition::TableDef;
-use crate::table::difference::Difference;
 
 /// The definition and the layout of a record type. Each type has one, for the life of the process.
 #[derive(Debug)]
@@ -26,12 +24,32 @@ pub struct Declaration {
     pub def: TableDef,
     /// The layout of its own encoding.
     pub layout: Arc<Layout>,
+    /// The same with what the table is to remember of the definition.
+    pub declared: Arc<Layout>,
+    /// The same as feature level 2 knows it.
+    pub bare: Arc<Layout>,
+    /// Decodes a record of its own encoding; `None` if the layout says which ones the type can read.
+    pub reader: Option<Reader>,
+    /// Whether a field has a type whose `Serialize` may not write what the derive has seen.
+    has_derived: bool,
     /// Whether postcard writes and reads the records as they are stored.
     is_postcard: bool,
     /// The places of the fields whose `FieldShape` or `KeyField` is written by hand; `None` if `Record` is.
     by_hand: Option<Vec<usize>>,
     /// The stamp of the last layout to which it was found to be [`Fit::Converted`].
     converted: AtomicU64,
+}
+
+/// Checks that a Rust type can read an encoded record.
+pub type Reader = fn(&[u8]) -> Result<(), RecordError>;
+
+/// What the derive knows about the serde code of a record.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SerdeCode {
+    /// Serde may leave a field out.
+    pub skips: bool,
+    /// A field has a type with `#[derive(FieldShape)]`.
+    pub has_derived: bool,
 }
 
 /// How the records of a program relate to those of a table.
@@ -46,11 +64,23 @@ pub enum Fit {
 }
 
 impl Declaration {
-    pub(crate) fn new(def: TableDef, fields: Vec<Named>, by_hand: Option<Vec<usize>>, skips: bool) -> Self {
-        let is_postcard = !skips && fields.iter().all(|field| field.of.is_postcard());
+    pub(crate) fn new<R: Record>(fields: Vec<Named>, by_hand: Option<Vec<usize>>, serde: SerdeCode) -> Self {
+        let def = R::table_def();
+        let is_postcard = !serde.skips && fields.iter().all(|field| field.of.is_postcard());
         let version = def.shape.version;
         let layout = Layout::from_parts(version, version, Some(def.name.to_string()), fields, true);
-        Self { def, layout: Arc::new(layout), is_postcard, by_hand, converted: AtomicU64::new(0) }
+        let is_opaque = layout.root.has(LogicalType::is_json) || !by_hand.as_ref().is_some_and(Vec::is_empty);
+        Self {
+            declared: Arc::new(layout.clone().with_history(History::of(&def))),
+            bare: Arc::new(layout.without_details()),
+            reader: is_opaque.then_some(|record| R::decode(record).map(drop)),
+            has_derived: serde.has_derived,
+            def,
+            layout: Arc::new(layout),
+            is_postcard,
+            by_hand,
+            converted: AtomicU64::new(0),
+        }
     }
 
     /// The declaration of a type that implements [`Record`] by hand.
@@ -59,11 +89,10 @@ impl Declaration {
         if let Some(known) = ALL.read().get(&TypeId::of::<R>()) {
             return known;
         }
-        let def = R::table_def();
-        let fields = Layout::of_shape(&def.shape).fields().to_vec();
+        let fields = Layout::of_shape(&R::table_def().shape).fields().to_vec();
+        let new = Self::new::<R>(fields, None, SerdeCode::default());
         let mut all = ALL.write();
-        all.entry(TypeId::of::<R>())
-            .or_insert_with(|| Box::leak(Box::new(Self::new(def, fields, None, false))))
+        all.entry(TypeId::of::<R>()).or_insert_with(|| Box::leak(Box::new(new)))
     }
 
     /// Whether only the Rust type knows which values the field at this place can have.
@@ -79,13 +108,29 @@ impl Declaration {
                 .map_err(|error| RecordError::Encode { table: R::TABLE, problem: error.to_string() })?,
             false => write_record(record, &self.layout.root).map_err(RecordError::at_top)?,
         };
-        if !R::ORDERED {
-            bytes = self.layout.convert(&bytes, &self.layout, None)?;
+        if self.has_derived && self.is_postcard {
+            self.check_postcard(record, &bytes)?;
         }
-        if !self.by_hand.as_ref().is_some_and(Vec::is_empty) {
+        if !R::ORDERED {
+            bytes = self.layout.convert(&bytes, &self.layout)?;
+        }
+        if self.has_derived || !self.by_hand.as_ref().is_some_and(Vec::is_empty) {
             self.verify(record, &bytes)?;
         }
         Ok(bytes)
+    }
+
+    /// Postcard writes whatever a `Serialize` gives it, which may not be the type that `FieldShape` has derived.
+    fn check_postcard<R: Record>(&self, record: &R, bytes: &[u8]) -> Result<(), RecordError> {
+        let why = match write_record(record, &self.layout.root) {
+            Ok(checked) if checked == bytes => return Ok(()),
+            Err(error @ RecordError::NotFinite { .. }) => return Err(error.at_top()),
+            Err(error) => error.at_top().to_string(),
+            Ok(_) => "serde writes another type than a field has".to_owned(),
+        };
+        let problem =
+            format!("{why}; derive `Serialize` beside `FieldShape`, or give the field #[record(serde)]");
+        Err(RecordError::Encode { table: R::TABLE, problem })
     }
 
     /// Checks what implementations by hand promise: the definition and the type can read the record, under its key.
@@ -176,7 +221,7 @@ impl Declaration {
     ) -> Result<Cow<'r, [u8]>, RecordError> {
         match self.fit(layout) {
             Ok(Fit::Exact) => Ok(Cow::Borrowed(record)),
-            Ok(_) => match self.layout.convert(record, layout, None) {
+            Ok(_) => match self.layout.convert(record, layout) {
                 Ok(converted) => Ok(Cow::Owned(converted)),
                 Err(error) => Err(undecodable::<R>(def, layout, record, error)),
             },
@@ -216,117 +261,4 @@ impl Layout {
     fn decode_converted<R: Record>(&self, def: &TableDef, record: &[u8]) -> Result<R, RecordError> {
         R::decode(&R::declaration().converted::<R>(def, self, record)?)
     }
-
-    /// As [`Declaration::fit`], for the table with this layout.
-    #[doc(hidden)]
-    pub fn fit(&self, program: &Self) -> Result<Fit, String> {
-        Ok(match self.encodes_as(program) {
-            true => Fit::Exact,
-            false if self.expanded(program)?.encodes_as(self) && self.is_declared => Fit::Converted,
-            false => Fit::Unexpanded,
-        })
-    }
-
-    /// Whether a table with this layout holds every record of the program as it is.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn serves(&self, program: &Self) -> bool {
-        let types =
-            |layout: &Self| layout.fields().iter().map(|field| field.of.to_string()).collect::<Vec<_>>();
-        self.expanded(program).is_ok_and(|both| both.encodes_as(self) && types(&both) == types(self))
-    }
-
-    /// Whether a migration is registered between the two versions. The fields may have changed their meaning then.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn awaits_migration(&self, program: &Self) -> bool {
-        let mut tables = self.record.iter().chain(&program.record);
-        tables.any(|table| !Migration::from_version(table, self.version, program.version).is_empty())
-    }
-
-    /// Whether the program has one of these fields under another name.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_renamed_in(&self, program: &Self) -> bool {
-        let is_renamed = |field: &Named| {
-            field
-                .counterpart(program.fields(), self.fields())
-                .is_some_and(|(_, ours)| ours.name != field.name)
-        };
-        program.fields().iter().any(is_renamed)
-    }
-
-    /// The layout that holds all that this one holds, and the records of the program too.
-    pub(crate) fn expanded(&self, program: &Self) -> Result<Self, String> {
-        let (ours, theirs) = (self.version, program.version);
-        if theirs < self.oldest {
-            return Err(format!(
-                "the table takes programs of record version {} and later, and this one has version {theirs}; run the \
-                 newer program",
-                self.oldest
-            ));
-        }
-        if self.awaits_migration(program) {
-            return Err(format!(
-                "a migration from record version {ours} is registered, and `transform` has not run it yet; call \
-                 `Node::transform`"
-            ));
-        }
-        let merge = match self.is_declared {
-            false => Merge::First,
-            true if theirs > ours => Merge::Newer,
-            true => Merge::Beside,
-        };
-        let fields =
-            merge.fields(self.fields(), program.fields(), "").map_err(|why| format!("{why}; {MIGRATE}"))?;
-        let record = program.record.clone().or_else(|| self.record.clone());
-        let expanded = Self::from_parts(ours.max(theirs), self.oldest, record, fields, true);
-        match theirs >= ours || expanded.encodes_as(self) {
-            true => Ok(expanded),
-            false => Err(format!(
-                "the table has record version {ours}, which a program of version {theirs} cannot change"
-            )),
-        }
-    }
-
-    /// As [`fit`](Self::fit), for whole definitions: also the kind, the key and the owner of the records must agree.
-    #[doc(hidden)]
-    pub fn fit_table(&self, def: &TableDef, program: &Self, declared: &TableDef) -> Result<Fit, String> {
-        let fixed = |def: &TableDef| (def.kind, def.options.owned, def.options.local_content, def.key.len());
-        let is_same_key = |(ours, theirs): (&String, &String)| {
-            let (Some((place, ours)), Some((_, theirs))) = (self.field(ours), program.field(theirs)) else {
-                return false;
-            };
-            theirs.counterpart(program.fields(), self.fields()).is_some_and(|(at, _)| at == place)
-                && (theirs.of.has_keys_of(&ours.of) || ours.of.has_keys_of(&theirs.of))
-        };
-        if fixed(def) != fixed(declared) || !def.key.iter().zip(&declared.key).all(is_same_key) {
-            return Err(
-                "the kind, the key, `owned` and `local_content` of a table never change; create a table of \
-                        another name, and copy the records"
-                    .to_owned(),
-            );
-        }
-        self.fit(program)
-    }
-
-    /// In what a program's records differ from those of the table with this layout.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn differences(&self, def: &TableDef, program: &Self, declared: &TableDef) -> Vec<Difference> {
-        let mut all =
-            declared.record_differences(&TableDef { shape: self.shape(self.version), ..def.clone() });
-        for ours in program.fields() {
-            let field = format!("field {}", ours.name);
-            let theirs = self.fields().iter().find(|theirs| theirs.name == ours.name);
-            let theirs = theirs.filter(|theirs| theirs.of.widest() != ours.of.widest());
-            if let Some(theirs) = theirs.filter(|_| all.iter().all(|known| known.field != field)) {
-                all.push(Difference { field, ours: ours.of.to_string(), theirs: theirs.of.to_string() });
-            }
-        }
-        all
-    }
 }
-
-const MIGRATE: &str = "such a change needs a higher record version, a migration (`register_migration!`) and \
-                       `Node::transform`";

@@ -2,15 +2,12 @@
 
 use std::collections::{BTreeSet, HashSet, VecDeque};
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use serde_json::Value as Json;
-
 use crate::handles::field::Field;
 use crate::index::definition::{IndexDef, IndexOn};
 use crate::key::field_types::KeyField;
 use crate::logical::logical_type::{LogicalType, Named};
-use crate::record::declaration::Declaration;
+use crate::logical::marks::Mark;
+use crate::record::declaration::{Declaration, SerdeCode};
 use crate::record::stored::StoredKey;
 use crate::record::typed::Record;
 use crate::table::builder::TableDefBuilder;
@@ -104,30 +101,19 @@ pub fn indexed_path<R, T: StoredKey>(field: Field<R, T>) -> String {
     field.name()
 }
 
-/// A field or a variant with its former names and its default.
+/// A field or a variant with its former names. `is_verified` is false if only its Rust type knows what it can read.
 #[must_use]
-pub fn named(name: &str, of: LogicalType, aliases: &[&str], default: Option<Json>) -> Named {
+pub fn named(name: &str, of: LogicalType, aliases: &[&str], is_verified: bool) -> Named {
     let aliases = aliases.iter().map(|alias| (*alias).to_owned()).collect();
-    Named { aliases, default, ..Named::new(name, of) }
+    let is_any = is_verified && of == LogicalType::Json;
+    Named { aliases, ..Named::new(name, of) }.marked(Mark::AnyJson, is_any)
 }
 
-/// A default in its JSON form; `None` if a table cannot hold it.
-pub fn default_of<T: Serialize + ?Sized>(of: &LogicalType, value: &T) -> Option<Json> {
-    of.value_of(value).and_then(|value| of.to_json(&value)).ok()
-}
-
-/// The default of a field that is stored as JSON and has none of its own: `null` if it is an `Option`.
+/// The declaration of a record. `by_hand` says for each field whether its bytes have to be checked.
 #[must_use]
-pub fn null_if_read<T: DeserializeOwned>() -> Option<Json> {
-    T::deserialize(Json::Null).ok().map(|_| Json::Null)
-}
-
-/// The declaration of a record. `by_hand` says for each field whether its bytes have to be checked; `skips` whether serde
-/// may leave a field out.
-#[must_use]
-pub fn declare(def: TableDef, fields: Vec<Named>, by_hand: &[bool], skips: bool) -> Declaration {
+pub fn declare<R: Record>(fields: Vec<Named>, by_hand: &[bool], serde: SerdeCode) -> Declaration {
     let by_hand = by_hand.iter().enumerate().filter(|(_, by_hand)| **by_hand).map(|(place, _)| place);
-    Declaration::new(def, fields, Some(by_hand.collect()), skips)
+    Declaration::new::<R>(fields, Some(by_hand.collect()), serde)
 }
 
 /// Migrates an encoded record by its types, for the macro.

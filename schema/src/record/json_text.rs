@@ -9,6 +9,12 @@ use serde_json::{Error, Map, Value as Json};
 
 use crate::error::shortened;
 
+/// The one text of a JSON value.
+pub(crate) fn json_text(mut json: Json) -> String {
+    json.sort_all_objects();
+    json.to_string()
+}
+
 /// What some editors write before text in UTF-8.
 const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 

@@ -1,7 +1,9 @@
 //! Records: Rust types, field types, and the forms in which records travel: postcard bytes, values and JSON.
 
 pub(crate) mod declaration;
+pub(crate) mod defaults;
 pub(crate) mod derive_support;
+pub(crate) mod describe;
 pub(crate) mod field_type;
 pub(crate) mod json;
 pub(crate) mod json_text;

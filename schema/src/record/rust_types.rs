@@ -71,6 +71,10 @@ pub trait FieldShape {
     #[doc(hidden)]
     const VERIFIED: bool = false;
 
+    /// Whether it has a type with `#[derive(FieldShape)]`, which cannot see whether `Serialize` is derived too.
+    #[doc(hidden)]
+    const DERIVED: bool = false;
+
     /// Whether Rust orders the values as their stored bytes are ordered, which holds for plain text.
     #[doc(hidden)]
     const IS_TEXT: bool = false;
@@ -90,6 +94,7 @@ pub trait FieldShape {
 impl<T: FieldShape> Stored for T {
     const ORDERED: bool = T::ORDERED;
     const VERIFIED: bool = T::VERIFIED;
+    const DERIVED: bool = T::DERIVED;
     const IS_TEXT: bool = T::IS_TEXT;
 
     fn field_type() -> FieldType {
@@ -117,6 +122,7 @@ macro_rules! impl_shape {
         impl<$($generic)*> FieldShape for $rust {
             const ORDERED: bool = true $($(&& <$inner as Stored>::ORDERED)+)? $(&& $ordered)?;
             const VERIFIED: bool = true $($(&& <$inner as Stored>::VERIFIED)+)?;
+            const DERIVED: bool = false $($(|| <$inner as Stored>::DERIVED)+)?;
             $(const IS_TEXT: bool = $text;)?
 
             fn field_type() -> FieldType {

@@ -20,6 +20,7 @@ use crate::record::field_type::FieldType;
 pub trait Stored {
     const ORDERED: bool;
     const VERIFIED: bool;
+    const DERIVED: bool;
     const IS_TEXT: bool;
 
     fn field_type() -> FieldType;
@@ -29,6 +30,7 @@ pub trait Stored {
 impl Stored for u8 {
     const ORDERED: bool = true;
     const VERIFIED: bool = true;
+    const DERIVED: bool = false;
     const IS_TEXT: bool = false;
 
     fn field_type() -> FieldType {

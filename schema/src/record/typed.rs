@@ -61,7 +61,7 @@ use crate::table::definition::TableDef;
 /// `#[key]` on one field, or on several for a compound key in the order of the fields. `#[index]` for a secondary
 /// index over the field's value, in parentheses `unique` if no two records may have the same value, `each` for the
 /// items of a list one by one, `name = "…"` for another name than the field's. `#[record(serde)]` stores a field of any
-/// serde type as JSON.
+/// serde type as JSON. `#[expires]` marks a timestamp, which may be optional, at which the record is deleted.
 ///
 /// Serde's `rename`, `rename_all`, `alias`, `default`, `skip` and `skip_serializing_if` mean in the table what they mean
 /// to serde. A field with `with` is stored as the JSON that its functions write. `flatten` is refused.

@@ -7,4 +7,5 @@ pub(crate) mod definition_diff;
 pub(crate) mod definition_format;
 pub(crate) mod difference;
 pub(crate) mod options;
+pub(crate) mod setting;
 pub(crate) mod table_kind;

@@ -67,6 +67,10 @@ impl TableOptions {
     /// The changes that turn the options of `before` into these. `owned` and `local_content` cannot be changed.
     #[must_use]
     pub fn changes_from(&self, before: &Self) -> Vec<TableOption> {
+        self.changeable().into_iter().filter(|option| before.with(*option) != *before).collect()
+    }
+
+    pub(crate) const fn changeable(&self) -> [TableOption; 6] {
         // All fields are named, so that a new option does not compile until it is listed.
         let Self {
             owned: _,
@@ -78,15 +82,14 @@ impl TableOptions {
             records_max,
             bytes_max,
         } = *self;
-        let all = [
+        [
             TableOption::LoadOrder(load_order),
             TableOption::RecordBytesMax(record_bytes_max),
             TableOption::TtlMs(ttl_ms),
             TableOption::RecordsMax(records_max),
             TableOption::BytesMax(bytes_max),
             TableOption::ReadOnly(read_only),
-        ];
-        all.into_iter().filter(|option| before.with(*option) != *before).collect()
+        ]
     }
 
     /// All options with their values, as text. They are taken from the serialised form, so none can be left out.

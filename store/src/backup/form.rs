@@ -11,9 +11,8 @@ use crate::os::checksummed::Header;
 use crate::table::content_digest::ContentDigest;
 
 /// The first bytes of a backup.
-pub(super) const PREAMBLE: Header = Header { magic: *b"TABRBAK\n", version: 2 };
-/// Those of a backup without layouts, which release 0.1.0 reads.
-pub(super) const FIRST_PREAMBLE: Header = Header { version: 1, ..PREAMBLE };
+pub(super) const PREAMBLE: Header = Header { magic: *b"TABRBAK\n", version: 3 };
+
 pub(super) const FRAME_HEAD_BYTES: usize = 9;
 
 /// No frame's payload is longer; the largest record is an eighth of it.
@@ -53,6 +52,16 @@ pub(super) enum TableForm {
     V1(BackupTable),
     /// Since format 2.
     V2(BackupTable, Arc<Layout>),
+}
+
+impl TableForm {
+    /// The oldest format that has it. A backup gets the oldest that has all its tables, so that older releases read it.
+    pub(super) fn format(&self) -> u32 {
+        match self {
+            Self::V1(_) => 1,
+            Self::V2(_, layout) => 2 + u32::from(layout.has_details()),
+        }
+    }
 }
 
 /// Precedes the records of a chunk.

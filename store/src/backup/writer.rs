@@ -8,8 +8,8 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::error::BackupError;
 use super::form::{
-    CHUNK_BYTES, ChunkHead, EndForm, FIRST_PREAMBLE, FrameKind, HeaderForm, PREAMBLE, RecordForm,
-    TableEndForm, TableForm, encode, frame_head,
+    CHUNK_BYTES, ChunkHead, EndForm, FrameKind, HeaderForm, PREAMBLE, RecordForm, TableEndForm, TableForm,
+    encode, frame_head,
 };
 use super::item::{BackupHeader, BackupRecord, BackupSummary, BackupTable, TableSummary};
 use crate::os::checksummed::Header;
@@ -90,8 +90,8 @@ impl<W: Write> BackupWriter<W> {
             total: BackupSummary::default(),
         };
         let mut preamble = [0; Header::BYTES];
-        let has_layouts = forms.iter().any(|form| matches!(form, TableForm::V2(..)));
-        if has_layouts { PREAMBLE } else { FIRST_PREAMBLE }.seal(&mut preamble);
+        let version = forms.iter().map(TableForm::format).max().unwrap_or(1);
+        Header { version, ..PREAMBLE }.seal(&mut preamble);
         writer.write(&preamble)?;
         let form = HeaderForm::V1 { header: header.clone(), tables: tables.len() as u32 };
         writer.frame(FrameKind::Header, &encode(&form))?;

@@ -127,6 +127,7 @@ impl Effect {
     pub fn feature_level(&self) -> u8 {
         let is_over_paths = |index: &IndexDef| matches!(index.on, IndexOn::Fields(_));
         match self {
+            Effect::Layout(change) if change.layout().has_details() => feature_level::DECLARATIONS,
             Effect::Layout(_) => feature_level::LAYOUTS,
             Effect::Schema(SchemaChange::CreateTable(def)) if def.indexes.iter().any(is_over_paths) => {
                 feature_level::LAYOUTS

@@ -11,6 +11,7 @@ mod entry;
 mod entry_set;
 mod error;
 mod range;
+mod scanned;
 mod secondary_index;
 mod shared_keys;
 mod table_indexes;

@@ -15,6 +15,8 @@ pub(crate) struct SecondaryIndex {
     pub(crate) active: bool,
     pub(crate) keys: Result<Arc<IndexKeys>, Arc<IndexError>>,
     pub(crate) content: Content,
+    /// Whether it was in use before a change of the layout discarded its entries.
+    pub(crate) is_rebuilt: bool,
 }
 
 /// The entries of an index.
@@ -61,7 +63,7 @@ impl BuildProgress {
 impl SecondaryIndex {
     pub(crate) fn new(table: &TableDef, layout: &Arc<Layout>, def: &IndexDef, content: Content) -> Self {
         let keys = IndexKeys::with_layout(table, layout, def).map(Arc::new).map_err(Arc::new);
-        Self { def: Arc::new(def.clone()), active: true, keys, content }
+        Self { def: Arc::new(def.clone()), active: true, keys, content, is_rebuilt: false }
     }
 
     /// Whether its building has to be started.
@@ -108,6 +110,12 @@ impl SecondaryIndex {
             Content::Building(building) => ViewedEntries::Building(Arc::clone(&building.progress)),
             Content::Wanted => ViewedEntries::Building(Arc::default()),
         };
-        IndexView { def: Arc::clone(&self.def), active: self.active, keys: self.keys.clone(), entries }
+        IndexView {
+            def: Arc::clone(&self.def),
+            active: self.active,
+            is_rebuilt: self.is_rebuilt,
+            keys: self.keys.clone(),
+            entries,
+        }
     }
 }

@@ -113,9 +113,9 @@ impl TableIndexes {
     ) -> Vec<EntrySet> {
         let def = &table.def;
         let is_same = |known: &SecondaryIndex, wanted: &IndexDef| match before {
-            None => *known.def == *wanted,
+            None => known.def.stands_for(wanted),
             Some(before) => {
-                known.def.name == wanted.name
+                known.def.renamed(before, layout).is_some_and(|renamed| renamed.stands_for(wanted))
                     && known.keys.is_ok()
                     && upgrade.is_some_and(Upgrade::is_automatic)
                     && known.def.on.keeps_entries(before, layout)
@@ -123,6 +123,10 @@ impl TableIndexes {
         };
         let mut known = std::mem::take(&mut self.all);
         for wanted in &def.indexes {
+            let was_in_use = |index: &SecondaryIndex| {
+                index.is_rebuilt || (before.is_some() && matches!(index.content, Content::Ready(_)))
+            };
+            let is_rebuilt = known.iter().any(|index| index.def.name == wanted.name && was_in_use(index));
             let kept = known.iter().position(|index| is_same(index, wanted));
             let content = kept.map_or(Content::Wanted, |at| known.swap_remove(at).content);
             let mut index = SecondaryIndex::new(def, layout, wanted, content);
@@ -130,6 +134,7 @@ impl TableIndexes {
                 tracing::warn!(%error, "a secondary index is not available on this node");
             }
             index.active = !table.building.contains(&wanted.name);
+            index.is_rebuilt = is_rebuilt && !matches!(index.content, Content::Ready(_));
             self.all.push(index);
         }
         let entries = |index: SecondaryIndex| match index.content {

@@ -14,6 +14,7 @@ use super::secondary_index::BuildProgress;
 pub struct IndexView {
     pub(crate) def: Arc<IndexDef>,
     pub(crate) active: bool,
+    pub(crate) is_rebuilt: bool,
     pub(crate) keys: Result<Arc<IndexKeys>, Arc<IndexError>>,
     pub(crate) entries: ViewedEntries,
 }
@@ -85,6 +86,13 @@ impl Duplicates {
 }
 
 impl IndexView {
+    /// Whether it was in use, and is being built again for a changed layout.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_rebuilt(&self) -> bool {
+        self.is_rebuilt && !self.is_ready()
+    }
+
     /// Its definition.
     #[must_use]
     pub fn def(&self) -> &Arc<IndexDef> {

@@ -236,8 +236,8 @@ mod tests {
 
     #[test]
     fn a_state_of_a_newer_build_is_refused_by_name() {
-        let sealed = checksummed::seal(3, &0u8);
+        let sealed = checksummed::seal(7, &0u8);
         let refused = ClusterState::unseal(&sealed).unwrap_err();
-        assert_eq!(refused, SealError::NewerFormat { found: 3, newest: 2 });
+        assert_eq!(refused, SealError::NewerFormat { found: 7, newest: 3 });
     }
 }

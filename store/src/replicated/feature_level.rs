@@ -11,8 +11,11 @@ pub const FIRST: u8 = 1;
 /// Tables have layouts, and indexes may be over several fields or nested ones.
 pub const LAYOUTS: u8 = 2;
 
+/// Layouts remember declarations, describe tagged enums, and mark fields, such as that at which a record expires.
+pub const DECLARATIONS: u8 = 3;
+
 /// The newest level that this build understands. New clusters start at it.
-pub const NEWEST: u8 = LAYOUTS;
+pub const NEWEST: u8 = DECLARATIONS;
 
 /// A level that no release has, with which tests raise the level of a cluster.
 #[cfg(feature = "test-hooks")]

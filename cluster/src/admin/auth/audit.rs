@@ -145,7 +145,10 @@ fn action(request: &AdminRequest) -> Action<'_> {
 
 fn of_layouts(request: &LayoutRequest) -> Action<'_> {
     Action::Changes(match request {
-        LayoutRequest::Layout(_) | LayoutRequest::Versions(_) => return Action::Reads(None),
+        LayoutRequest::Layout(_)
+        | LayoutRequest::DetailedLayout(_)
+        | LayoutRequest::Losses(..)
+        | LayoutRequest::Versions(_) => return Action::Reads(None),
         LayoutRequest::Scan(scan, _) | LayoutRequest::Explain(scan, _) => {
             return Action::Reads(Some(&scan.table));
         }
@@ -153,6 +156,7 @@ fn of_layouts(request: &LayoutRequest) -> Action<'_> {
         LayoutRequest::Create { def, .. } => format!("table create {}", def.name),
         LayoutRequest::Transform { table, .. } => format!("table transform {table}"),
         LayoutRequest::Contract(table) => format!("table contract {table}"),
+        LayoutRequest::ContractTo(table, version) => format!("table contract {table} --to-version {version}"),
     })
 }
 

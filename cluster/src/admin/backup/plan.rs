@@ -1,8 +1,10 @@
 //! Plans what a restore does with each table: a pure function of the backup's tables and the cluster's.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use tabularaft_schema::{TableDef, TableId, TableName};
+use tabularaft_schema::__private::Fit;
+use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
 
 use super::error::BackupFailure;
@@ -14,6 +16,7 @@ use crate::admin::AdminError;
 pub(super) struct Existing {
     pub(super) id: TableId,
     pub(super) def: TableDef,
+    pub(super) layout: Arc<Layout>,
     /// How many records it holds, if the node has a copy.
     pub(super) records: Option<u64>,
     pub(super) record_bytes_max: u32,
@@ -27,6 +30,8 @@ pub(super) struct Planned {
     /// Its definition under its new name.
     pub(super) def: TableDef,
     pub(super) how: How,
+    /// The layouts of the backup and of the table, if the records that are merged have to be converted.
+    conversion: Option<(Arc<Layout>, Arc<Layout>)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,17 +47,21 @@ pub(super) enum How {
 }
 
 impl Planned {
-    /// Refuses records that the node would refuse for their size, so that a dry run finds them too.
-    pub(super) fn check_sizes(&self, records: &[BackupRecord]) -> Result<(), BackupFailure> {
+    /// Converts records for the table, and refuses those that the node would refuse for their size, so that a dry run finds them too.
+    pub(super) fn prepare(&self, records: &mut [BackupRecord]) -> Result<(), BackupFailure> {
         let How::Merge { record_bytes_max: limit, .. } = self.how else { return Ok(()) };
-        let key_bytes = |record: &[u8]| self.def.key_of_record(record).map_or(0, |key| key.as_bytes().len());
-        match records.iter().map(|BackupRecord { record, .. }| record.len() + key_bytes(record)).max() {
-            Some(bytes) if bytes > limit as usize => Err(unmergeable(
-                &self.def,
-                &format!("takes records of {limit} bytes, and the backup has one of {bytes}"),
-            )),
-            _ => Ok(()),
+        for BackupRecord { record, .. } in records {
+            let key_bytes = self.def.key_of_record(record).map_or(0, |key| key.as_bytes().len());
+            if let Some((saved, present)) = &self.conversion {
+                *record = present.written(record, saved, None).map_err(AdminError::refused)?;
+            }
+            let bytes = record.len() + key_bytes;
+            if bytes > limit as usize {
+                let why = format!("takes records of {limit} bytes, and the backup has one of {bytes}");
+                return Err(unmergeable(&self.def, &why));
+            }
         }
+        Ok(())
     }
 }
 
@@ -83,6 +92,7 @@ impl How {
 /// Plans every requested table, or refuses the whole restore.
 pub(super) fn plan(
     tables: &[BackupTable],
+    layouts: &BTreeMap<usize, Arc<Layout>>,
     existing: &BTreeMap<TableName, Existing>,
     options: &RestoreOptions,
 ) -> Result<Vec<Planned>, BackupFailure> {
@@ -102,8 +112,13 @@ pub(super) fn plan(
             return Err(BackupFailure::SameName { table: name });
         }
         let def = TableDef { name, ..TableDef::clone(&table.def) };
-        let how = how(table, &def, existing.get(&def.name), options.on_existing)?;
-        planned.push(Planned { position, def, how });
+        let layout =
+            layouts.get(&position).map_or_else(|| Arc::new(Layout::of_shape(&def.shape)), Arc::clone);
+        let existing = existing.get(&def.name);
+        let how = how(table, &def, &layout, existing, options.on_existing)?;
+        let differing = existing.filter(|existing| !existing.layout.encodes_as(&layout));
+        let conversion = differing.map(|existing| (layout, Arc::clone(&existing.layout)));
+        planned.push(Planned { position, def, how, conversion });
     }
     Ok(planned)
 }
@@ -111,6 +126,7 @@ pub(super) fn plan(
 fn how(
     table: &BackupTable,
     def: &TableDef,
+    layout: &Layout,
     existing: Option<&Existing>,
     on_existing: OnExisting,
 ) -> Result<How, BackupFailure> {
@@ -122,16 +138,22 @@ fn how(
     match on_existing {
         OnExisting::Replace => Ok(How::Load { replaces: Some(existing.id) }),
         OnExisting::Merge => {
-            refuse_if(def, existing, |property| {
-                property.starts_with("field ") || matches!(property, "kind" | "key" | "record version")
-            })?;
+            if !holds_records(existing, def, layout) {
+                let differences =
+                    existing.layout.differences(&existing.def, layout, &as_declared(def, layout));
+                return Err(BackupFailure::Definition { table: def.name.clone(), differences });
+            }
             if existing.def.options.read_only {
                 return Err(unmergeable(def, "is read-only"));
             }
             Ok(How::Merge { to: existing.id, record_bytes_max: existing.record_bytes_max })
         }
         OnExisting::Refuse if existing.records == Some(0) => {
-            refuse_if(def, existing, |_| true)?;
+            let differences =
+                as_declared(def, layout).differences(&as_declared(&existing.def, &existing.layout));
+            if !differences.is_empty() {
+                return Err(BackupFailure::Definition { table: def.name.clone(), differences });
+            }
             Ok(How::LoadIfEmpty { replaces: existing.id })
         }
         OnExisting::Refuse => Err(BackupFailure::Exists {
@@ -143,24 +165,24 @@ fn how(
     }
 }
 
-/// Refuses definitions that differ in a property that matters.
-fn refuse_if(
-    def: &TableDef,
-    existing: &Existing,
-    matters: impl Fn(&str) -> bool,
-) -> Result<(), BackupFailure> {
-    let mut differences = def.differences(&existing.def);
-    differences.retain(|difference| matters(&difference.field));
-    if differences.is_empty() {
-        return Ok(());
+/// The definition with the version of its record type. The stored one also counts the contractions.
+fn as_declared(def: &TableDef, layout: &Layout) -> TableDef {
+    TableDef { shape: layout.shape(layout.version()), ..def.clone() }
+}
+
+/// Whether the table takes the records of the backup, as it takes those of a program with their layout.
+fn holds_records(existing: &Existing, def: &TableDef, layout: &Layout) -> bool {
+    let saved = TableDef { options: existing.def.options.clone(), ..def.clone() };
+    match existing.layout.fit_table(&existing.def, layout, &saved) {
+        Ok(Fit::Exact) => true,
+        // Equal versions with other fields are two different tables, unless this one is expanded.
+        Ok(Fit::Converted) => existing.layout.oldest_version() < existing.layout.version(),
+        _ => false,
     }
-    Err(BackupFailure::Definition { table: def.name.clone(), differences })
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use tabularaft_schema::{CopyMode, FieldType};
 
     use super::*;
@@ -179,8 +201,13 @@ mod tests {
     }
 
     fn holding(text: &str, records: u64) -> BTreeMap<TableName, Existing> {
-        let existing =
-            Existing { id: TableId(3), def: def(text), records: Some(records), record_bytes_max: 9 };
+        let existing = Existing {
+            id: TableId(3),
+            def: def(text),
+            layout: Layout::of_shape(&def(text).shape).into(),
+            records: Some(records),
+            record_bytes_max: 9,
+        };
         BTreeMap::from([(name(text), existing)])
     }
 
@@ -189,7 +216,7 @@ mod tests {
         on_existing: OnExisting,
     ) -> Result<How, BackupFailure> {
         let options = RestoreOptions { on_existing, ..RestoreOptions::default() };
-        plan(&backed_up(&["t"]), existing, &options).map(|planned| planned[0].how)
+        plan(&backed_up(&["t"]), &BTreeMap::new(), existing, &options).map(|planned| planned[0].how)
     }
 
     #[test]
@@ -217,7 +244,9 @@ mod tests {
         let refused = how_of(&existing, OnExisting::Refuse).unwrap_err().to_string();
         assert!(refused.contains("copy is disc here and ram there"), "{refused}");
         assert!(how_of(&existing, OnExisting::Merge).is_ok(), "a record is the same in every copy mode");
-        existing.get_mut("t").unwrap().def.shape.version = 2;
+        let table = existing.get_mut("t").unwrap();
+        table.def.shape.version = 2;
+        table.layout = Layout::of_shape(&table.def.shape).into();
         assert!(how_of(&existing, OnExisting::Merge).is_err());
     }
 
@@ -225,16 +254,18 @@ mod tests {
     fn tables_are_chosen_and_renamed_by_their_names_in_the_backup() {
         let mut options = RestoreOptions { tables: vec![name("b")], ..RestoreOptions::default() };
         options.into.insert(name("b"), name("c"));
-        let planned = plan(&backed_up(&["a", "b"]), &holding("b", 5), &options).unwrap();
+        let planned = plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &holding("b", 5), &options).unwrap();
         assert_eq!((planned.len(), planned[0].position, planned[0].def.name.as_str()), (1, 1, "c"));
 
         options.tables.push(name("x"));
-        let refused = plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &options).unwrap_err();
+        let refused =
+            plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert_eq!(refused.to_string(), "there is no table x in the backup; it holds a, b");
 
         let into = BTreeMap::from([(name("a"), name("b"))]);
         let options = RestoreOptions { into, ..RestoreOptions::default() };
-        let refused = plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &options).unwrap_err();
+        let refused =
+            plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert!(matches!(refused, BackupFailure::SameName { table } if table == name("b")));
     }
 
@@ -244,7 +275,7 @@ mod tests {
         tables[0].has_records = false;
         Arc::make_mut(&mut tables[1].def).options.owned = true;
         let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
-        let planned = plan(&tables, &holding("owned", 5), &options).unwrap();
+        let planned = plan(&tables, &BTreeMap::new(), &holding("owned", 5), &options).unwrap();
         let hows: Vec<How> = planned.iter().map(|planned| planned.how).collect();
         let wanted = [How::DefinitionOnly { exists: false }, How::DefinitionOnly { exists: true }];
         assert_eq!(hows, wanted);

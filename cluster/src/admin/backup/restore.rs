@@ -21,6 +21,7 @@ use super::report::{RestoreReport, Restored, RestoredTable};
 use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableRef, TableSwap};
 use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
 use crate::base::progress::Progress;
+use crate::data::ddl::renewal::renew;
 
 /// Receives the progress.
 pub(super) type OnProgress<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
@@ -46,10 +47,10 @@ pub(super) async fn restore(
     on_progress: OnProgress<'_>,
 ) -> Result<RestoreReport, BackupFailure> {
     let Definitions { header, tables, layouts, first } = definitions(&mut items).await?;
-    let planned = plan(&tables, &existing(endpoint, &tables, options).await?, options)?;
+    let planned = plan(&tables, &layouts, &existing(endpoint, &tables, options).await?, options)?;
     let mut restore =
         Restore { endpoint, planned, layouts, targets: BTreeMap::new(), summaries: BTreeMap::new() };
-    restore.check_merges().await?;
+
     if dry_run {
         // Without targets, loading only collects the summaries.
         restore.load(first, &mut items, records_total, on_progress).await?;
@@ -62,7 +63,13 @@ pub(super) async fn restore(
         restore.put_into_use().await
     };
     match done.await {
-        Ok(()) => Ok(restore.report(&header, &tables, false)),
+        Ok(()) => {
+            // A task does the same on every node, but this caller's next step may need it.
+            if let Endpoint::Local(node) = endpoint {
+                renew(node).await;
+            }
+            Ok(restore.report(&header, &tables, false))
+        }
         Err(failure) => Err(restore.undo(failure).await),
     }
 }
@@ -111,6 +118,7 @@ async fn existing(
             Ok(AdminReply::Table(info)) => {
                 let found = Existing {
                     id: info.id,
+                    layout: layout_of(endpoint, &info.def).await?,
                     def: info.def,
                     records: summary.records,
                     record_bytes_max: info.record_bytes_max,
@@ -126,32 +134,21 @@ async fn existing(
     Ok(existing)
 }
 
-impl Restore<'_> {
-    /// The plan has compared the shapes. Equal shapes may still hold different nested structs or enums.
-    async fn check_merges(&self) -> Result<(), BackupFailure> {
-        for Planned { position, def, .. } in
-            self.planned.iter().filter(|planned| matches!(planned.how, How::Merge { .. }))
-        {
-            let plain = || Arc::new(Layout::of_shape(&def.shape));
-            let present =
-                match self.endpoint.ask(AdminRequest::Layouts(LayoutRequest::Layout(def.name.clone()))).await
-                {
-                    Ok(AdminReply::Layout(found)) => found.layout,
-                    Ok(other) => return Err(unexpected(&other).into()),
-                    Err(error) if is_unknown_request(&error) => plain(),
-                    Err(error) => return Err(error.into()),
-                };
-            let layout = self.layouts.get(position).map_or_else(plain, Arc::clone);
-            if !present.encodes_as(&layout) {
-                return Err(BackupFailure::Definition {
-                    table: def.name.clone(),
-                    differences: present.differences(def, &layout, def),
-                });
-            }
+/// With as many details as the node's release has.
+async fn layout_of(endpoint: Endpoint<'_>, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
+    for request in [LayoutRequest::DetailedLayout(def.name.clone()), LayoutRequest::Layout(def.name.clone())]
+    {
+        match endpoint.ask(AdminRequest::Layouts(request)).await {
+            Ok(AdminReply::Layout(found)) => return Ok(found.layout),
+            Ok(other) => return Err(unexpected(&other)),
+            Err(error) if is_unknown_request(&error) => {}
+            Err(error) => return Err(error),
         }
-        Ok(())
     }
+    Ok(Arc::new(Layout::of_shape(&def.shape)))
+}
 
+impl Restore<'_> {
     /// Creates a table with its layout. `plain` is the request for one without, and for a node of release 0.1.0.
     async fn create_table(
         &self,
@@ -162,9 +159,21 @@ impl Restore<'_> {
         let Some(layout) = self.layouts.get(&planned.position) else {
             return self.endpoint.ask(plain(def)).await;
         };
-        let request =
-            LayoutRequest::Create { def: Box::new(def.clone()), layout: Arc::clone(layout), restores: true };
-        match self.endpoint.ask(AdminRequest::Layouts(request)).await {
+        let create = |layout| {
+            AdminRequest::Layouts(LayoutRequest::Create {
+                def: Box::new(def.clone()),
+                layout,
+                restores: true,
+            })
+        };
+        let mut answer = self.endpoint.ask(create(Arc::clone(layout))).await;
+        if answer.as_ref().is_err_and(is_unknown_request)
+            && layout.has_details()
+            && layout.expires().is_none()
+        {
+            answer = self.endpoint.ask(create(Arc::new(layout.without_details()))).await;
+        }
+        match answer {
             Err(error) if is_unknown_request(&error) && layout.fits_its_shape() => {
                 self.endpoint.ask(plain(def)).await
             }
@@ -216,11 +225,11 @@ impl Restore<'_> {
         let mut next = first;
         while let Some(item) = next {
             match item {
-                BackupItem::Records { table, records } => {
+                BackupItem::Records { table, mut records } => {
                     done.records += records.len() as u64;
                     done.bytes += records.iter().map(|record| record.record.len() as u64).sum::<u64>();
                     if let Ok(at) = self.planned.binary_search_by_key(&table, |planned| planned.position) {
-                        self.planned.get(at).map(|planned| planned.check_sizes(&records)).transpose()?;
+                        self.planned.get(at).map(|planned| planned.prepare(&mut records)).transpose()?;
                     }
                     if let Some(target) = self.targets.get(&table) {
                         loader.push(target, records).await?;

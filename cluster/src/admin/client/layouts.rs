@@ -29,11 +29,15 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn layout(&self, table: &TableInfo) -> Result<Arc<Layout>, AdminError> {
         let TableDef { name, shape, .. } = &table.def;
-        match self.ask(&AdminRequest::Layouts(LayoutRequest::Layout(name.clone()))).await {
+        let mut answer = self.ask(&AdminRequest::Layouts(LayoutRequest::DetailedLayout(name.clone()))).await;
+        if answer.as_ref().is_err_and(is_unknown_request) {
+            answer = self.ask(&AdminRequest::Layouts(LayoutRequest::Layout(name.clone()))).await;
+        }
+        match answer {
             Ok(AdminReply::Layout(found))
                 if (found.id, found.stored_version) == (table.id, shape.version) =>
             {
-                Ok(found.layout)
+                Ok(Arc::new(found.layout.for_json(&table.def)))
             }
             Ok(AdminReply::Layout(_)) => Err(AdminError::not_ready(reshaped(name))),
             Ok(other) => Err(self.unexpected(&other)),
@@ -103,6 +107,41 @@ impl AdminClient {
         progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
         self.operate(&AdminRequest::Layouts(LayoutRequest::Contract(table.clone())), progress).await.map(drop)
+    }
+
+    /// Contracts a table to this record version. A former one abandons the newer versions, and destroys their fields.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn contract_table_to(
+        &self,
+        table: &TableName,
+        version: u32,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        self.operate(&AdminRequest::Layouts(LayoutRequest::ContractTo(table.clone(), version)), progress)
+            .await
+            .map(drop)
+    }
+
+    /// What a contraction to this record version would destroy or change, in words; `None` if the node is too old to say.
+    ///
+    /// # Cancel safety
+    ///
+    /// It only reads.
+    #[doc(hidden)]
+    pub async fn contraction_losses(
+        &self,
+        table: &TableName,
+        version: u32,
+    ) -> Result<Option<Vec<String>>, AdminError> {
+        match self.ask(&AdminRequest::Layouts(LayoutRequest::Losses(table.clone(), version))).await {
+            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
+            Ok(other) => Err(self.unexpected(&other)),
+            Err(error) if is_unknown_request(&error) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     /// As [`AdminClient::put_many`], but refused if the table no longer has the shape that it has in `table`.

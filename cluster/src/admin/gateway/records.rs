@@ -121,7 +121,7 @@ impl OpenTable {
     fn put(&self, key: &Bytes, json: &[u8]) -> Result<Op, AdminError> {
         let json =
             read_json(json).map_err(|error| AdminError::invalid(format!("the body is not JSON: {error}")))?;
-        let record = self.layout.from_json(&json).map_err(AdminError::invalid)?;
+        let record = self.layout.for_json(&self.table.def).from_json(&json).map_err(AdminError::invalid)?;
         match records::put(&self.table.def, &self.reference, record.into())? {
             Op::Put { key: own, .. } if own != key => {
                 Err(AdminError::invalid("the key in the path differs from the key fields of the record"))

@@ -76,13 +76,20 @@ pub(crate) async fn cluster(node: &Arc<NodeShared>) -> Result<(ClusterStatus, St
     Ok((status, details))
 }
 
-/// The tables that wait for a member, and the first of those that are on few disks.
+/// The tables that wait for a member or are not as declared, and the first of those that are on few disks.
 fn table_warnings(reports: &[Reported], on_few_disks: &BTreeMap<TableName, String>) -> Vec<String> {
     let waiting: BTreeSet<&String> =
         reports.iter().flat_map(|member| &member.waiting).map(|table| &table.why).collect();
     let more = on_few_disks.len().saturating_sub(TABLE_WARNINGS_MAX);
     let rest = (more > 0).then(|| format!("{more} more tables are on too few disks; `--json` lists all"));
-    waiting.into_iter().chain(on_few_disks.values().take(TABLE_WARNINGS_MAX)).cloned().chain(rest).collect()
+    let drift: BTreeSet<&String> = reports.iter().flat_map(|member| &member.drift).collect();
+    waiting
+        .into_iter()
+        .chain(drift)
+        .chain(on_few_disks.values().take(TABLE_WARNINGS_MAX))
+        .cloned()
+        .chain(rest)
+        .collect()
 }
 
 /// What is wrong with a member that answers.

@@ -16,7 +16,7 @@ use super::table_ref::TableRef;
 // The simulation's operator matches every variant, so that it misses no new one.
 #[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 pub enum LayoutRequest {
-    /// The layout of a table.
+    /// The layout of a table, as feature level 2 knows it.
     Layout(TableName),
     /// The record versions that the running members use.
     Versions(TableName),
@@ -61,6 +61,12 @@ pub enum LayoutRequest {
     Scan(ScanRequest, Vec<Comparison>),
     /// How such a scan finds its records.
     Explain(ScanRequest, Vec<Comparison>),
+    /// The layout of a table with the details of feature level 3. Since release 0.1.2, as the next two.
+    DetailedLayout(TableName),
+    /// A table is contracted to this record version, which may be a former one. An operation.
+    ContractTo(TableName, u32),
+    /// What that would destroy or change, as a JSON array of texts.
+    Losses(TableName, u32),
 }
 
 /// What converts the records of a table from and to JSON.

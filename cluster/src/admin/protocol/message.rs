@@ -87,6 +87,8 @@ impl AdminRequest {
                 | Self::DetailedStatus
                 | Self::Layouts(
                     LayoutRequest::Layout(_)
+                        | LayoutRequest::DetailedLayout(_)
+                        | LayoutRequest::Losses(..)
                         | LayoutRequest::Versions(_)
                         | LayoutRequest::Scan(..)
                         | LayoutRequest::Explain(..)

@@ -5,9 +5,10 @@ use std::sync::{Arc, Weak};
 use tabularaft_store::View;
 
 use crate::base::runtime;
-use crate::data::ddl::declare::{Missing, Wanted, ensure};
-use crate::engine::error::{StartError, TableError, WriteError};
-use crate::engine::write::Rejection;
+use crate::data::ddl::declare::{is_refusal, view_of};
+use crate::data::ddl::renewal::update;
+use crate::data::ddl::wanted::{Missing, Wanted};
+use crate::engine::error::StartError;
 use crate::node::shared::NodeShared;
 
 /// The tables of all boot hooks. From now on the program may open them, also before they are expanded.
@@ -24,7 +25,7 @@ pub(crate) fn wanted(node: &NodeShared) -> Result<Vec<Wanted>, StartError> {
 /// Creates the tables of all boot hooks now, which takes a leader.
 pub(crate) async fn create_tables(node: &Arc<NodeShared>) -> Result<(), StartError> {
     for wanted in wanted(node)? {
-        ensure(node, &wanted).await.map_err(|error| failed(&wanted, &error.to_string()))?;
+        update(node, &wanted, false).await.map_err(|error| failed(&wanted, &error.to_string()))?;
     }
     Ok(())
 }
@@ -55,9 +56,13 @@ pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted]) -> Result
 }
 
 /// Brings the tables up to date in the background. This waits for that, up to the write timeout, only if a record type
-/// has changed, or after a join: any other start does not wait for a leader.
-pub(crate) async fn update_tables(node: &Arc<NodeShared>, wanted: Vec<Wanted>, has_joined: bool) {
-    let Some(view) = node.replica().map(|replica| replica.store.view()) else { return };
+/// has changed, or after a join: any other start does not wait for a leader. Fails if a table refuses a new version meanwhile.
+pub(crate) async fn update_tables(
+    node: &Arc<NodeShared>,
+    wanted: Vec<Wanted>,
+    has_joined: bool,
+) -> Result<(), StartError> {
+    let Some(view) = node.replica().map(|replica| replica.store.view()) else { return Ok(()) };
     let is_needed = |wanted: &Wanted| match wanted.missing(&view) {
         Ok(Missing::Table) => has_joined,
         Ok(missing) => missing == Missing::Expansion || !wanted.missing_indexes(&view).is_empty(),
@@ -66,32 +71,36 @@ pub(crate) async fn update_tables(node: &Arc<NodeShared>, wanted: Vec<Wanted>, h
     let waits = wanted.iter().any(is_needed);
     drop(view);
     let updating = node.executor().spawn(update_until_done(Arc::downgrade(node), wanted));
-    if waits {
-        runtime::within(node.config.write_timeout(), runtime::unless(node.stopping(), updating)).await;
+    if !waits {
+        return Ok(());
+    }
+    match runtime::within(node.config.write_timeout(), runtime::unless(node.stopping(), updating)).await {
+        Some(Some(Ok(outcome))) => outcome,
+        _ => Ok(()),
     }
 }
 
-async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted>) {
+async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted>) -> Result<(), StartError> {
+    let mut outcome = Ok(());
     for wanted in wanted {
-        loop {
-            let Some(node) = node.upgrade() else { return };
-            match ensure(&node, &wanted).await {
-                Ok(()) => break,
-                Err(
-                    error @ (TableError::Index { .. }
-                    | TableError::Write(WriteError::Rejected(
-                        Rejection::Schema(_) | Rejection::Duplicates { .. },
-                    ))),
-                ) => {
-                    tracing::error!(table = %wanted.def.name, %error, "a table of a boot hook is not as it declares");
+        while let Some(node) = node.upgrade() {
+            let is_deployed =
+                view_of(&node).is_ok_and(|view| wanted.is_new_to(&view) && !wanted.awaits_migration(&view));
+            match update(&node, &wanted, false).await {
+                Err(error) if !is_refusal(&error) => {
+                    tracing::debug!(%error, "a table of a boot hook is not created yet")
+                }
+                Err(error) if is_deployed => {
+                    outcome = outcome.and(Err(failed(&wanted, &error.to_string())));
                     break;
                 }
-                Err(error) => tracing::debug!(%error, "a table of a boot hook is not created yet"),
+                _ => break,
             }
             drop(node);
             runtime::sleep(runtime::ms(500)).await;
         }
     }
+    outcome
 }
 
 fn failed(wanted: &Wanted, why: &str) -> StartError {

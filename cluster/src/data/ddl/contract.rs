@@ -2,25 +2,29 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::__private::{Declaration, LayoutChange};
 use tabularaft_schema::{Layout, Record, TableName};
 use tabularaft_store::Effect;
-use tabularaft_store::feature_level::LAYOUTS;
+use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
-use super::declare::refused;
+use super::declare::{refused, view_of};
 use super::transform::reshape;
+use super::trial::{own_type, try_elsewhere};
 use super::versions::{self, MemberVersions};
+use super::wanted::{check_level, has_details, layout_at};
 use crate::base::progress::OnProgress;
 use crate::base::text::joined;
-use crate::engine::error::{TableError, WriteError};
+use crate::engine::error::TableError;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
 /// # Ending old record versions
 impl Node {
-    /// Ends a rolling deployment: the table keeps exactly the fields of this type. The other fields are destroyed with
-    /// their indexes, and programs of former record versions no longer start. [`Node::create_table`] has expanded the
-    /// table for the type.
+    /// Ends a rolling deployment: the table keeps exactly the fields of this type. The other fields are destroyed, the
+    /// indexes that only other versions declare are dropped, and programs of former record versions no longer start. A
+    /// declared change that can lose records, such as a shorter time to live, takes effect.
+    ///
+    /// From feature level 3 the type may be older than the table. That abandons the newer versions, **with their fields**.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -55,7 +59,7 @@ impl Node {
     /// As [`Node::transform`].
     pub async fn contract<R: Record>(&self) -> Result<(), TableError> {
         let own = R::declaration();
-        contract(&self.inner, &own.def.name, Some(&own.layout), Arc::new(|_| {})).await
+        contract(&self.inner, &own.def.name, Target::Type(own), Arc::new(|_| {})).await
     }
 
     /// As [`Node::contract`], to the record type of the table's newest version that a running member uses.
@@ -68,7 +72,7 @@ impl Node {
     ///
     /// As [`Node::transform`].
     pub async fn contract_table(&self, table: &TableName) -> Result<(), TableError> {
-        contract(&self.inner, table, None, Arc::new(|_| {})).await
+        contract(&self.inner, table, Target::Version(None), Arc::new(|_| {})).await
     }
 
     /// The record versions with which the running members use a table.
@@ -85,55 +89,100 @@ impl Node {
     }
 }
 
+/// What a table is contracted to.
+#[derive(Clone, Copy)]
+pub(crate) enum Target {
+    Type(&'static Declaration),
+    /// The type that a running member has for this record version, by default the table's newest.
+    Version(Option<u32>),
+}
+
 pub(crate) async fn contract(
     node: &Arc<NodeShared>,
     table: &TableName,
-    to: Option<&Arc<Layout>>,
+    target: Target,
     on_progress: Arc<OnProgress<'static>>,
 ) -> Result<(), TableError> {
     let members = versions::of_members(node, table).await?;
-    let view = node.replica().ok_or(WriteError::Stopped)?.store.view();
-    view.system().require_level(LAYOUTS, "contracting a table").map_err(refused)?;
-    let version = view.schema().layout(view.schema().require(table)?).version();
-    drop(view);
-    let newest = || {
-        members
-            .iter()
-            .flat_map(|member| member.layouts.iter().flatten())
-            .filter(|layout| layout.version() == version)
+    let change = contraction(node, table, target, &members)?;
+    let own = match target {
+        Target::Type(own) => Some(own),
+        Target::Version(_) => own_type(node, table, change.layout()),
     };
-    let broken = |layout: &&Arc<Layout>| members.iter().filter(|member| member.is_broken_by(layout)).count();
-    let to = to.or_else(|| newest().min_by_key(broken));
+    if own.is_none() {
+        try_elsewhere(node, &members, &change).await?;
+    }
+    reshape(node, table, Effect::Layout(change), own, on_progress).await
+}
+
+/// What a contraction would destroy or change, in words.
+pub(crate) async fn losses(
+    node: &NodeShared,
+    table: &TableName,
+    target: Target,
+) -> Result<Vec<String>, TableError> {
+    let change = contraction(node, table, target, &versions::of_members(node, table).await?)?;
+    let schema = Arc::clone(view_of(node)?.schema());
+    let Some(next) = schema.apply_layout(&change)? else { return Ok(Vec::new()) };
+    Ok(schema.losses(schema.require(table)?, &next))
+}
+
+/// The change, unless it would break the program of a member.
+fn contraction(
+    node: &NodeShared,
+    table: &TableName,
+    target: Target,
+    members: &[MemberVersions],
+) -> Result<LayoutChange, TableError> {
+    let view = view_of(node)?;
+    view.system().require_level(LAYOUTS, "contracting a table").map_err(refused)?;
+    let present = view.schema().layout(view.schema().require(table)?);
+    let (version, to) = match target {
+        Target::Type(own) => {
+            check_level(&view, table, &own.layout).map_err(refused)?;
+            (own.layout.version(), Some(layout_at(&view, own)))
+        }
+        Target::Version(version) => {
+            let version = version.unwrap_or(present.version());
+            // A member that has not applied a raised level yet leaves out what the table must keep.
+            let is_it = |layout: &&Arc<Layout>| {
+                layout.version() == version && layout.has_details() == has_details(&view)
+            };
+            let broken =
+                |layout: &&Arc<Layout>| members.iter().filter(|member| member.is_broken_by(layout)).count();
+            let layouts = members.iter().flat_map(|member| member.layouts.iter().flatten());
+            (version, layouts.filter(is_it).min_by_key(broken).cloned())
+        }
+    };
+    if version < present.version() {
+        view.system()
+            .require_level(DECLARATIONS, "contracting a table to a former record version")
+            .map_err(refused)?;
+    }
     let obstacle = |member: &MemberVersions| match member.versions() {
         None => Some(format!("{} does not answer", member.node)),
-        Some(versions) if to.map_or(!versions.is_empty(), |to| member.is_broken_by(to)) => Some(format!(
-            "{} uses it with another record type, of version {}",
-            member.node,
-            joined(versions, " and ")
-        )),
+        Some(versions) if to.as_ref().map_or(!versions.is_empty(), |to| member.is_broken_by(to)) => {
+            Some(format!(
+                "{} uses it with another record type, of version {}",
+                member.node,
+                joined(versions, " and ")
+            ))
+        }
         Some(_) => None,
     };
     let obstacles = joined(members.iter().filter_map(obstacle), ", ");
-    let not_contracted =
-        |why: &str| refused(format!("table {table} is not contracted to record version {version}: {why}"));
-    match to {
+    let why = match to {
+        _ if !(present.oldest_version()..=present.version()).contains(&version) => {
+            format!("it is expanded for the versions {} to {}", present.oldest_version(), present.version())
+        }
+        None if !obstacles.is_empty() && version == present.version() => format!(
+            "{obstacles}; run the new program on these members, or name the version to keep with `--to-version`"
+        ),
         _ if !obstacles.is_empty() => {
-            Err(not_contracted(&format!("{obstacles}; run the new program on these members, or stop them"))
-                .into())
+            format!("{obstacles}; run the program of that version on these members, or stop them")
         }
-        Some(to) if to.version() == version => {
-            reshape(
-                node,
-                table,
-                Effect::Layout(LayoutChange::Contract(table.clone(), Arc::clone(to))),
-                on_progress,
-            )
-            .await
-        }
-        Some(to) => Err(not_contracted(&format!("the record type has version {}", to.version())).into()),
-        None => {
-            Err(not_contracted("no running member has a record type for it; start a program that has one")
-                .into())
-        }
-    }
+        Some(to) => return Ok(LayoutChange::Contract(table.clone(), to)),
+        None => "no running member has a record type for it; start a program that has one".to_owned(),
+    };
+    Err(refused(format!("table {table} is not contracted to record version {version}: {why}")).into())
 }

@@ -112,19 +112,30 @@ pub(crate) async fn set_default_copy(
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     refuse_waiting(&replica, table)?;
     node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
+    await_holders(&replica, table, mode, |_| true, on_progress).await
+}
+
+/// Waits until the members whose modes are `chosen` hold the table in this mode, on their disks too.
+pub(super) async fn await_holders(
+    replica: &Arc<Replica>,
+    table: &TableName,
+    mode: CopyMode,
+    chosen: impl Fn(CopyMode) -> bool,
+    on_progress: &OnProgress<'_>,
+) -> Result<(), TableError> {
     let view = replica.store.view();
     let Some(id) = view.schema().table(table.as_str()).map(|table| table.id) else { return Ok(()) };
     let mut holders = replica.peers.members();
-    holders.retain(|member| view.schema().mode_on(table.as_str(), &member.name).is_some());
+    holders.retain(|member| view.schema().mode_on(table.as_str(), &member.name).is_some_and(&chosen));
     drop(view);
     for target in holders {
-        if let Err(error) = described(&replica, &target, id).await {
+        if let Err(error) = described(replica, &target, id).await {
             tracing::warn!(%error, node = %target.name, "a node follows a change of mode when it is back");
             continue;
         }
-        let held = loaded(&replica, &target, id, mode, on_progress).await?;
+        let held = loaded(replica, &target, id, mode, on_progress).await?;
         if mode != CopyMode::Ram {
-            call(&replica, &target, &Call::Checkpoint).await?;
+            call(replica, &target, &Call::Checkpoint).await?;
         }
         on_progress(progress(&held));
     }

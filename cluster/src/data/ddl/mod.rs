@@ -5,15 +5,18 @@ pub(crate) mod api;
 
 pub(crate) mod alter;
 
-pub(crate) mod transform;
+pub(crate) mod transform_api;
 
 pub(crate) mod boot_tables;
 pub(crate) mod compare;
-mod contract;
+pub(crate) mod contract;
 pub(crate) mod copies;
 pub(crate) mod declare;
 pub(crate) mod record_types;
+pub(crate) mod renewal;
 pub(crate) mod sequence;
+pub(crate) mod trial;
 pub(crate) mod versions;
 
-pub(crate) use contract::contract;
+pub(crate) mod transform;
+pub(crate) mod wanted;

@@ -2,15 +2,20 @@
 
 use std::any::TypeId;
 use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tabularaft_schema::__private::{Declaration, Fit};
-use tabularaft_schema::{Layout, Record, Schema, TableDef, TableName};
+use tabularaft_schema::{Record, Schema, TableDef, TableName};
 use tabularaft_store::{TableView, View};
 
+use super::wanted::{Attempt, Wanted};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
+
+/// The status shows this many of a node; its log has all.
+const WARNINGS_MAX: usize = 20;
 
 /// A record type counts as in use for as long as a handle or a subscription holds this.
 pub(crate) type InUse = Arc<&'static Declaration>;
@@ -20,12 +25,17 @@ pub(crate) struct RecordTypes {
     by_table: Mutex<BTreeMap<TableName, OfTable>>,
     /// The definition that each type was last found to fit, so that it is not compared in every transaction.
     fitting: Mutex<HashMap<TypeId, Arc<TableDef>>>,
+    /// The last result of [`RecordTypes::warnings`], and the schema for which it holds.
+    warnings: Mutex<(Weak<Schema>, Vec<String>)>,
+    notes: AtomicU64,
 }
 
 #[derive(Default)]
 struct OfTable {
     /// The type of the last `create_table`, boot hook or `transform`.
     declared: Option<&'static Declaration>,
+    /// How the table was last brought up to date for that type.
+    attempt: Option<Attempt>,
     /// The type that was opened last. It stands for the program if that has declared none.
     opened: Option<&'static Declaration>,
     held: Vec<Weak<&'static Declaration>>,
@@ -37,8 +47,49 @@ impl RecordTypes {
         self.by_table.lock().entry(table.clone()).or_default().declared = Some(own);
     }
 
-    pub(crate) fn declared(&self) -> Vec<(TableName, &'static Declaration)> {
-        self.by_table.lock().iter().filter_map(|(table, of)| Some((table.clone(), of.declared?))).collect()
+    /// As [`declare`](Self::declare), once the table has been brought up to date, or has refused that.
+    pub(crate) fn note(&self, table: &TableName, own: &'static Declaration, attempt: Attempt) {
+        let mut all = self.by_table.lock();
+        let of = all.entry(table.clone()).or_default();
+        of.declared = Some(own);
+        of.attempt = Some(attempt);
+        // `warnings` takes the two locks in the other order.
+        drop(all);
+        self.warnings.lock().0 = Weak::new();
+        self.notes.fetch_add(1, Ordering::Release);
+    }
+
+    /// How often [`note`](Self::note) has been called.
+    pub(crate) fn notes(&self) -> u64 {
+        self.notes.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn is_declared(&self, table: &TableName, own: &Declaration) -> bool {
+        self.by_table
+            .lock()
+            .get(table)
+            .and_then(|of| of.declared)
+            .is_some_and(|declared| std::ptr::eq(declared, own))
+    }
+
+    pub(crate) fn attempts(&self) -> Vec<(TableName, &'static Declaration, Attempt)> {
+        let all = self.by_table.lock();
+        all.iter()
+            .filter_map(|(table, of)| Some((table.clone(), of.declared?, of.attempt.clone()?)))
+            .collect()
+    }
+
+    /// What the program declares and the tables do not do.
+    pub(crate) fn warnings(&self, view: &View) -> Vec<String> {
+        let schema = Arc::downgrade(view.schema());
+        let mut known = self.warnings.lock();
+        if !known.0.ptr_eq(&schema) {
+            let all = self.attempts().into_iter();
+            let warnings = all
+                .flat_map(|(table, own, attempt)| Wanted::named(&table, own).warnings(view, attempt.refusal));
+            *known = (schema, warnings.take(WARNINGS_MAX).collect());
+        }
+        known.1.clone()
     }
 
     pub(crate) fn open(&self, table: &TableName, own: &'static Declaration) -> InUse {
@@ -54,14 +105,14 @@ impl RecordTypes {
         })
     }
 
-    /// The layouts of the types in use, each once.
-    pub(crate) fn in_use(&self, table: &TableName) -> Vec<Arc<Layout>> {
+    /// The types in use, each once.
+    pub(crate) fn in_use(&self, table: &TableName) -> Vec<&'static Declaration> {
         let all = self.by_table.lock();
         let Some(of) = all.get(table) else { return Vec::new() };
         let held = of.held.iter().filter_map(Weak::upgrade).map(|held| *held);
         let main = of.declared.or(of.opened);
         let others = held.filter(|held| !main.is_some_and(|main| std::ptr::eq(main, *held)));
-        main.into_iter().chain(others).map(|own| Arc::clone(&own.layout)).collect()
+        main.into_iter().chain(others).collect()
     }
 
     /// Fails if the type cannot use the table. Copy modes, limits and indexes may differ, since the operator may
@@ -73,15 +124,9 @@ impl RecordTypes {
         table: &tabularaft_schema::Table,
     ) -> Result<Fit, ReadError> {
         let (layout, name) = (schema.layout(table), &table.def.name);
-        let is_declared = || {
-            self.by_table
-                .lock()
-                .get(name)
-                .and_then(|of| of.declared)
-                .is_some_and(|declared| std::ptr::eq(declared, own))
-        };
+
         match layout.fit_table(&table.def, &own.layout, &own.def) {
-            Ok(fit) if fit != Fit::Unexpanded || is_declared() => Ok(fit),
+            Ok(fit) if fit != Fit::Unexpanded || self.is_declared(name, own) => Ok(fit),
             _ => Err(ReadError::Definition {
                 table: name.clone(),
                 differences: layout.differences(&table.def, &own.layout, &own.def),

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, NodeName, TableName};
 use tabularaft_store::MemberStatus;
 
+use super::wanted::layout_at;
 use crate::engine::error::WriteError;
+use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
@@ -55,7 +57,7 @@ pub(crate) async fn of_members(
         &schema.layout(schema.table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?);
     let ask = |KnownMember { id, name, address }| async move {
         let answer = match id == replica.node() {
-            true => Ok(answer(node, table)),
+            true => Ok(answer(node, replica, table)),
             false => {
                 replica
                     .peers
@@ -92,6 +94,9 @@ pub(crate) async fn of_members(
     Ok(members)
 }
 
-pub(crate) fn answer(node: &NodeShared, table: &TableName) -> Answer {
-    Answer::RecordTypes(node.record_types.in_use(table))
+pub(crate) fn answer(node: &NodeShared, replica: &Replica, table: &TableName) -> Answer {
+    let view = replica.store.view();
+    Answer::RecordTypes(
+        node.record_types.in_use(table).into_iter().map(|own| layout_at(&view, own)).collect(),
+    )
 }

@@ -11,6 +11,7 @@
 //! not. An index that cannot be completed is dropped again.
 
 mod add;
+pub(crate) mod declared;
 mod info;
 mod lead;
 mod report;

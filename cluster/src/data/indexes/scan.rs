@@ -2,10 +2,11 @@
 
 use std::ops::{Bound, ControlFlow, RangeBounds};
 
-use tabularaft_schema::{Key, Record, Value};
+use tabularaft_schema::{IndexKeys, Key, Record, Value};
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView, key_of_storage_key};
 
+use super::declared::{Entries, entries};
 use crate::base::text::joined;
 use crate::data::table::{Cursor, Page, Table};
 use crate::data::transaction::{Reading, Span};
@@ -169,11 +170,14 @@ impl<'t, R: Record> IndexScan<'t, R> {
     pub fn values(self) -> Result<Vec<Value>, ReadError> {
         let mut values: Vec<(Vec<u8>, Value)> = Vec::new();
         let index = self.index.clone();
+        let only = self.only_value().cloned();
         self.visit(None, &mut |copy, entry, _| {
             if values.last().is_some_and(|(last, _)| last == entry.value()) {
                 return Ok(());
             }
-            let value = copy.index(&index).ok().and_then(|index| index.keys()?.readable(entry.value()));
+            let value = entries(copy, R::declaration(), &index, only.as_ref())?
+                .keys()
+                .and_then(|keys| keys.readable(entry.value()));
             values.extend(value.map(|value| (entry.value().to_vec(), value)));
             Ok(())
         })?;
@@ -218,8 +222,8 @@ impl<'t, R: Record> IndexScan<'t, R> {
         after: Option<&Cursor>,
         visit: Visit<'_>,
     ) -> Result<(), ReadError> {
-        let index = reading.copy.index(&self.index)?;
-        let mut bounds = self.bounds(reading.copy, index)?;
+        let entries = entries(reading.copy, R::declaration(), &self.index, self.only_value())?;
+        let mut bounds = self.bounds(reading.copy, entries.keys())?;
         if let Some(cursor) = after {
             if cursor.table != reading.copy.id() || cursor.index.as_ref() != Some(&self.index) {
                 return Err(ReadError::Cursor);
@@ -230,6 +234,14 @@ impl<'t, R: Record> IndexScan<'t, R> {
         if left == 0 || excludes_all(bounds.as_bytes()) {
             return Ok(());
         }
+        let scanned;
+        let index = match entries {
+            Entries::Ready(index) => index,
+            Entries::Scanned(def, keys) => {
+                scanned = IndexView::scanned(reading.copy, def, keys, &bounds)?;
+                &scanned
+            }
+        };
         let span = Span { bounds, reverse: self.reverse };
         reading.scan_index(index, &span, &mut |entry, record| {
             visit(reading.copy, entry, record)?;
@@ -238,11 +250,18 @@ impl<'t, R: Record> IndexScan<'t, R> {
         })
     }
 
-    fn bounds(&self, copy: &TableView, index: &IndexView) -> Result<IndexBounds, ReadError> {
-        let Some(keys) = index.keys() else { return Ok(IndexBounds::ALL) };
+    fn only_value(&self) -> Option<&Value> {
+        match self.wanted.as_slice() {
+            [Wanted::Values(Bound::Included(low), Bound::Included(high))] if low == high => Some(low),
+            _ => None,
+        }
+    }
+
+    fn bounds(&self, copy: &TableView, keys: Option<&IndexKeys>) -> Result<IndexBounds, ReadError> {
+        let Some(keys) = keys else { return Ok(IndexBounds::ALL) };
         let mistyped = |found: &str| IndexReadError::Value {
             table: copy.def().name.clone(),
-            index: index.def().name.clone(),
+            index: self.index.clone(),
             expected: joined(keys.parts(), ", "),
             found: found.to_owned(),
         };

@@ -57,6 +57,7 @@ impl<R: Record> Table<R> {
     /// Begins a query, which returns all records unless it is narrowed.
     pub fn query(&self) -> Query<'_, R> {
         let wanted = Wanted {
+            own: R::declaration(),
             filter: Filter::All(Vec::new()),
             keys: IndexBounds::ALL,
             order: None,

@@ -144,7 +144,7 @@ impl<R: Record> Query<'_, R> {
         tx.set_durability(self.table.durability);
         let table = tx.open(self.table)?;
         let (copy, mut found) = (table.copy(), Vec::new());
-        let filter = Compiled::new(copy, &self.wanted.filter)?;
+        let filter = Compiled::new(copy, self.wanted.own, &self.wanted.filter)?;
         for key in keys {
             let Some(stored) = table.stored_bytes(key)?.filter(|stored| filter.passes(copy, stored)) else {
                 continue;

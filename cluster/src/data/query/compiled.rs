@@ -1,9 +1,11 @@
 //! A filter that has been checked against a table, ready to be evaluated on each record.
 
-use tabularaft_schema::__private::{FieldPath, LogicalType};
+use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
 use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, RecordShape, Subject, Value};
 use tabularaft_store::{IndexView, TableView};
 
+use super::as_read::QueriedField;
+use crate::data::indexes::declared::{differing, in_table};
 use crate::engine::error::ReadError;
 
 /// A filter whose fields exist and whose values are of their types.
@@ -14,31 +16,35 @@ pub(crate) struct Compiled {
     /// The same with readable values.
     readable: Vec<Filter>,
     /// The fields that the conditions read.
-    paths: Vec<FieldPath>,
+    fields: Vec<QueriedField>,
     /// All of them lie before this position in the record.
     fields_end: usize,
 }
 
 impl Compiled {
-    pub(super) fn new(copy: &TableView, filter: &Filter) -> Result<Self, ReadError> {
-        let mut paths = Vec::new();
+    pub(super) fn new(copy: &TableView, own: &Declaration, filter: &Filter) -> Result<Self, ReadError> {
+        let mut fields = Vec::new();
         let named = with_tests(filter, &mut |subject, condition| {
-            by_present_names(copy, subject, condition, &mut paths)
+            by_present_names(copy, own, subject, condition, &mut fields)
         })?;
         let readable: Vec<Filter> = named.conjuncts().into_iter().cloned().collect();
         let stored = |filter| {
             with_tests(filter, &mut |subject, condition| {
-                Ok(Filter::Test(subject.clone(), fitted(copy, subject, condition)?))
+                Ok(Filter::Test(subject.clone(), fitted(copy, &fields, subject, condition)?))
             })
         };
         let conjuncts = readable.iter().map(stored).collect::<Result<_, _>>()?;
-        Ok(Self { readable, ..Self::of_stored(conjuncts, paths) })
+        Ok(Self { readable, ..Self::of_fields(conjuncts, fields) })
     }
 
     /// From conditions that have the present names and stored values already, and the fields that they read.
     pub(crate) fn of_stored(conjuncts: Vec<Filter>, paths: Vec<FieldPath>) -> Self {
-        let fields_end = paths.iter().map(|path| path.first_field() + 1).max().unwrap_or(0);
-        Self { conjuncts, readable: Vec::new(), paths, fields_end }
+        Self::of_fields(conjuncts, paths.into_iter().map(QueriedField::stored).collect())
+    }
+
+    fn of_fields(conjuncts: Vec<Filter>, fields: Vec<QueriedField>) -> Self {
+        let fields_end = fields.iter().map(|field| field.path.first_field() + 1).max().unwrap_or(0);
+        Self { conjuncts, readable: Vec::new(), fields, fields_end }
     }
 
     /// The filter without the conjuncts at these positions.
@@ -68,7 +74,7 @@ impl Compiled {
     pub(crate) fn passes_in(&self, shape: &RecordShape, copy: Option<&TableView>, record: &[u8]) -> bool {
         self.conjuncts.is_empty()
             || shape.decode_first(record, self.fields_end).is_ok_and(|values| {
-                let candidate = Candidate { copy, record, values: &values, paths: &self.paths };
+                let candidate = Candidate { copy, record, values: &values, fields: &self.fields };
                 self.conjuncts.iter().all(|filter| candidate.meets(filter))
             })
     }
@@ -79,7 +85,7 @@ struct Candidate<'r> {
     copy: Option<&'r TableView>,
     record: &'r [u8],
     values: &'r [Value],
-    paths: &'r [FieldPath],
+    fields: &'r [QueriedField],
 }
 
 impl Candidate<'_> {
@@ -89,8 +95,9 @@ impl Candidate<'_> {
             Filter::Any(any) => any.iter().any(|filter| self.meets(filter)),
             Filter::Not(inner) => !self.meets(inner),
             Filter::Test(Subject::Field(name), condition) => {
-                let path = self.paths.iter().find(|path| path.name() == name);
-                let value = path.and_then(|path| path.value(self.values.get(path.first_field())?).ok());
+                let field = self.fields.iter().find(|field| field.name == *name);
+                let value =
+                    field.and_then(|field| field.value(self.values.get(field.path.first_field())?).ok());
                 value.is_some_and(|value| holds(condition, &value))
             }
             Filter::Test(Subject::Index(name), condition) => self.index_holds(name, condition),
@@ -149,17 +156,19 @@ fn with_tests(
 /// The test with the name that its field has in the table. One on an index over paths becomes tests of these paths.
 fn by_present_names(
     copy: &TableView,
+    own: &Declaration,
     subject: &Subject,
     condition: &Condition,
-    paths: &mut Vec<FieldPath>,
+    fields: &mut Vec<QueriedField>,
 ) -> Result<Filter, ReadError> {
     let mut on_field = |name: &str, condition: Condition| {
-        let path = path_in(copy, name)?;
-        let test = Filter::Test(Subject::Field(path.name().to_owned()), condition);
-        paths.push(path);
+        let field = QueriedField::new(copy, own, name, Some(&condition))?;
+        let test = Filter::Test(Subject::Field(field.name.clone()), condition);
+        fields.push(field);
         Ok(test)
     };
-    let on = index_of(copy, subject.name()).map(|index| &index.def().on);
+    let declared = differing(copy, own, subject.name());
+    let on = declared.or(copy.def().index(subject.name())).map(|index| &index.on);
     match (subject, on, condition) {
         (Subject::Field(name), ..) => on_field(name, condition.clone()),
         (_, Some(IndexOn::Fields(all)), Condition::Eq(Value::List(values))) if values.len() <= all.len() => {
@@ -170,26 +179,35 @@ fn by_present_names(
         (_, Some(IndexOn::Fields(all)), _) => {
             on_field(all.first().map_or("", String::as_str), condition.clone())
         }
-        _ => Ok(Filter::Test(subject.clone(), condition.clone())),
+        (_, Some(IndexOn::Field(field)), _) if declared.is_some() => on_field(field, condition.clone()),
+        (_, Some(IndexOn::Each(list)), Condition::Eq(item)) if declared.is_some() => {
+            on_field(list, Condition::Contains(item.clone()))
+        }
+        _ => {
+            let Some(declared) = declared else {
+                return Ok(Filter::Test(subject.clone(), condition.clone()));
+            };
+            let lacked = || {
+                ReadError::Query(format!("table {} has no index over {} yet", copy.def().name, declared.on))
+            };
+            let index = in_table(copy, own, declared).ok_or_else(lacked)?;
+            Ok(Filter::Test(Subject::Index(index.def().name.clone()), condition.clone()))
+        }
     }
 }
 
-pub(super) fn path_in(copy: &TableView, name: &str) -> Result<FieldPath, ReadError> {
-    copy.layout().path(name).map_err(|why| {
-        ReadError::Query(format!("table {} has {}", copy.def().name, why.trim_start_matches("there is ")))
-    })
-}
-
-fn type_of(copy: &TableView, subject: &Subject) -> Result<LogicalType, ReadError> {
-    match subject {
-        Subject::Field(name) => Ok(path_in(copy, name)?.of().clone()),
-        Subject::Index(name) => match index_of(copy, name).and_then(|index| index.keys()?.parts().first()) {
-            Some(of) => Ok(of.clone()),
-            None => Err(copy.index(name).map_or_else(ReadError::from, |_| {
-                ReadError::Query(format!("index `{name}` cannot be read"))
-            })),
-        },
-    }
+fn type_of<'t>(
+    copy: &'t TableView,
+    fields: &'t [QueriedField],
+    subject: &Subject,
+) -> Result<&'t LogicalType, ReadError> {
+    let name = subject.name();
+    let found = match subject {
+        Subject::Field(_) => fields.iter().find(|field| field.name == name).map(QueriedField::of),
+        Subject::Index(_) => index_of(copy, name).and_then(|index| index.keys()?.parts().first()),
+    };
+    let unreadable = |_| ReadError::Query(format!("index `{name}` cannot be read"));
+    found.ok_or_else(|| copy.index(name).map_or_else(ReadError::from, unreadable))
 }
 
 pub(super) fn index_of<'v>(copy: &'v TableView, name: &str) -> Option<&'v IndexView> {
@@ -197,8 +215,13 @@ pub(super) fn index_of<'v>(copy: &'v TableView, name: &str) -> Option<&'v IndexV
 }
 
 /// The condition, with its values converted to the stored form of the subject's type.
-fn fitted(copy: &TableView, subject: &Subject, condition: &Condition) -> Result<Condition, ReadError> {
-    let of = &type_of(copy, subject)?;
+fn fitted(
+    copy: &TableView,
+    fields: &[QueriedField],
+    subject: &Subject,
+    condition: &Condition,
+) -> Result<Condition, ReadError> {
+    let of = type_of(copy, fields, subject)?;
     let unfit = |of: &LogicalType, what: &str| {
         ReadError::Query(format!(
             "table {}: `{}` is of type {of} and {what}",

@@ -15,6 +15,7 @@
 //! | `builder.rs`, `parallel.rs` | what a typed table offers |
 //! | `change.rs` | deleting and updating what a query finds |
 
+mod as_read;
 mod builder;
 mod change;
 pub(crate) mod compiled;

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use tabularaft_schema::__private::FieldPath;
+use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Filter, Value};
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
 
-use super::compiled::{Compiled, path_in};
+use super::as_read::QueriedField;
+use super::compiled::Compiled;
 use super::plan::{Chosen, Path, Plan};
 use super::planner;
 use crate::engine::error::ReadError;
@@ -15,6 +16,8 @@ use crate::engine::error::ReadError;
 /// What a query asks of a table, without the caller's closures.
 #[derive(Debug, Clone)]
 pub(super) struct Wanted {
+    /// The record type, in whose terms the rest is meant.
+    pub(super) own: &'static Declaration,
     pub(super) filter: Filter,
     /// Bounds on the storage keys.
     pub(super) keys: IndexBounds,
@@ -29,7 +32,7 @@ pub(super) struct Prepared {
     rest: Compiled,
     keys: IndexBounds,
     /// The field by which the records have to be sorted.
-    sort: Option<FieldPath>,
+    sort: Option<QueriedField>,
     reverse: bool,
 }
 
@@ -38,15 +41,16 @@ type Next = Result<ControlFlow<()>, ReadError>;
 
 impl Wanted {
     pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
-        let filter = Compiled::new(copy, &self.filter)?;
-        let order = self.order.as_ref().map(|field| order_path(copy, field)).transpose()?;
-        let mut chosen = planner::choose(copy, &filter, order.as_ref().map(|path| (path.name(), self.limit)));
+        let filter = Compiled::new(copy, self.own, &self.filter)?;
+        let order = self.order.as_ref().map(|field| order_path(copy, self.own, field)).transpose()?;
+        let mut chosen =
+            planner::choose(copy, &filter, order.as_ref().map(|field| (field.name.as_str(), self.limit)));
         if self.keys != IndexBounds::ALL {
             let by_keys =
                 planner::key_ranges(copy, vec![self.keys.clone()], "the given keys".to_owned(), Vec::new());
             chosen = by_keys.filter(|by_keys| by_keys.rows <= chosen.rows).unwrap_or(chosen);
         }
-        let sort = order.filter(|path| !planner::is_in_order(copy, &chosen.path, path.name()));
+        let sort = order.filter(|field| !planner::is_in_order(copy, &chosen.path, &field.name));
         Ok(Prepared {
             rest: filter.without(&chosen.covered),
             chosen,
@@ -70,9 +74,9 @@ impl Wanted {
     }
 }
 
-fn order_path(copy: &TableView, field: &str) -> Result<FieldPath, ReadError> {
+fn order_path(copy: &TableView, own: &Declaration, field: &str) -> Result<QueriedField, ReadError> {
     let table = &copy.def().name;
-    match path_in(copy, field) {
+    match QueriedField::new(copy, own, field, None) {
         Ok(path) if path.of().has_order() => Ok(path),
         Ok(path) => Err(ReadError::Query(format!(
             "table {table}: `{field}` is of type {} and has no order",
@@ -89,7 +93,7 @@ impl Prepared {
         copy: &TableView,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        let Some(path) = &self.sort else {
+        let Some(field) = &self.sort else {
             return self.walk(copy, self.reverse, &mut |record| match self.rest.passes(copy, record) {
                 true => visit(record),
                 false => Ok(ControlFlow::Continue(())),
@@ -101,10 +105,10 @@ impl Prepared {
                 let value = copy
                     .def()
                     .shape
-                    .decode_first(record, path.first_field() + 1)?
+                    .decode_first(record, field.path.first_field() + 1)?
                     .pop()
                     .unwrap_or(Value::Null);
-                found.push((path.value(&value)?.into_owned(), record.to_vec()));
+                found.push((field.value(&value)?.into_owned(), record.to_vec()));
             }
             Ok(ControlFlow::Continue(()))
         })?;

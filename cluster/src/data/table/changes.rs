@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use serde::Serialize;
-use tabularaft_schema::__private::{Declaration, FieldChange, LogicalType, Named};
+use tabularaft_schema::__private::{Declaration, FieldChange, FieldPath, LogicalType};
 use tabularaft_schema::{FieldUpdate, Layout, Record, RecordError, Value};
 
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Rejection, Update, not_applicable};
+use crate::engine::write::{Combine, Delta, Rejection, Update, appendix, not_applicable};
 
 /// Who knows whether the record type can hold the outcome of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,15 +15,21 @@ pub(crate) enum Checker {
     Table,
     /// The layout of the type is narrower than the table's, or the table has none.
     Layout,
+    /// As `Layout`, for a change that only leaders of feature level 3 know.
+    Path,
     /// Only decoding tells, because the field's type implements `FieldShape` by hand.
     Type,
 }
 
 pub(crate) fn checker(own: &Declaration, table: &Layout, change: &Update) -> Checker {
-    let (Update::Combine { field, .. } | Update::Append { field, .. }) = change else {
-        return Checker::Table;
+    let place = match change {
+        Update::Combine { field, .. } | Update::Append { field, .. } => *field as usize,
+        Update::CombineAt { path, .. } | Update::AppendAt { path, .. } => {
+            let is_by_hand = own.layout.path(path).is_ok_and(|path| own.is_by_hand(path.first_field()));
+            return if is_by_hand { Checker::Type } else { Checker::Path };
+        }
+        Update::Call { .. } => return Checker::Table,
     };
-    let place = *field as usize;
     let types = own.layout.fields().get(place).zip(table.fields().get(place));
     match types {
         _ if own.is_by_hand(place) => Checker::Type,
@@ -36,9 +42,8 @@ pub(crate) fn checker(own: &Declaration, table: &Layout, change: &Update) -> Che
     }
 }
 
-fn field_of<'d>(own: &'d Declaration, name: &str) -> Result<(u32, &'d Named), Rejection> {
-    let found = own.layout.field(name).map(|(place, field)| (place as u32, field));
-    found.ok_or_else(|| not_applicable(&own.def, format!("it has no field {name}")))
+fn path_of(own: &Declaration, name: &str) -> Result<FieldPath, Rejection> {
+    own.layout.path(name).map_err(|_| not_applicable(&own.def, format!("it has no field {name}")))
 }
 
 fn encoded<R: Record>(record: Option<&R>) -> Result<Option<Bytes>, RecordError> {
@@ -52,7 +57,11 @@ pub(crate) fn combine<R: Record, E: From<RecordError> + From<Rejection>>(
     number: Delta,
     otherwise: Option<&R>,
 ) -> Result<Update, E> {
-    Ok(Update::Combine { field: field_of(own, field)?.0, how, number, otherwise: encoded(otherwise)? })
+    let otherwise = encoded(otherwise)?;
+    Ok(match own.layout.field(field) {
+        Some((place, _)) => Update::Combine { field: place as u32, how, number, otherwise },
+        None => Update::CombineAt { path: path_of(own, field)?.name().to_owned(), how, number, otherwise },
+    })
 }
 
 /// The change that appends the item which `item` makes for the list's type of items.
@@ -62,11 +71,16 @@ pub(crate) fn append<R: Record, E: From<RecordError> + From<Rejection>>(
     item: impl FnOnce(&LogicalType) -> Result<Value, RecordError>,
     otherwise: Option<&R>,
 ) -> Result<Update, E> {
-    let (field, Named { of, .. }) = field_of(own, name)?;
-    let of = of.item().ok_or_else(|| not_applicable(&own.def, format!("field {name} is not a list")))?;
+    let path = path_of(own, name)?;
+    let of =
+        appendix(path.of()).ok_or_else(|| not_applicable(&own.def, format!("field {name} is not a list")))?;
     let item = item(of).and_then(|item| of.encode(item));
     let item = item.map_err(|error| not_applicable(&own.def, error.within(name).to_string()))?;
-    Ok(Update::Append { field, item: item.into(), otherwise: encoded(otherwise)? })
+    let otherwise = encoded(otherwise)?;
+    Ok(match own.layout.field(name).filter(|(_, field)| field.of.item().is_some()) {
+        Some((place, _)) => Update::Append { field: place as u32, item: item.into(), otherwise },
+        None => Update::AppendAt { path: name.to_owned(), item: item.into(), otherwise },
+    })
 }
 
 pub(crate) fn typed<R: Record, E: From<RecordError> + From<Rejection>>(

@@ -7,6 +7,7 @@ use tabularaft_schema::{IndexHandle, Record, Value, ValueFor};
 
 use super::Table;
 use crate::data::indexes::IndexScan;
+use crate::data::indexes::declared::entries;
 use crate::engine::error::ReadError;
 
 /// A secondary index of a typed table. Reads are local, as those of the [`Table`] are.
@@ -52,7 +53,7 @@ impl<R: Record> Table<R> {
     /// [`ReadError::Index`] if there is none, or it cannot be read on this node: while it is being built
     /// [`Node::wait_for_index`](crate::Node::wait_for_index) waits for it.
     pub fn index(&self, name: &str) -> Result<Index<'_, R>, ReadError> {
-        self.read(|copy| Ok(copy.index(name).map(drop)?))?;
+        self.read(|copy| entries(copy, R::declaration(), name, None).map(drop))?;
         Ok(Index { table: self, name: name.to_owned() })
     }
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use tabularaft_schema::{Record, TableName};
 
 use crate::base::example::example;
-use crate::data::ddl::declare::{Wanted, ensure};
+use crate::data::ddl::declare::ensure;
+use crate::data::ddl::wanted::Wanted;
 use crate::data::table::Table;
 use crate::engine::error::{ReadError, TableError};
 use crate::node::handle::Node;
@@ -16,8 +17,9 @@ impl Node {
     ///
     /// An expansion adds the type's new optional or defaulted fields, enum variants and indexes, renames fields that have
     /// an alias, and widens numbers. It destroys nothing, and programs with the former type keep working beside this
-    /// one until [`Node::contract`]. The table may have other options and more indexes than the type declares, and nodes
-    /// may hold it differently, since an operator may change all these while it is in use.
+    /// one until [`Node::contract`]. A higher record version also brings its changed copy mode, time to live and limits:
+    /// at once if that can lose nothing, and otherwise at the contraction. What an operator has set stays unless the
+    /// declaration changes it. Any other difference is a warning in the log and in the status.
     ///
     #[doc = example!(
         "node.create_table::<User>().await?;"
@@ -75,8 +77,8 @@ impl Node {
     /// As [`Node::create_table`].
     pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
         let own = R::declaration();
-        ensure(&self.inner, &Wanted::named(table, own)).await?;
-        self.inner.record_types.declare(table, own);
+        let attempt = ensure(&self.inner, &Wanted::named(table, own)).await?;
+        self.inner.record_types.note(table, own, attempt);
         Ok(())
     }
 

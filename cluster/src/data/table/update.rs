@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
+use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::Table;
 use super::changes::{Checker, append, call, checker, combine, typed};
@@ -129,9 +130,10 @@ impl<R: Record> Table<R> {
         let (key, mut target) = (bytes(key.to_key()), self.target()?);
         match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
             Checker::Table => {}
-            Checker::Layout if self.has_layouts() => target.names_layout = true,
-            Checker::Type if self.own.def.options.local_content => {}
-            Checker::Layout | Checker::Type => {
+            Checker::Layout if self.is_decided_at(LAYOUTS) => target.names_layout = true,
+            Checker::Path if self.is_decided_at(DECLARATIONS) => target.names_layout = true,
+            Checker::Type if self.own.def.options.local_content => target.names_layout = true,
+            Checker::Layout | Checker::Path | Checker::Type => {
                 return Box::pin(self.change_here(key, change)).await.map(Some);
             }
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tabularaft_schema::{Key, KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
-use tabularaft_store::feature_level::LAYOUTS;
+use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::Table;
 use crate::base::example::example;
@@ -121,13 +121,14 @@ impl<R: Record> Table<R> {
         request.guards.splice(..0, self.guards.iter().cloned());
         loop {
             if std::mem::take(&mut names_layout) {
-                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(&self.own.layout) });
+                let layout = if self.is_decided_at(DECLARATIONS) { &self.own.layout } else { &self.own.bare };
+                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(layout) });
             }
             let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
             match self.node.write_again(&request, deadline).await {
                 // The table was expanded while the request was on its way.
                 Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
-                    if !is_named && self.has_layouts() =>
+                    if !is_named && self.is_decided_at(LAYOUTS) =>
                 {
                     names_layout = true;
                 }
@@ -136,10 +137,10 @@ impl<R: Record> Table<R> {
         }
     }
 
-    /// Whether the node that decides this table's writes understands layouts.
-    pub(super) fn has_layouts(&self) -> bool {
+    /// Whether the node that decides this table's writes understands a feature level.
+    pub(super) fn is_decided_at(&self, needed: u8) -> bool {
         let level = self.node.replica().map(|replica| replica.store.read().system().feature_level());
-        self.own.def.options.local_content || level >= Some(LAYOUTS)
+        self.own.def.options.local_content || level >= Some(needed)
     }
 
     /// Puts a record if the guard on its key holds, and returns its version.

@@ -38,8 +38,12 @@ impl Reading<'_> {
             return self.visit_view(index, span, visit);
         }
         let own = self.own_entries(index, span)?;
-        let space = Space::Index(index.def().name.as_str().into());
-        self.end_scan(space, span, self.visit_both(index, span, own, visit))
+        let reached = self.visit_both(index, span, own, visit);
+        // The leader knows nothing of an index that was made by a scan, so any change of the table is a conflict.
+        if !self.copy.indexes().iter().any(|known| std::ptr::eq(known, index)) {
+            return self.end_scan(Space::Primary, &Span::ALL, reached.map(|_| None));
+        }
+        self.end_scan(Space::Index(index.def().name.as_str().into()), span, reached)
     }
 
     fn visit_view(&self, index: &IndexView, span: &Span, visit: Visit<'_>) -> Result<(), ReadError> {

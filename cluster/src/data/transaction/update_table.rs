@@ -141,7 +141,7 @@ impl<R: Record> TxTable<'_, R> {
         let key = key.to_key().into_bytes().into();
         match checker(R::declaration(), self.copy().layout(), &change) {
             Checker::Table => self.push(Op::Update { table: self.id(), key, change }),
-            Checker::Layout | Checker::Type => self.change_here(&key, &change).map(drop),
+            Checker::Layout | Checker::Path | Checker::Type => self.change_here(&key, &change).map(drop),
         }
     }
 

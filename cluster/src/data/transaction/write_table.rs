@@ -86,7 +86,7 @@ impl<'t, R: Record> TxTable<'t, R> {
             // The fields that the type does not have keep their values, so the record is read.
             let replaced =
                 if self.is_bag() { None } else { self.read.reading.record(&key, <[u8]>::to_vec)? };
-            value = self.copy().layout().convert(&value, Layout::of::<R>(), replaced.as_deref())?;
+            value = self.copy().layout().written(&value, Layout::of::<R>(), replaced.as_deref())?;
         }
         self.push(Op::Put { table, key, value: value.into() })
     }
@@ -149,7 +149,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     fn stored_as(&self, record: &R, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
         let mut found = Vec::new();
         let mut keep = |stored: &[u8]| {
-            let read = Layout::of::<R>().convert(stored, self.copy().layout(), None);
+            let read = Layout::of::<R>().convert(stored, self.copy().layout());
             found.extend(read.is_ok_and(|read| read == encoded).then(|| stored.to_vec()));
         };
         match self.is_bag() {
@@ -171,7 +171,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     pub(crate) fn replace_stored(&self, stored: &[u8], record: &R) -> Result<(), TxError> {
         let mut value = record.encode()?;
         if self.converts()? {
-            value = self.copy().layout().convert(&value, Layout::of::<R>(), Some(stored))?;
+            value = self.copy().layout().written(&value, Layout::of::<R>(), Some(stored))?;
         }
         self.push(Op::Put { table: self.id(), key: bytes_of(record), value: value.into() })
     }

@@ -20,6 +20,7 @@ pub(crate) mod progress;
 pub(crate) mod read_index;
 pub(crate) mod readable;
 pub(crate) mod reconcile;
+pub(crate) mod record_ends;
 pub(crate) mod supervisor;
 pub(crate) mod ttl;
 pub(crate) mod view_ages;

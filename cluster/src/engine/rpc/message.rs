@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{CopyMode, Layout, NodeId, NodeName, TableId, TableName};
 use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, RemovalReason, TableDigest};
 
@@ -90,6 +91,10 @@ pub(crate) enum Call {
     AuditEvents,
     /// This node's metrics, health, settings and events, as [`Answer::Json`].
     Report,
+    /// This node's time of day. Releases up to 0.1.1 answer [`Answer::Failed`], also to the next one.
+    Time,
+    /// Whether this node's record type can read every record after this change.
+    TryChange(LayoutChange),
 }
 
 /// Version of the bytes of a call.
@@ -166,6 +171,12 @@ pub(crate) enum Answer {
     RecordTypes(Vec<Arc<Layout>>),
     /// A document to which fields can be added.
     Json(String),
+    Time {
+        node: NodeId,
+        unix_ms: u64,
+    },
+    /// Of [`Call::TryChange`]: what is in its way.
+    Obstacle(Option<String>),
 }
 
 /// Requests of one incarnation, in order.

@@ -2,6 +2,7 @@
 
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
+use super::bag_forms::BagForms;
 use super::decided_state::DecidedState;
 use super::disk_space::DiskSpace;
 use super::guard_check::check;
@@ -24,13 +25,21 @@ pub(crate) struct Decider {
     next_version: u64,
     rules: Rules,
     pub(super) space: DiskSpace,
+    bags: BagForms,
 }
 
 impl Decider {
     /// Begins with nothing in flight: the view shows all that has been decided.
     pub(crate) fn new(view: &View, next_version: u64, rules: Rules) -> Self {
         let recent = RecentChanges::since(view.last_version());
-        Self { overlay: Overlay::default(), recent, next_version, rules, space: DiskSpace::UNLIMITED }
+        Self {
+            overlay: Overlay::default(),
+            recent,
+            next_version,
+            rules,
+            space: DiskSpace::UNLIMITED,
+            bags: BagForms::default(),
+        }
     }
 
     pub(super) fn state<'a>(&'a self, view: &'a View) -> DecidedState<'a> {
@@ -48,7 +57,9 @@ impl Decider {
         effects: &mut Vec<Effect>,
     ) -> Result<Vec<OpResult>, Rejection> {
         let state = DecidedState { view, overlay: &self.overlay };
-        let mut pending = PendingEffects::new(state, self.rules, owner, self.next_version, request);
+        self.bags.follow(view.schema().version());
+        let mut pending =
+            PendingEffects::new(state, &mut self.bags, self.rules, owner, self.next_version, request);
         for guard in &request.guards {
             check(guard, &pending, &mut self.recent)?;
         }

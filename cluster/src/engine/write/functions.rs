@@ -173,7 +173,7 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> Function<R, A, V> {
             }
             Left::Record(after) if fit == Fit::Exact => Some(after.encode().map_err(text)?),
             Left::Record(after) => {
-                Some(layout.convert(&after.encode().map_err(text)?, &own.layout, record).map_err(text)?)
+                Some(layout.written(&after.encode().map_err(text)?, &own.layout, record).map_err(text)?)
             }
         };
         Ok((left, value))

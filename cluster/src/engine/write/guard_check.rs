@@ -80,7 +80,7 @@ pub(super) fn check(
                 Space::Index(index) => recent.followed.reaches_back(*table, index, *at, pending.next_version),
             };
             let copy = pending.table(*table)?;
-            if !is_known {
+            if !is_known || is_gone(copy, space) {
                 return Err(conflict(pending, copy, None, false, 0));
             }
             let Some(change) = recent.change_after(*at, *table, space, low, high) else { return Ok(()) };
@@ -114,4 +114,9 @@ fn storage_key_at(copy: &TableView, space: &Space, entry: Bytes) -> Bytes {
 /// Whether the table has another shape than the one by which the transaction has decoded its records.
 fn is_reshaped(pending: &PendingEffects, copy: &TableView) -> bool {
     copy.layout().is_declared() && pending.written_version(copy.id()) != copy.def().shape.version
+}
+
+/// A contraction may have renamed the index through which a transaction has read.
+fn is_gone(copy: &TableView, space: &Space) -> bool {
+    matches!(space, Space::Index(index) if copy.def().index(index).is_none())
 }

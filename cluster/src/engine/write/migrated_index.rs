@@ -18,17 +18,34 @@ pub(crate) fn check_unique(
     upgrade: &Upgrade,
     after_version: u64,
 ) -> Result<(), Rejection> {
-    for present in copy.indexes().iter().filter(|index| index.is_enforced()).map(|index| index.def()) {
-        let Some(index) = next.index(&present.name) else { continue };
-        // An index whose values do not change is unique already.
-        if upgrade.is_automatic() && present.on.keeps_entries(copy.layout(), layout) {
+    for enforced in copy.indexes().iter().filter(|index| index.is_enforced()) {
+        let present = enforced.def();
+        let Some(renamed) = present.renamed(copy.layout(), layout) else { continue };
+        let Some(index) = next.indexes.iter().find(|index| index.unique && renamed.stands_for(index)) else {
+            continue;
+        };
+        // An index whose values do not change is unique already, unless missing ones begin to count.
+        let is_same = upgrade.is_automatic() && present.on.keeps_entries(copy.layout(), layout);
+        if is_same && !enforced.keys().is_some_and(IndexKeys::has_added_part) {
             continue;
         }
-        let keys = IndexKeys::with_layout(next, layout, index)
-            .map_err(|error| Rejection::Schema(error.to_string()))?;
-        Migrated { copy, next, upgrade, keys, index }.check(after_version)?;
+        check_index(copy, next, layout, upgrade, index, after_version)?;
     }
     Ok(())
+}
+
+/// As [`check_unique`], for one index, which the table need not have yet.
+pub(super) fn check_index(
+    copy: &TableView,
+    next: &TableDef,
+    layout: &Arc<Layout>,
+    upgrade: &Upgrade,
+    index: &IndexDef,
+    after_version: u64,
+) -> Result<(), Rejection> {
+    let keys =
+        IndexKeys::with_layout(next, layout, index).map_err(|error| Rejection::Schema(error.to_string()))?;
+    Migrated { copy, next, upgrade, keys, index }.check(after_version)
 }
 
 /// An index over the migrated records.

@@ -5,6 +5,7 @@
 //! caller -> proposer (any node, batches) -> leader's sequencer -> Raft log -> apply -> publish view -> wake the caller
 //! ```
 
+mod bag_forms;
 pub(crate) mod copy_rules;
 mod decide;
 #[cfg(test)]
@@ -61,4 +62,4 @@ pub(crate) use size::{EFFECTS_BYTES_MAX, MIGRATED_BYTES_MAX};
 pub(crate) use submission::{Proposer, Submitted, WAITING_BYTES_MAX};
 pub(crate) use unique_index::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 pub use update::Delta;
-pub(crate) use update::{Combine, Update};
+pub(crate) use update::{Combine, Update, appendix};

@@ -1,11 +1,13 @@
 //! The effects of one request so far. They are adopted as a whole: a rejection half-way leaves nothing behind.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{Layout, TableId};
 use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
 
+use super::bag_forms::BagForms;
 use super::decided_state::DecidedState;
 use super::guard::Guard;
 use super::hot::row_lock_table::RecordKey;
@@ -31,6 +33,7 @@ pub(crate) struct Rules {
 pub(super) struct PendingEffects<'a> {
     /// The state as it was before.
     pub(super) state: DecidedState<'a>,
+    bags: &'a mut BagForms,
     pub(super) rules: Rules,
     owner: Incarnation,
     request: &'a Request,
@@ -53,6 +56,7 @@ pub(super) struct PendingEffects<'a> {
 impl<'a> PendingEffects<'a> {
     pub(super) fn new(
         state: DecidedState<'a>,
+        bags: &'a mut BagForms,
         rules: Rules,
         owner: Incarnation,
         next_version: u64,
@@ -60,6 +64,7 @@ impl<'a> PendingEffects<'a> {
     ) -> Self {
         Self {
             state,
+            bags,
             rules,
             owner,
             request,
@@ -99,9 +104,9 @@ impl<'a> PendingEffects<'a> {
     }
 
     /// The layout of what the request writes to a table, if the request names one.
-    pub(super) fn written_layout(&self, table: TableId) -> Option<&'a Layout> {
+    pub(super) fn written_layout(&self, table: TableId) -> Option<&'a Arc<Layout>> {
         self.request.guards.iter().find_map(|guard| match guard {
-            Guard::Writes { table: of, layout } if *of == table => Some(&**layout),
+            Guard::Writes { table: of, layout } if *of == table => Some(layout),
             _ => None,
         })
     }
@@ -140,6 +145,31 @@ impl<'a> PendingEffects<'a> {
         newest.into_iter().filter_map(|(key, row)| Some((key.clone(), row.as_ref()?.version))).collect()
     }
 
+    /// The storage keys under which a bag may hold what a program with this layout reads as `record`.
+    pub(super) fn bag_candidates(
+        &mut self,
+        copy: &TableView,
+        key: &Bytes,
+        layout: &Arc<Layout>,
+        record: &[u8],
+    ) -> Result<Vec<Bytes>, Rejection> {
+        let table = copy.id();
+        // Also the records that this request has deleted, since it may still be rejected.
+        self.bags.candidates((table, key), layout, record, |forms| {
+            let failed = |error| not_applicable(copy.def(), error);
+            for stored in copy.prefix(key) {
+                let stored = stored.map_err(failed)?;
+                forms.add(copy, stored.key(), &copy.record_bytes(&stored).map_err(failed)?);
+            }
+            let in_flight =
+                with_prefix(&self.state.overlay.rows, table, key).map(|(key, pending)| (key, &pending.row));
+            for (storage_key, row) in in_flight.chain(with_prefix(&self.rows, table, key)) {
+                row.iter().for_each(|row| forms.add(copy, storage_key, &row.value));
+            }
+            Ok(())
+        })
+    }
+
     /// The record as it is now: as this request left it, or else as everything decided before left it.
     pub(super) fn row(&self, copy: &TableView, key: &Bytes) -> Result<Option<PendingRow>, Rejection> {
         match self.changed(copy.id(), key) {
@@ -173,6 +203,7 @@ impl<'a> PendingEffects<'a> {
     /// Writes a record under its storage key, unless the table holds too much then. Returns its version.
     pub(super) fn put(&mut self, copy: &TableView, key: Bytes, value: Bytes) -> Result<u64, Rejection> {
         self.resize(copy, &key, Some(value.len()))?;
+        self.bags.note(copy, &key, &value);
         let (table, version) = (copy.id(), self.take_version());
         let owner = copy.def().options.owned.then_some(self.owner);
         self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
@@ -245,6 +276,7 @@ impl<'a> PendingEffects<'a> {
         }
         if !is_there {
             let (key, value) = (record.to.clone(), record.value.clone());
+            self.bags.note(copy, &key, &value);
             self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
             self.push(Effect::Put { table, key, value, version, owner });
         }

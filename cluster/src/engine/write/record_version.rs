@@ -1,5 +1,7 @@
 //! Record versions: how the leader handles writes of programs whose records differ from the table's.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Layout, TableId, TableKind, TableName};
@@ -22,7 +24,7 @@ pub(super) fn check_layout(copy: &TableView, layout: &Layout) -> Result<(), Reje
 }
 
 /// The layout of the request's records, if they have to be converted.
-fn other_layout<'a>(pending: &PendingEffects<'a>, copy: &TableView) -> Option<&'a Layout> {
+fn other_layout<'a>(pending: &PendingEffects<'a>, copy: &TableView) -> Option<&'a Arc<Layout>> {
     pending.written_layout(copy.id()).filter(|layout| !layout.encodes_as(copy.layout()))
 }
 
@@ -59,7 +61,7 @@ pub(super) fn in_present_shape(
     if let Some(layout) = other_layout(pending, copy) {
         let key = key.filter(|_| copy.def().kind != TableKind::Bag);
         let replaced = key.map(|key| pending.row(copy, key)).transpose()?.flatten();
-        let converted = copy.layout().convert(record, layout, replaced.as_ref().map(|row| &row.value[..]));
+        let converted = copy.layout().written(record, layout, replaced.as_ref().map(|row| &row.value[..]));
         return converted.map(Bytes::from).map_err(|error| not_applicable(copy.def(), error));
     }
     match (former_version(pending, copy)?, copy.upgrade()) {
@@ -84,9 +86,8 @@ pub(super) fn is_record(
         let record = in_present_shape(pending, copy, None, record)?;
         return Ok(stored.is_some_and(|row| row.value == record));
     };
-    Ok(stored.is_some_and(|row| {
-        layout.convert(&row.value, copy.layout(), None).is_ok_and(|read| read == record[..])
-    }))
+    Ok(stored
+        .is_some_and(|row| layout.convert(&row.value, copy.layout()).is_ok_and(|read| read == record[..])))
 }
 
 /// The record after a change that the request brings.
@@ -136,49 +137,34 @@ fn in_present_terms(
 /// The storage keys and versions of the records of a bag that are the one which the request brings. There are several
 /// if they differ only in fields that its program does not have.
 pub(super) fn bag_records(
-    pending: &PendingEffects,
+    pending: &mut PendingEffects,
     copy: &TableView,
     key: &Bytes,
     record: &Bytes,
 ) -> Result<Vec<(Bytes, u64)>, Rejection> {
-    if other_layout(pending, copy).is_none() {
-        let record = in_present_shape(pending, copy, None, record)?;
-        return Ok(bag_record(pending, copy, key, &record)?.into_iter().collect());
-    }
+    let candidates = match other_layout(pending, copy) {
+        Some(layout) => pending.bag_candidates(copy, key, layout, record)?,
+        None => {
+            let record = in_present_shape(pending, copy, None, record)?;
+            if copy.upgrade().is_none() {
+                let storage_key = bag_storage_key(key, &record);
+                return Ok(pending
+                    .version(copy, &storage_key)?
+                    .map(|version| (storage_key, version))
+                    .into_iter()
+                    .collect());
+            }
+            pending.bag_candidates(copy, key, copy.layout(), &record)?
+        }
+    };
     let mut found = Vec::new();
-    for under_key in pending.keys_with_prefix(copy, key) {
-        let (storage_key, version) = under_key?;
-        if is_record(pending, copy, pending.row(copy, &storage_key)?.as_ref(), record)? {
-            found.push((storage_key, version));
+    for storage_key in candidates {
+        let row = pending.row(copy, &storage_key)?;
+        if is_record(pending, copy, row.as_ref(), record)? {
+            found.extend(row.map(|row| (storage_key, row.version)));
         }
     }
     Ok(found)
-}
-
-/// The storage key under which a bag holds this record, in whichever form, and its version.
-fn bag_record(
-    pending: &PendingEffects,
-    copy: &TableView,
-    key: &Bytes,
-    record: &Bytes,
-) -> Result<Option<(Bytes, u64)>, Rejection> {
-    let storage_key = bag_storage_key(key, record);
-    if let Some(version) = pending.version(copy, &storage_key)? {
-        return Ok(Some((storage_key, version)));
-    }
-    let Some(upgrade) = copy.upgrade() else { return Ok(None) };
-    for stored in copy.prefix(key) {
-        let stored = stored.map_err(|error| not_applicable(copy.def(), error))?;
-        if stored.record_version() == copy.def().shape.version {
-            continue;
-        }
-        let form = upgrade.record(stored.record_version(), stored.value());
-        if form.map_err(|error| not_applicable(copy.def(), error))? == record[..] {
-            let storage_key = Bytes::copy_from_slice(stored.key());
-            return Ok(pending.version(copy, &storage_key)?.map(|version| (storage_key, version)));
-        }
-    }
-    Ok(None)
 }
 
 /// Records that were written or deleted meanwhile are left alone.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{Layout, TableDef, TableName};
+use tabularaft_store::feature_level::DECLARATIONS;
 use tabularaft_store::{Effect, OpResult};
 
 use super::pending_effects::PendingEffects;
@@ -28,7 +29,8 @@ pub(super) fn declare(
 ) -> Result<OpResult, Rejection> {
     let schema = pending.state.view.schema();
     let is_new = schema.table(def.name.as_str()).is_none();
-    if let Some(change) = schema.declare(def, layout).map_err(refused)? {
+    let has_details = pending.state.view.system().feature_level() >= DECLARATIONS;
+    if let Some(change) = schema.declare(def, layout, has_details).map_err(refused)? {
         reshape(pending, &def.name, Effect::Layout(change), None)?;
     }
     Ok(OpResult::HadEffect(is_new))
@@ -58,7 +60,8 @@ pub(super) fn reshape(
             reshaping.upgrade.check().map_err(refused)?;
             reshaping.check_records(pending.table(before.id)?, checked, &|_| {})?;
         }
-        (Some(_), _) => {}
+        (Some(before), Some(checked)) => reshaping.check_unique(pending.table(before.id)?, checked)?,
+        (Some(_), None) => {}
     }
     pending.push(change);
     Ok(OpResult::HadEffect(true))

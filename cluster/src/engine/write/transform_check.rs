@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{Layout, Schema, SchemaError, TableDef, TableName, Upgrade};
+use tabularaft_schema::__private::{Reader, unless_it_panics};
+use tabularaft_schema::{IndexDef, Layout, Schema, SchemaError, TableDef, TableName, Upgrade};
 use tabularaft_store::{Effect, StoreError, StoredRecord, TableView};
 
 use crate::base::progress::Progress;
-use crate::engine::write::migrated_index::check_unique;
+use crate::engine::write::migrated_index::{check_index, check_unique};
 use crate::engine::write::{MIGRATED_BYTES_MAX, Rejection};
 
 /// How many records are checked between two reports.
@@ -17,6 +18,10 @@ pub(crate) struct Reshaping {
     pub(crate) def: Arc<TableDef>,
     pub(crate) layout: Arc<Layout>,
     pub(crate) upgrade: Upgrade,
+    /// The record type of the layout, if only that can tell which records it reads.
+    pub(crate) reader: Option<Reader>,
+    /// The unique indexes that the program will add afterwards.
+    pub(crate) coming: Vec<IndexDef>,
 }
 
 impl Reshaping {
@@ -33,8 +38,13 @@ impl Reshaping {
         };
         let Some(next) = next else { return Ok(None) };
         let table = next.require(table)?;
-        let reshaping =
-            Self { def: Arc::clone(&table.def), layout: next.layout(table), upgrade: next.upgrade(table) };
+        let reshaping = Self {
+            def: Arc::clone(&table.def),
+            layout: next.layout(table),
+            upgrade: next.upgrade(table),
+            reader: None,
+            coming: Vec::new(),
+        };
         Ok(Some((next, reshaping)))
     }
 
@@ -53,32 +63,40 @@ impl Reshaping {
             let failed = |error: StoreError| rejected(copy, None, &error.to_string());
             let stored = stored.map_err(failed)?;
             if stored.version() > after_version {
-                check_record(copy, &self.def, &self.upgrade, &stored)
-                    .map_err(|why| rejected(copy, Some(&stored), &why))?;
+                self.check_record(copy, &stored).map_err(|why| rejected(copy, Some(&stored), &why))?;
             }
+        }
+        self.check_unique(copy, after_version)
+    }
+
+    /// The part of [`check_records`](Self::check_records) that a change needs even if it rewrites no record.
+    pub(crate) fn check_unique(&self, copy: &TableView, after_version: u64) -> Result<(), Rejection> {
+        for index in &self.coming {
+            check_index(copy, &self.def, &self.layout, &self.upgrade, index, after_version)?;
         }
         check_unique(copy, &self.def, &self.layout, &self.upgrade, after_version)
     }
-}
 
-fn check_record(
-    copy: &TableView,
-    next: &TableDef,
-    upgrade: &Upgrade,
-    stored: &StoredRecord<'_>,
-) -> Result<(), String> {
-    let record =
-        upgrade.record(stored.record_version(), stored.value()).map_err(|error| error.to_string())?;
-    if record.len() > MIGRATED_BYTES_MAX {
-        return Err(format!(
-            "it would have {} bytes, at most {MIGRATED_BYTES_MAX} are possible",
-            record.len()
-        ));
-    }
-    let key = next.key_of_record(&record).map_err(|error| error.to_string())?;
-    match key.as_bytes() == copy.record_key(stored) {
-        true => Ok(()),
-        false => Err("the migration changes its key".to_owned()),
+    fn check_record(&self, copy: &TableView, stored: &StoredRecord<'_>) -> Result<(), String> {
+        let record = self
+            .upgrade
+            .record(stored.record_version(), stored.value())
+            .map_err(|error| error.to_string())?;
+        if let Some(read) = self.reader {
+            let read = unless_it_panics(|| read(&record)).ok_or("the record type panicked at it")?;
+            read.map_err(|error| format!("{error}; change or delete the record, or register a migration"))?;
+        }
+        if record.len() > MIGRATED_BYTES_MAX {
+            return Err(format!(
+                "it would have {} bytes, at most {MIGRATED_BYTES_MAX} are possible",
+                record.len()
+            ));
+        }
+        let key = self.def.key_of_record(&record).map_err(|error| error.to_string())?;
+        match key.as_bytes() == copy.record_key(stored) {
+            true => Ok(()),
+            false => Err("the migration changes its key".to_owned()),
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::__private::{LogicalType, Named};
+use tabularaft_schema::__private::{Integer, LogicalType, Named};
 use tabularaft_schema::{Layout, RecordError, TableDef, TableKind, Value};
 use tabularaft_store::OpResult;
 
@@ -22,6 +22,10 @@ pub(crate) enum Update {
     Append { field: u32, item: Bytes, otherwise: Option<Bytes> },
     /// Calls a registered function.
     Call { function: String, argument: Bytes },
+    /// As `Combine`, at a path inside a field. Since feature level 3, as the next one; both need the request's layout.
+    CombineAt { path: String, how: Combine, number: Delta, otherwise: Option<Bytes> },
+    /// As `Append`, at a path, and also to text, to bytes and to a missing value.
+    AppendAt { path: String, item: Bytes, otherwise: Option<Bytes> },
 }
 
 /// What a number changes by, or is compared with.
@@ -64,6 +68,12 @@ impl Update {
             Update::Append { item, otherwise, .. } => {
                 8 + item.len() + otherwise.as_ref().map_or(0, Bytes::len)
             }
+            Update::CombineAt { path, otherwise, .. } => {
+                16 + path.len() + otherwise.as_ref().map_or(0, Bytes::len)
+            }
+            Update::AppendAt { path, item, otherwise } => {
+                8 + path.len() + item.len() + otherwise.as_ref().map_or(0, Bytes::len)
+            }
             Update::Call { function, argument } => 8 + function.len() + argument.len(),
         }
     }
@@ -86,10 +96,20 @@ impl Update {
         };
         match self {
             Update::Combine { field, how, number, otherwise } => {
-                combined(def, layout, &start(otherwise)?, *field, *how, *number).map_err(refused)
+                let combine = |field: &Named, value: &mut Value| combined(field, value, *how, *number);
+                with_field(def, layout, &start(otherwise)?, *field as usize, combine).map_err(refused)
             }
             Update::Append { field, item, otherwise } => {
-                appended(def, layout, &start(otherwise)?, *field, item).map_err(refused)
+                let append = |field: &Named, value: &mut Value| appended(field, value, item);
+                with_field(def, layout, &start(otherwise)?, *field as usize, append).map_err(refused)
+            }
+            Update::CombineAt { path, how, number, otherwise } => {
+                let combine = |field: &Named, value: &mut Value| combined(field, value, *how, *number);
+                with_path(def, layout, &start(otherwise)?, path, combine).map_err(refused)
+            }
+            Update::AppendAt { path, item, otherwise } => {
+                let append = |field: &Named, value: &mut Value| appended(field, value, item);
+                with_path(def, layout, &start(otherwise)?, path, append).map_err(refused)
             }
             Update::Call { function, argument } => call(def, layout, before, function, argument),
         }
@@ -105,9 +125,9 @@ impl Update {
         before: Option<&Bytes>,
     ) -> Result<Changed, Rejection> {
         let refused = |error: RecordError| not_applicable(def, error);
-        let read = before.map(|record| program.convert(record, table, None).map(Bytes::from)).transpose();
+        let read = before.map(|record| program.convert(record, table).map(Bytes::from)).transpose();
         let (after, result) = self.apply(def, program, read.map_err(refused)?.as_ref())?;
-        let after = after.map(|record| table.convert(&record, program, before.map(|record| &record[..])));
+        let after = after.map(|record| table.written(&record, program, before.map(|record| &record[..])));
         Ok((after.transpose().map_err(refused)?.map(Bytes::from), result))
     }
 }
@@ -135,16 +155,8 @@ fn call(
     Ok((after.map(Bytes::from), OpResult::Value(result.into())))
 }
 
-fn combined(
-    def: &TableDef,
-    layout: &Layout,
-    record: &[u8],
-    field: u32,
-    how: Combine,
-    number: Delta,
-) -> Result<Changed, String> {
-    let (mut values, Named { name, of, .. }) = values_to_change(def, layout, record, field)?;
-    let value = values.get_mut(field as usize).ok_or("it has too few fields")?;
+fn combined(field: &Named, value: &mut Value, how: Combine, number: Delta) -> Result<OpResult, String> {
+    let Named { name, of, .. } = field;
     let overflow = || format!("adding to field {name} would overflow");
     let result = match (&mut *value, number) {
         _ if matches!(of.required(), LogicalType::Enum(_)) => {
@@ -187,46 +199,85 @@ fn combined(
         _ => return Err(format!("field {name} cannot be combined with {number:?}")),
     };
     of.readable(value.clone()).map_err(|error| format!("{}: {}", overflow(), error.within(name)))?;
+    Ok(result)
+}
+
+/// The type of what is appended to a field of this type.
+pub(crate) fn appendix(of: &LogicalType) -> Option<&LogicalType> {
+    match of.required() {
+        LogicalType::List(item) | LogicalType::Set(item) => Some(item),
+        text @ LogicalType::String => Some(text),
+        LogicalType::Bytes => Some(&LogicalType::Integer(Integer::U8)),
+        _ => None,
+    }
+}
+
+fn appended(field: &Named, value: &mut Value, item: &[u8]) -> Result<OpResult, String> {
+    let Named { name, of, .. } = field;
+    let no_list = || format!("field {name} is not a list");
+    let item =
+        appendix(of).ok_or_else(no_list)?.decode(item).map_err(|error| error.within(name).to_string())?;
+    if value.is_null() {
+        *value = of.required().zero().map_err(|error| error.to_string())?;
+    }
+    let length = match (value, item) {
+        (Value::List(list), item) => {
+            match of.required() {
+                LogicalType::Set(_) => {
+                    if let Err(place) = list.binary_search(&item) {
+                        list.insert(place, item);
+                    }
+                }
+                _ => list.push(item),
+            }
+            list.len()
+        }
+        (Value::String(text), Value::String(more)) => {
+            text.push_str(&more);
+            text.len()
+        }
+        (Value::Bytes(bytes), Value::U64(byte)) => {
+            bytes.push(byte as u8);
+            bytes.len()
+        }
+        _ => return Err(no_list()),
+    };
+    Ok(OpResult::Count(length as u64))
+}
+
+/// The record after a change of the field at this place, which must not be part of the key.
+fn with_field(
+    def: &TableDef,
+    layout: &Layout,
+    record: &[u8],
+    place: usize,
+    change: impl FnOnce(&Named, &mut Value) -> Result<OpResult, String>,
+) -> Result<Changed, String> {
+    let field = layout.fields().get(place).ok_or_else(|| format!("it has no field number {place}"))?;
+    if def.key.contains(&field.name) {
+        return Err(format!("field {} is part of the key and cannot be changed", field.name));
+    }
+    let mut values = layout.values(record).map_err(|error| error.to_string())?;
+    let result = change(field, values.get_mut(place).ok_or("it has too few fields")?)?;
     let record = layout.encode(&values).map_err(|error| error.to_string())?;
     Ok((Some(record.into()), result))
 }
 
-fn appended(
+/// As [`with_field`], at the end of a path.
+fn with_path(
     def: &TableDef,
     layout: &Layout,
     record: &[u8],
-    field: u32,
-    item: &[u8],
+    path: &str,
+    change: impl FnOnce(&Named, &mut Value) -> Result<OpResult, String>,
 ) -> Result<Changed, String> {
-    let (mut values, Named { name, of, .. }) = values_to_change(def, layout, record, field)?;
-    let (LogicalType::List(item_type) | LogicalType::Set(item_type), Some(Value::List(list))) =
-        (of, values.get_mut(field as usize))
-    else {
-        return Err(format!("field {name} is not a list"));
-    };
-    let item = item_type.decode(item).map_err(|error| error.within(name).to_string())?;
-    match of {
-        LogicalType::Set(_) => drop(list.binary_search(&item).map_err(|place| list.insert(place, item))),
-        _ => list.push(item),
-    }
-    let length = list.len() as u64;
-    let record = layout.encode(&values).map_err(|error| error.to_string())?;
-    Ok((Some(record.into()), OpResult::Count(length)))
-}
-
-/// The record's values, and the field, which must not be part of the key.
-fn values_to_change<'l>(
-    def: &TableDef,
-    layout: &'l Layout,
-    record: &[u8],
-    field: u32,
-) -> Result<(Vec<Value>, &'l Named), String> {
-    let field =
-        layout.fields().get(field as usize).ok_or_else(|| format!("it has no field number {field}"))?;
-    if def.key.contains(&field.name) {
-        return Err(format!("field {} is part of the key and cannot be changed", field.name));
-    }
-    Ok((layout.values(record).map_err(|error| error.to_string())?, field))
+    let path = layout.path(path)?;
+    with_field(def, layout, record, path.first_field(), |_, first| {
+        let mut value = path.value(first).map_err(|error| error.to_string())?.into_owned();
+        let result = change(&Named::new(path.name(), path.of().clone()), &mut value)?;
+        *first = path.with_value(first, value).map_err(|error| error.to_string())?;
+        Ok(result)
+    })
 }
 
 #[cfg(test)]

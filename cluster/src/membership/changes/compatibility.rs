@@ -7,7 +7,7 @@ use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Fingerprint, Layout, TableDef};
 use tabularaft_store::View;
 
-use crate::data::ddl::declare;
+use crate::data::ddl::wanted;
 use crate::engine::error::Mismatch;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
@@ -20,6 +20,8 @@ use crate::node::shared::NodeShared;
 const REACH_MS: u64 = 5_000;
 /// Persistent: the beginning of the key of a record type.
 const RECORD_TYPE: &str = "record type of ";
+/// Persistent: the same for a record type with its details, which releases up to 0.1.1 cannot read.
+const DECLARATION: &str = "declaration of ";
 
 /// Checks a joiner against this node's cluster.
 pub(crate) async fn check_joiner(node: &NodeShared, replica: &Replica, request: &CheckRequest) -> Answer {
@@ -90,25 +92,31 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     CheckReply::Welcome { cluster_id: cluster.id, leader }
 }
 
-/// A record type as a pair beside the fingerprint. Release 0.1.0 compares only the keys that it has itself.
-pub(super) fn record_type_pair(own: &Declaration) -> (String, String) {
-    (format!("{RECORD_TYPE}{}", own.def.name), serde_json::json!([own.def, own.layout]).to_string())
+/// A record type as pairs beside the fingerprint. Each release compares only the keys that it has itself.
+pub(super) fn record_type_pairs(own: &Declaration) -> [(String, String); 2] {
+    [(RECORD_TYPE, &own.bare), (DECLARATION, &own.declared)].map(|(key, layout)| {
+        (format!("{key}{}", own.def.name), serde_json::json!([own.def, layout]).to_string())
+    })
 }
 
 /// The joiner may have other records than a table, if the table can be expanded or migrated for them.
 fn compare_record_types(view: &View, joiner: &[(String, String)], differences: &mut Vec<Mismatch>) {
-    for (_, json) in joiner.iter().filter(|(key, _)| key.starts_with(RECORD_TYPE)) {
+    let has_details = joiner.iter().any(|(key, _)| key.starts_with(DECLARATION));
+    let prefix = if has_details { DECLARATION } else { RECORD_TYPE };
+    for (_, json) in joiner.iter().filter(|(key, _)| key.starts_with(prefix)) {
         let Ok((def, layout)) = serde_json::from_str::<(TableDef, Arc<Layout>)>(json) else { continue };
         let present = view.schema().table(def.name.as_str()).map(|table| view.schema().layout(table));
         let of_table = format!("table {}: ", def.name);
-        match declare::missing(view, &def, Some(&layout)) {
+        match wanted::missing(view, &def, Some(&layout)) {
             Err(why) if !present.is_some_and(|present| present.awaits_migration(&layout)) => {
                 let ours = Some(format!("version {}", layout.version()));
                 differences.push(Mismatch { key: format!("{of_table}record type"), ours, theirs: Some(why) });
             }
             _ => differences.retain(|difference| {
                 let property = difference.key.strip_prefix(&of_table).unwrap_or_default();
-                !["field ", "index ", "key", "record version"].iter().any(|name| property.starts_with(name))
+                !["field ", "index ", "key", "record version", "copy", "option "]
+                    .iter()
+                    .any(|name| property.starts_with(name))
             }),
         }
     }

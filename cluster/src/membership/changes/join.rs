@@ -159,7 +159,8 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             node.membership.formation.note_membership_change();
             // The hooks have run without an error when the peer was asked.
             if let Some(wanted) = boot_tables::wanted(node).ok().filter(|wanted| !wanted.is_empty()) {
-                boot_tables::update_tables(node, wanted, true).await;
+                // The join cannot be undone any more, so a refusal is only in the log and the status.
+                let _ = boot_tables::update_tables(node, wanted, true).await;
             }
             copy_hooks::apply(node, &joining.later_copies).await;
             node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });

@@ -50,6 +50,9 @@ pub(crate) struct Reported {
     /// Whether its settings have `voter = false`.
     #[serde(default)]
     pub(crate) declines_vote: bool,
+    /// What its program declares and the tables do not do.
+    #[serde(default)]
+    pub(crate) drift: Vec<String>,
 }
 
 impl Reported {
@@ -75,6 +78,7 @@ impl Reported {
             is_out_of_raft: false,
             waiting: Vec::new(),
             declines_vote: false,
+            drift: Vec::new(),
         }
     }
 }
@@ -110,6 +114,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             })
             .unwrap_or_default(),
         declines_vote: !node.config.voter,
+        drift: replica.map(|replica| node.record_types.warnings(&replica.store.view())).unwrap_or_default(),
     }
 }
 

@@ -18,6 +18,7 @@ const INDEXES_MAX: usize = 64;
 pub(crate) struct Field {
     stored: StoredField,
     pub(crate) is_key: bool,
+    pub(crate) expires: bool,
     pub(crate) index: Option<Index>,
 }
 
@@ -43,8 +44,9 @@ pub(crate) fn all(input: &DeriveInput) -> Result<Vec<Field>> {
         ));
     };
     let stored = StoredField::all(&data.fields, Serde::of(&input.attrs)?.rename_all.as_ref())?;
-    let is_marked =
-        |attribute: &&Attribute| attribute.path().is_ident("key") || attribute.path().is_ident("index");
+    let is_marked = |attribute: &&Attribute| {
+        ["key", "index", "expires"].iter().any(|name| attribute.path().is_ident(name))
+    };
     let skipped = data.fields.iter().filter(|field| stored.iter().all(|(_, kept)| kept.ident != field.ident));
     if let Some(marked) = skipped.flat_map(|field| &field.attrs).find(is_marked) {
         return Err(Error::new(marked.span(), "a field that serde skips is not in the table"));
@@ -61,7 +63,7 @@ impl Field {
             let span = stored.serde.rename.as_ref().map_or(field.ident.span(), LitStr::span);
             return Err(Error::new(span, format!("invalid field name: {}", name::RULE)));
         }
-        let mut read = Self { stored, is_key: false, index: None };
+        let mut read = Self { stored, is_key: false, expires: false, index: None };
         for attribute in &field.attrs {
             read.read(attribute)?;
         }
@@ -80,6 +82,9 @@ impl Field {
                 return Err(Error::new(attribute.span(), "the field is already indexed"));
             }
             self.index = Some(Index::of(attribute)?);
+        } else if attribute.path().is_ident("expires") {
+            attribute.meta.require_path_only()?;
+            self.expires = true;
         }
         Ok(())
     }
@@ -129,6 +134,7 @@ fn check(fields: &[Field]) -> std::result::Result<(), String> {
         ("fields", fields.len(), FIELDS_MAX),
         ("key fields", keys, KEY_FIELDS_MAX),
         ("indexes", indexes, INDEXES_MAX),
+        ("field with #[expires]", fields.iter().filter(|field| field.expires).count(), 1),
     ];
     match limits.iter().find(|(_, found, max)| found > max) {
         Some((what, found, max)) => Err(format!("a record has at most {max} {what}, this one has {found}")),

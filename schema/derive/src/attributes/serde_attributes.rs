@@ -21,7 +21,11 @@ pub(crate) struct Serde {
     /// Serde may leave the field out.
     pub(crate) skips_sometimes: bool,
     pub(crate) transparent: bool,
-    /// An attribute with which serde writes something else than the type's own structure.
+    pub(crate) other: bool,
+    pub(crate) untagged: bool,
+    pub(crate) tag: Option<LitStr>,
+    pub(crate) content: Option<LitStr>,
+    /// An attribute with which serde writes something else than the type's own structure. `tag` is not counted.
     pub(crate) reshaped: Option<Span>,
     /// An attribute that has no meaning in a table, whose records are written and read with the same fields.
     pub(crate) refused: Option<Span>,
@@ -58,6 +62,13 @@ impl Serde {
             "default" => self.default = Some(parse_quote!(::core::default::Default::default)),
             "skip" => self.skip = true,
             "transparent" => self.transparent = true,
+            "other" => self.other = true,
+            "untagged" => {
+                self.untagged = true;
+                self.reshaped = span;
+            }
+            "tag" => self.tag = Some(text()?),
+            "content" => self.content = Some(text()?),
             "with" | "serialize_with" => {
                 let (path, text) = text().and_then(|text| Ok((text.parse::<ExprPath>()?, text)))?;
                 // serde_bytes writes bytes as the table does anyway, only faster.
@@ -69,7 +80,7 @@ impl Serde {
             }
             _ => {
                 match property {
-                    "bound" | "crate" | "expecting" | "deny_unknown_fields" | "borrow" | "other" => {}
+                    "bound" | "crate" | "expecting" | "deny_unknown_fields" | "borrow" => {}
                     "skip_serializing_if" => self.skips_sometimes = true,
                     "rename" | "rename_all" | "rename_all_fields" | "flatten" => self.refused = span,
                     _ => self.reshaped = span,
@@ -146,7 +157,7 @@ mod tests {
             assert!(Serde::of(&[attribute]).unwrap().check_field().is_err());
         }
         for attribute in [
-            parse_quote!(#[serde(tag = "t")]),
+            parse_quote!(#[serde(untagged)]),
             parse_quote!(#[serde(into = "X")]),
             parse_quote!(#[serde(with = "hex")]),
         ] {

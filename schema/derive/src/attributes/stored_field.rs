@@ -17,6 +17,8 @@ pub(crate) struct StoredField {
     pub(crate) serde: Serde,
     /// Whether it is stored as JSON, whatever its type.
     pub(crate) is_json: bool,
+    /// Whether it has `#[key]`.
+    pub(crate) has_key: bool,
 }
 
 impl StoredField {
@@ -37,7 +39,8 @@ impl StoredField {
             }
             if !serde.skip {
                 let (visibility, ty) = (field.vis.clone(), field.ty.clone());
-                all.push((Self { member, visibility, name, ty, serde, is_json }, field));
+                let has_key = field.attrs.iter().any(|attribute| attribute.path().is_ident("key"));
+                all.push((Self { member, visibility, name, ty, serde, is_json, has_key }, field));
             }
         }
         Ok(all)
@@ -70,18 +73,32 @@ impl StoredField {
     /// An expression of type `Named`. `of_struct` makes the default of the whole struct, if that has one.
     pub(crate) fn named(&self, root: &Path, of_struct: Option<&ExprPath>) -> TokenStream {
         let Self { member, name, ty, serde, .. } = self;
-        let (of, aliases) = (self.shape(root, quote!(logical_type())), &serde.aliases);
-        let as_json = match &serde.serialize_with {
-            Some(write) => quote!(#write(value, #root::__private::serde_json::value::Serializer).ok()),
-            None => quote!(#root::__private::default_of(&#of, value)),
-        };
+        let Serde { aliases, skips_sometimes, .. } = serde;
+        let of = self.shape(root, quote!(logical_type()));
+        let verified = self.verified(root);
+        let as_json = self.as_json(root, quote!(#root::__private::default_of(_of, value)));
         let default = match (&serde.default, of_struct) {
-            (Some(make), _) => quote!({ let value: &#ty = &#make(); #as_json }),
-            (None, Some(make)) => quote!({ let all: Self = #make(); let value = &all.#member; #as_json }),
-            _ if self.is_json && serde.reshaped.is_none() => quote!(#root::__private::null_if_read::<#ty>()),
-            _ => quote!(::core::option::Option::None),
+            (Some(make), _) => Some(quote!({ let value: &#ty = &#make(); #as_json })),
+            (None, Some(make)) => {
+                Some(quote!({ let all: Self = #make(); let value = &all.#member; #as_json }))
+            }
+            _ => (self.is_json && serde.reshaped.is_none())
+                .then(|| quote!(#root::__private::null_if_read::<#ty>())),
         };
-        quote!(#root::__private::named(#name, #of, &[#(#aliases),*], #default))
+        let default = default.map(|default| quote!(.with_default(&|_of| #default)));
+        quote!(#root::__private::named(#name, #of, &[#(#aliases),*], #verified).omitted(#skips_sometimes) #default)
+    }
+
+    /// An expression for the JSON of `value`: what the field's own function writes, or else `usual`.
+    pub(crate) fn as_json(&self, root: &Path, usual: TokenStream) -> TokenStream {
+        let own = |write| quote!(#write(value, #root::__private::serde_json::value::Serializer).ok());
+        self.serde.serialize_with.as_ref().map_or(usual, own)
+    }
+
+    /// The call that marks a `Named` inside a record as the key of its item.
+    pub(crate) fn key_mark(&self, root: &Path) -> TokenStream {
+        let has_key = self.has_key;
+        quote!(.marked(#root::__private::Mark::Key, #has_key))
     }
 }
 

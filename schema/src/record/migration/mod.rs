@@ -2,6 +2,7 @@
 
 mod registered;
 mod upgrade;
+mod way;
 
 pub use registered::Migration;
 pub use upgrade::Upgrade;

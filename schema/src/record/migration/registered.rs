@@ -52,16 +52,16 @@ impl Migration {
         Self { layouts: Some(layouts), ..self }
     }
 
-    /// The migrations of a table from a version to later ones, the highest target version first.
-    pub(crate) fn from_version(table: &str, from: u32, to_at_most: u32) -> Vec<(u32, &'static Self)> {
+    /// The versions from and to which it leads.
+    pub(crate) fn versions(&self) -> (u32, u32) {
+        ((self.from)(), (self.to)())
+    }
+
+    /// The migrations of a table that lead to a version after `after` and up to `upto`.
+    pub(crate) fn between(table: &str, after: u32, upto: u32) -> Vec<&'static Self> {
+        let is_between = |(from, to): (u32, u32)| from < to && after < to && to <= upto;
         let of_table = inventory::iter::<Self>.into_iter().filter(|migration| migration.table == table);
-        let mut found: Vec<_> = of_table
-            .filter(|migration| (migration.from)() == from)
-            .map(|migration| ((migration.to)(), migration))
-            .filter(|(to, _)| from < *to && *to <= to_at_most)
-            .collect();
-        found.sort_by_key(|(to, _)| std::cmp::Reverse(*to));
-        found
+        of_table.filter(|migration| is_between(migration.versions())).collect()
     }
 }
 

@@ -3,18 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::registered::{Migration, MigrationStep};
+use super::way::{Stage, Step, check_registered, migrations, way};
 use crate::catalog::table::Table;
-use crate::error::{MigrationError, RecordError};
+use crate::error::MigrationError;
 use crate::layout::table_layout::Layout;
-use crate::logical::logical_type::Named;
-use crate::logical::merge::check_conversion;
 use crate::name::TableName;
 use crate::panics::unless_it_panics;
 
 /// Reads records of former versions of a table as records of its present version.
 ///
-/// Each step uses a registered migration, preferring the one with the highest target version. Without one,
+/// Every registered migration on the way runs; of those that start at one version, the longest. Without one,
 /// neighbouring versions are converted automatically, provided that fields were only dropped, reordered, renamed with
 /// an alias, widened or made optional, and that new ones are optional, lists or maps, or have a default.
 ///
@@ -40,29 +38,6 @@ pub struct Upgrade {
     ways: BTreeMap<u32, Result<Vec<Step>, MigrationError>>,
 }
 
-/// From one layout to a later one.
-#[derive(Debug)]
-struct Step {
-    from: Stage,
-    to: Stage,
-    /// `None`: the fields are converted by their names.
-    migration: Option<MigrationStep>,
-}
-
-/// A record version on the way.
-#[derive(Debug, Clone)]
-struct Stage {
-    version: u32,
-    /// `None` for a version that the table never had: migrations between types may pass through one.
-    layout: Option<Arc<Layout>>,
-}
-
-impl Stage {
-    fn of(layout: &Arc<Layout>) -> Self {
-        Self { version: layout.version(), layout: Some(Arc::clone(layout)) }
-    }
-}
-
 impl Upgrade {
     /// How the records of the table's former versions are read.
     #[must_use]
@@ -76,7 +51,10 @@ impl Upgrade {
         let way_from = |at: usize| match layouts.get(at..) {
             Some([first, later @ ..]) => {
                 // Describing the types of a migration calls the application's `Default` and serde code.
-                let found = unless_it_panics(|| way(&table.def.name, &Stage::of(first), later));
+                let found = unless_it_panics(|| {
+                    let steps = way(&table.def.name, &Stage::of(first), later)?;
+                    check_registered(&table.def.name, first, later, &steps).map(|()| steps)
+                });
                 found.ok_or_else(|| MigrationError::Missing {
                     table: table.def.name.clone(),
                     from: first.version(),
@@ -106,11 +84,34 @@ impl Upgrade {
         self.ways.values().all(|way| way.as_ref().is_ok_and(|steps| steps.iter().all(automatic)))
     }
 
+    /// The layout that a transform from this stored version gives a table. It names the migrations that this program
+    /// runs, so that a node without them fails instead of converting the fields by their names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn named_in(&self, layout: &Layout, version: u32) -> Layout {
+        let mut named = layout.clone();
+        named.history.migrations =
+            self.ways.get(&version).into_iter().flatten().flat_map(|way| migrations(way)).collect();
+        named
+    }
+
+    /// Whether a way has migrations and also passes a record version by names, which releases up to 0.1.1 do otherwise.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_mixed(&self, version: u32) -> bool {
+        let Some(Ok(way)) = self.ways.get(&version) else { return false };
+        let passes = |step: &Step| step.migration.is_none() && step.from.version != step.to.version;
+        migrations(way).next().is_some() && way.iter().any(passes)
+    }
+
     /// The record of an earlier version as one of the present version.
     ///
     /// # Errors
     /// There is no upgrade from this version, or a migration rejects the record.
     pub fn record(&self, version: u32, record: &[u8]) -> Result<Vec<u8>, MigrationError> {
+        if version == self.present {
+            return Ok(record.to_vec());
+        }
         let way = self.ways.get(&version).ok_or_else(|| MigrationError::UnknownVersion {
             table: self.table.clone(),
             version,
@@ -129,94 +130,6 @@ impl Upgrade {
         }
         Ok(record)
     }
-}
-
-impl Step {
-    fn migrate(&self, record: &[u8]) -> Result<Vec<u8>, String> {
-        let text = |error: RecordError| error.to_string();
-        let layout = |stage: &Stage| {
-            stage
-                .layout
-                .clone()
-                .ok_or_else(|| format!("the table never had records of version {}", stage.version))
-        };
-        let migrated = match self.migration {
-            Some(MigrationStep::Records(migrate)) => migrate(record)?,
-            Some(MigrationStep::Values(migrate)) => {
-                let values = migrate(layout(&self.from)?.values(record).map_err(text)?)?;
-                layout(&self.to)?.shape(self.to.version).encode(&values).map_err(text)?
-            }
-            None => return layout(&self.to)?.convert(record, &*layout(&self.from)?, None).map_err(text),
-        };
-        if let Some(layout) = &self.to.layout {
-            layout
-                .check(&migrated)
-                .map_err(|error| format!("its result is not a record of the new shape: {error}"))?;
-        }
-        Ok(migrated)
-    }
-}
-
-/// The steps from a stage to the last of the later layouts.
-fn way(table: &TableName, from: &Stage, later: &[Arc<Layout>]) -> Result<Vec<Step>, MigrationError> {
-    let (Some((next, rest)), Some(present)) = (later.split_first(), later.last()) else {
-        return Ok(Vec::new());
-    };
-    // An expansion or a contraction keeps the meaning of all fields, whatever migrations this program has.
-    let keeps_meaning = from.layout.is_some() && next.oldest_version() <= from.version;
-    let names = std::iter::once(table.as_str()).chain(present.record.as_deref()).filter(|_| !keeps_meaning);
-    for (version, migration) in
-        names.flat_map(|name| Migration::from_version(name, from.version, present.version()))
-    {
-        let later =
-            later.get(later.partition_point(|layout| layout.version() < version)..).unwrap_or_default();
-        let (to, later) = match later.split_first() {
-            Some((layout, later)) if layout.version() == version => (Stage::of(layout), later),
-            _ => (Stage { version, layout: None }, later),
-        };
-        if let Ok(rest) = way(table, &to, later) {
-            return Ok(registered(from, to, migration).into_iter().chain(rest).collect());
-        }
-    }
-    let convertible = match &from.layout {
-        Some(_) if keeps_meaning => Ok(()),
-        Some(layout) => check_conversion(layout.fields(), next.fields()),
-        None => Err(format!("the table never had records of version {}", from.version)),
-    };
-    let missing =
-        |why| MigrationError::Missing { table: table.clone(), from: from.version, to: next.version(), why };
-    convertible.map_err(missing)?;
-    // An expansion looks at no record. A value that was stored before the table knew its range is kept as it is.
-    let is_expansion =
-        keeps_meaning && from.layout.as_ref().is_some_and(|from| !from.is_declared() || next.serves(from));
-    let to = if is_expansion {
-        Arc::new(Layout::new(next.version(), Named::without_ranges(next.fields())))
-    } else {
-        Arc::clone(next)
-    };
-    let first = Step { from: from.clone(), to: Stage::of(&to), migration: None };
-    Ok(std::iter::once(first).chain(way(table, &Stage::of(next), rest)?).collect())
-}
-
-/// The steps of a registered migration. An expanded table has other bytes than the Rust types of the same versions,
-/// so its records are converted before and after.
-fn registered(from: &Stage, to: Stage, migration: &Migration) -> Vec<Step> {
-    let own = |stage: &Stage, at: usize| {
-        let own = migration.layouts.and_then(|layouts| layouts().get(at).copied());
-        let differs = |own: &&Layout| {
-            stage.layout.as_ref().is_some_and(|table| table.is_declared() && !table.encodes_as(own))
-        };
-        own.filter(differs).map(|own| Stage::of(&Arc::new(own.clone())))
-    };
-    let (old, new) = (own(from, 0), own(&to, 1));
-    let before = old.clone().map(|old| Step { from: from.clone(), to: old, migration: None });
-    let after = new.clone().map(|new| Step { from: new, to: to.clone(), migration: None });
-    let itself = Step {
-        from: old.unwrap_or_else(|| from.clone()),
-        to: new.unwrap_or(to),
-        migration: Some(migration.step),
-    };
-    before.into_iter().chain([itself]).chain(after).collect()
 }
 
 #[cfg(test)]

@@ -207,3 +207,39 @@ fn changes_of_layouts_and_the_schemas_that_they_leave_are_read() {
     check("../schema-v2/layout_changes", &changes);
     check("../schema-v2/schemas", &schemas);
 }
+
+#[test]
+fn changed_declarations_leave_the_same_schemas_in_every_build() {
+    #[derive(tabularaft_schema::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "user", copy = "ram", crate = "tabularaft_schema")]
+    struct Old {
+        #[key]
+        id: u8,
+        #[index(unique)]
+        nick: String,
+        fax: u8,
+    }
+    #[derive(tabularaft_schema::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "user", version = 2, ttl = "1h", crate = "tabularaft_schema")]
+    struct New {
+        #[key]
+        id: u8,
+        #[index]
+        nick: String,
+        #[expires]
+        until: Option<std::time::SystemTime>,
+    }
+
+    let new = <New as tabularaft_schema::Record>::declaration();
+    let mut changes = Vec::new();
+    let mut schemas = vec![Schema::default()];
+    for own in [<Old as tabularaft_schema::Record>::declaration(), new, new] {
+        let schema = schemas.last().unwrap();
+        let expansion = schema.declare(&own.def, &own.declared, true).unwrap();
+        let change = expansion.unwrap_or(LayoutChange::Contract(own.def.name.clone(), own.declared.clone()));
+        schemas.push(schema.apply_layout(&change).unwrap().unwrap());
+        changes.push(change);
+    }
+    check("../schema-v3/layout_changes", &changes);
+    check("../schema-v3/schemas", &schemas);
+}

@@ -16,13 +16,13 @@ async fn a_damaged_foreign_newer_or_short_file_is_refused_and_nothing_changes() 
     let middle = flipped.len() / 2;
     flipped[middle] ^= 4;
     let mut newer = bytes.clone();
-    newer[8] = 3;
+    newer[8] = 7;
     let crc = crc32c::crc32c(&newer[..12]).to_le_bytes();
     newer[12..16].copy_from_slice(&crc);
     let cases = [
         ("damaged", flipped, "is damaged at byte"),
         ("short", bytes[..bytes.len() - 5].to_vec(), "was cut short"),
-        ("newer", newer, "format version 3"),
+        ("newer", newer, "format version 7"),
         ("foreign", b"{\"key\":\"a\",\"word\":\"b\"}\n".to_vec(), "no tabularaft backup"),
         ("empty", Vec::new(), "no tabularaft backup"),
     ];

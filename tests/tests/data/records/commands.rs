@@ -126,3 +126,18 @@ async fn commands_that_delete_data_ask_on_a_terminal() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_load_names_the_options_that_a_file_needs_and_its_repeated_keys() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("sales.tsv").display().to_string();
+    std::fs::write(&file, "id\tamount\tRemark\n2\t7\tx\n1,000\t1,250\ty\n2\t12.5\tz\n").unwrap();
+    let node = node().await;
+    let admin = Admin::of(&node);
+    admin.line("table create sale --kind ordered-set --copy ram --field id:u64 --field amount:f64 --key id");
+    let load = ["load", "sale", &file, "--skip-column", "remark", "--decimal-mark", "point"];
+    says(admin.refused(&load[..3]), &["line 1", "--skip-column"]);
+    says(admin.refused(&load[..5]), &["line 3", "--decimal-mark"]);
+    says(String::from_utf8(admin.run(&load).stderr).unwrap(), &["1 record repeated", "line 4"]);
+    assert_eq!(admin.line("scan sale --format csv").replace('\r', ""), "id,amount\n2,12.5\n1000,1250.0\n");
+}

@@ -2,12 +2,18 @@
 
 mod bulk;
 mod commands;
+mod declarations;
+mod deployed_indexes;
+mod in_doubt;
 mod lent;
 mod random_definitions;
 mod random_operations;
 mod reference;
+mod restored;
 mod rolling;
 mod stored;
 mod support;
+mod tagged;
+mod tagged_samples;
 mod versions;
 mod wrong_data;

@@ -1,12 +1,12 @@
-//! A backup and a dump of format 2 are read by every build. `TABULARAFT_WRITE_FIXTURES=1` writes them again, which is right
-//! only before the release of the format.
+//! Backups and dumps with layouts are read by every build. `TABULARAFT_WRITE_FIXTURES=1` writes those of format 3 again, which is
+//! right only before the release of that format.
 
 use std::time::{Duration, SystemTime};
 
 use tabularaft::Record;
 use uuid::Uuid;
 
-use crate::records::support::{Admin, node, record, shapes};
+use crate::records::support::{Admin, def_of, node, record, shapes};
 
 shapes! {
     enum Body { Text(String), Image { width: u16 } }
@@ -25,15 +25,7 @@ async fn an_expanded_table_is_restored_for_both_of_its_record_types() {
     };
     let [backup, dump] = ["posts.backup", "posts.ndjson"]
         .map(|file| format!("{}/fixtures/backup-v2/{file}", env!("CARGO_MANIFEST_DIR")));
-    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
-        let node = node().await;
-        node.create_table::<Old>().await.unwrap();
-        node.table().unwrap().insert(&old).await.unwrap();
-        node.create_table::<New>().await.unwrap();
-        node.table().unwrap().insert(&new).await.unwrap();
-        Admin::of(&node).done(&["backup", &backup, "--overwrite"]);
-        Admin::of(&node).done(&["dump", "--all", &dump, "--overwrite"]);
-    }
+
     for command in [&["restore", &backup][..], &["load", "--all", &dump]] {
         let node = node().await;
         Admin::of(&node).done(command);
@@ -41,5 +33,43 @@ async fn an_expanded_table_is_restored_for_both_of_its_record_types() {
         let news = node.table::<New>().unwrap();
         node.wait_for_index(news.name(), "edits", tabularaft_tests::PATIENCE).await.unwrap();
         assert_eq!(news.by(New::indexes().edits).first_of((new.edited,)).unwrap().as_ref(), Some(&new));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_is_restored_with_its_declarations_its_tagged_enums_and_the_ends_of_its_records() {
+    shapes! {
+        #[serde(tag = "type")] enum OldItem { Book { isbn: u8, count: u8 } }
+        #[serde(tag = "type")] enum Item { Book { #[key] isbn: u8, count: u8, gift: Option<u8> } }
+    }
+    record!(OldCart(table = "cart") { #[key] id: u8, items: Vec<OldItem> });
+    record!(Cart(table = "cart", version = 2, records_max = 9) { #[key] id: u8, items: Vec<Item>, #[expires] until: Option<SystemTime> });
+    let cart = |count| Cart { id: 1, items: vec![Item::Book { isbn: 2, count, gift: Some(3) }], until: None };
+    let [backup, dump] = ["carts.backup", "carts.ndjson"]
+        .map(|file| format!("{}/fixtures/backup-v3/{file}", env!("CARGO_MANIFEST_DIR")));
+    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
+        let node = node().await;
+        node.create_table::<OldCart>().await.unwrap();
+        node.create_table::<Cart>().await.unwrap();
+        let ending = Cart { id: 2, until: Some(SystemTime::now() + Duration::from_secs(5)), ..cart(1) };
+        node.table::<Cart>().unwrap().insert_many([cart(1), ending]).await.unwrap();
+        Admin::of(&node).done(&["backup", &backup, "--overwrite"]);
+        Admin::of(&node).done(&["dump", "--all", &dump, "--overwrite"]);
+    }
+    for command in [&["restore", &backup][..], &["load", "--all", &dump]] {
+        let node = node().await;
+        Admin::of(&node).done(command);
+        node.table()
+            .unwrap()
+            .insert(&OldCart { id: 1, items: vec![OldItem::Book { isbn: 2, count: 5 }] })
+            .await
+            .unwrap();
+        let carts = node.table::<Cart>().unwrap();
+        tabularaft_tests::eventually("one record has ended", tabularaft_tests::PATIENCE, || {
+            carts.query().records().unwrap() == [cart(5)]
+        })
+        .await;
+        node.contract::<Cart>().await.unwrap();
+        assert_eq!(def_of(&node, "cart").options.records_max, Some(9));
     }
 }

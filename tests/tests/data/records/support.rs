@@ -70,3 +70,14 @@ pub(crate) fn says(error: impl ToString, parts: &[&str]) {
     let text = error.to_string();
     assert!(parts.iter().all(|part| text.contains(part)), "{text:?} lacks one of {parts:?}");
 }
+
+/// The warnings of the status about a table.
+pub(crate) async fn warnings(node: &Node, table: &str) -> String {
+    let mut all = node.status().await.unwrap().warnings;
+    all.retain(|warning| warning.contains("declares") && warning.starts_with(&format!("table {table}")));
+    all.join("\n")
+}
+
+pub(crate) fn def_of(node: &Node, table: &str) -> std::sync::Arc<tabularaft::TableDef> {
+    node.store_view().unwrap().schema().table(table).unwrap().def.clone()
+}

@@ -152,19 +152,32 @@ async fn an_item_of_a_list_keeps_its_unknown_fields_and_no_other_item_gets_them(
     let node = node().await;
     node.create_table::<Old>().await.unwrap();
     node.create_table::<New>().await.unwrap();
-    let (olds, news) = (node.table::<Old>().unwrap(), node.table::<New>().unwrap());
-    for (cities, zips) in
-        [(&["b", "c"][..], &[Some(2), None][..]), (&["x", "b", "c"], &[Some(1), Some(2), None])]
-    {
-        let homes = [("a", 1), ("b", 2)].map(|(city, zip)| Home { zip: Some(zip), city: city.into() }).into();
-        news.insert(&New { homes, ..new(1) }).await.unwrap();
-        olds.insert(&Old {
-            homes: cities.iter().map(|city| OldHome { city: (*city).into() }).collect(),
-            ..old(1)
+    let olds = node.table::<Old>().unwrap();
+    let news = node.table::<New>().unwrap();
+    for (cities, zips) in [
+        ("bcaad", Some("2-13-")),
+        ("aac", Some("13-")),
+        ("abax", Some("123-")),
+        // An edit or a replacement of b, and the removal of either a.
+        ("axac", None),
+        ("abc", None),
+    ] {
+        let homes = [("a", Some(1)), ("b", Some(2)), ("a", Some(3)), ("c", None)];
+        news.insert(&New {
+            homes: homes.map(|(city, zip)| Home { zip, city: city.into() }).into(),
+            ..new(1)
         })
         .await
         .unwrap();
-        assert_eq!(news.get(1).unwrap().unwrap().homes.iter().map(|home| home.zip).collect::<Vec<_>>(), zips);
+        let homes = cities.chars().map(|city| OldHome { city: city.into() }).collect();
+        let written = olds.insert(&Old { homes, ..old(1) }).await;
+        if zips.is_none() {
+            says(written.unwrap_err(), &["homes", "#[key]"]);
+        }
+        let stored = news.get(1).unwrap().unwrap().homes;
+        let stored: String =
+            stored.iter().map(|home| home.zip.map_or("-".into(), |zip| zip.to_string())).collect();
+        assert_eq!(stored, zips.unwrap_or("123-"), "{cities}");
     }
 }
 
@@ -177,6 +190,7 @@ async fn a_program_with_a_migration_does_not_expand_the_table_under_a_leader_wit
     let node = builder().join(&leader.address).start().await.unwrap();
     node.create_table::<Metres>().await.unwrap();
     says(node.create_table::<Millimetres>().await.unwrap_err(), &["`Node::transform`"]);
+    says(node.transform::<Millimetres>().await.unwrap_err(), &["from record version 1 to 2", "all nodes"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -210,4 +224,80 @@ async fn bags_and_local_content_are_expanded_too() {
     new_notes.insert(&NewNote { weight: Some(2), ..new_notes.get(1).unwrap().unwrap() }).await.unwrap();
     notes.insert(&Note { text: "b".into(), ..note }).await.unwrap();
     assert_eq!(new_notes.get(1).unwrap(), Some(NewNote { of: 1, weight: Some(2), text: "b".into() }));
+}
+
+#[tokio::test]
+async fn an_old_writer_finds_its_records_in_a_large_bag_that_both_versions_change() {
+    record!(Fan(table = "fan", kind = "bag") { #[key] of: u8, user: u32 });
+    record!(NewFan(table = "fan", kind = "bag", version = 2) { #[key] of: u8, user: u32, muted: Option<u8> });
+    let node = node().await;
+    node.create_table::<Fan>().await.unwrap();
+    let fans = node.table::<Fan>().unwrap();
+    let fan = |user| Fan { of: 1, user };
+    fans.insert_many((0..50).map(fan)).await.unwrap();
+    node.create_table::<NewFan>().await.unwrap();
+    let new_fans = node.table::<NewFan>().unwrap();
+    for _ in ["before the records are rewritten", "afterwards"] {
+        fans.insert_many((40..60).map(fan)).await.unwrap();
+        new_fans
+            .insert_many([1, 2].map(|muted| NewFan { of: 1, user: 70, muted: Some(muted) }))
+            .await
+            .unwrap();
+        new_fans.insert(&NewFan { of: 1, user: 3, muted: None }).await.unwrap();
+        fans.insert(&fan(70)).await.unwrap();
+        assert_eq!(fans.count().unwrap(), 62);
+        for user in [70, 45] {
+            assert!(fans.delete_object(&fan(user)).await.unwrap());
+            assert!(!fans.delete_object(&fan(user)).await.unwrap());
+        }
+        assert_eq!(fans.count().unwrap(), 59);
+        node.transformed(fans.name()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn every_update_that_compiles_is_carried_out_and_keeps_unknown_fields() {
+    shapes! {
+        struct History<T> { earlier: Vec<T>, next: Option<T> }
+        struct Stats { views: u8 }
+        struct NewStats { likes: Option<u8>, views: u16 }
+    }
+    record!(Page(table = "page") { #[key] id: u8, stats: Stats, tags: Option<Vec<u16>>, text: String, raw: Vec<u8> });
+    record!(NewPage(table = "page", version = 2) { #[key] id: u8, stats: NewStats, titles: Option<History<u8>> });
+    let node = node().await;
+    node.create_table::<Page>().await.unwrap();
+    node.create_table::<NewPage>().await.unwrap();
+    let pages = node.table::<Page>().unwrap();
+    let stats = NewStats { likes: Some(7), views: 0 };
+    node.table().unwrap().insert(&NewPage { id: 1, stats, titles: None }).await.unwrap();
+    let page = Page::fields();
+    let changes = || {
+        [
+            page.stats.fields().views.plus(100),
+            page.tags.append(3),
+            page.text.append("a"),
+            page.raw.append(200),
+        ]
+    };
+    for change in changes() {
+        pages.update(1, change, None).await.unwrap();
+    }
+    node.transaction(|tx| {
+        changes().into_iter().try_for_each(|change| tx.open(&pages)?.update(1, change, None))
+    })
+    .await
+    .unwrap();
+    says(
+        pages.update(1, page.stats.fields().views.plus(100), None).await.unwrap_err(),
+        &["stats.views", "overflow"],
+    );
+    let expected = Page {
+        id: 1,
+        stats: Stats { views: 200 },
+        tags: Some(vec![3, 3]),
+        text: "aa".into(),
+        raw: vec![200; 2],
+    };
+    assert_eq!(pages.get(1).unwrap(), Some(expected));
+    assert_eq!(node.table::<NewPage>().unwrap().get(1).unwrap().unwrap().stats.likes, Some(7));
 }

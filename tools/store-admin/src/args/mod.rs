@@ -47,7 +47,7 @@ pub(crate) use services::{CallArgs, ServicesCommand};
 pub(crate) use singletons::SingletonsCommand;
 pub(crate) use support::SupportCommand;
 pub(crate) use table::{
-    CreateArgs, Definition, DestroyArgs, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs,
+    ContractArgs, CreateArgs, Definition, DestroyArgs, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs,
 };
 pub(crate) use token::TokenCommand;
 pub(crate) use watch::WatchArgs;

@@ -11,7 +11,7 @@ use tabularaft::schema::{IndexOn, TableName};
 use super::backup::{ExistingFlags, IntoArg, names};
 use super::values::number;
 use super::{JsonFlag, YesFlag};
-use crate::files::records::Format;
+use crate::files::records::{Format, ReadOptions};
 
 #[derive(Debug, Args)]
 pub(crate) struct PutArgs {
@@ -102,6 +102,8 @@ pub(crate) struct LoadArgs {
     /// The format of the file [default: detected from its first line]
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
+    #[command(flatten)]
+    pub(crate) reading: ReadOptions,
     /// Load what `dump --all` wrote, or - for stdin: every table with its definition, atomically when all are
     /// complete, or none at all. Needs room for a backup in the temporary directory
     #[arg(long, value_name = "FILE.ndjson", conflicts_with = "table")]

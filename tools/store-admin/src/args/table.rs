@@ -38,7 +38,20 @@ pub(crate) enum TableCommand {
     /// are rewritten in the background
     Transform(TransformArgs),
     /// Removes the fields and indexes that only former record versions have; their programs can no longer use the table
-    Contract(DestroyArgs),
+    Contract(ContractArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ContractArgs {
+    pub(crate) table: TableName,
+    /// The record version to keep; a former one abandons the newer versions [default: the newest]
+    #[arg(long, value_name = "N", value_parser = number::<u32>)]
+    pub(crate) to_version: Option<u32>,
+    /// Print what would be destroyed or changed, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
 }
 
 #[derive(Debug, Args)]
@@ -200,6 +213,9 @@ pub(crate) struct Definition {
     /// Each node has its own content, which is not replicated
     #[arg(long)]
     pub(crate) local_content: bool,
+    /// A field of type timestamp or timestamp? at whose time each record is deleted
+    #[arg(long, value_name = "NAME")]
+    pub(crate) expires: Option<String>,
 }
 
 /// `NAME:TYPE`

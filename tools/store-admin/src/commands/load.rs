@@ -9,10 +9,11 @@ use tabularaft::schema::{TableDef, TableName};
 use tokio::sync::mpsc;
 
 use super::in_flight::{InFlight, KeyedBatch, Sent, keys};
+use super::repeated_keys::RepeatedKeys;
 use super::restore;
 use crate::args::{GlobalArgs, LoadArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::records::{BadLine, Batches, Format, RecordReader};
+use crate::files::records::{BadLine, Batches, Format, ReadOptions, RecordReader};
 use crate::files::text_dump;
 use crate::output::{self, Bar};
 use crate::session::OpenTable;
@@ -20,7 +21,7 @@ use crate::session::OpenTable;
 pub(super) async fn run(global: &GlobalArgs, args: &LoadArgs) -> Outcome {
     match (&args.all, &args.table, &args.file) {
         (Some(file), ..) => all(global, file, args).await,
-        (None, Some(table), Some(file)) => one(global, table, file, args.format).await,
+        (None, Some(table), Some(file)) => one(global, table, file, args.format, args.reading.clone()).await,
         _ => Err(Failure::usage("neither a table with its file nor --all is named")),
     }
 }
@@ -45,32 +46,41 @@ pub(super) async fn one(
     name: &TableName,
     file: &Path,
     format: Option<Format>,
+    options: ReadOptions,
 ) -> Outcome {
     let input = Input::open(file)?;
     let table = OpenTable::open_to_write(global, name).await?;
     let mut bar = Bar::new(&format!("load {name}"), global.progress);
-    let loaded = load(table, file, input, format, &mut bar).await;
+    let loaded = load(table, file, input, format, options, &mut bar).await;
     bar.finish();
-    output::print(&format!("wrote {} to {name}\n", output::records(loaded?)))
+    let (written, warning) = loaded?;
+    warning.iter().for_each(|warning| output::warn(warning));
+    output::print(&format!("wrote {} to {name}\n", output::records(written)))
 }
 
+/// The number of written records, and a warning if keys are repeated.
 async fn load(
     table: OpenTable,
     file: &Path,
     input: Input,
     format: Option<Format>,
+    options: ReadOptions,
     bar: &mut Bar,
-) -> Outcome<u64> {
+) -> Outcome<(u64, Option<String>)> {
     let bytes_total = input.bytes.unwrap_or(0);
-    let batches = Batches::open(input.lines, format, RecordReader::new(&table))
+    let batches = Batches::open(input.lines, format, RecordReader::new(&table).with(options))
         .context(format_args!("cannot read {}", file.display()))?;
     let unit = batches.unit;
     let mut batches = parse(batches, table.info.def.clone());
+    let mut repeated = RepeatedKeys::new(table.info.def.clone());
     let mut in_flight = InFlight::new(table);
     let mut bad = None;
     while let Some(batch) = batches.recv().await {
         match batch {
-            Ok(batch) => in_flight.send(batch).await,
+            Ok(batch) => {
+                repeated.note(&batch.batch);
+                in_flight.send(batch).await;
+            }
             Err(line) => bad = Some(line),
         }
         let Sent { written, input_bytes, .. } = in_flight.sent;
@@ -83,7 +93,7 @@ async fn load(
     match (sent.failure(file, unit), bad) {
         (Some(failure), _) => Err(failure),
         (None, Some(bad)) => Err(bad_line(file, unit, &bad, sent.written)),
-        (None, None) => Ok(sent.written),
+        (None, None) => Ok((sent.written, repeated.warning(unit))),
     }
 }
 

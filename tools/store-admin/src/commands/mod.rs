@@ -16,6 +16,7 @@ pub(crate) mod node;
 mod node_run;
 mod records;
 mod recover;
+mod repeated_keys;
 mod reshape;
 mod restore;
 mod scan;

@@ -5,7 +5,7 @@ use tabularaft::schema::__private::LogicalType;
 use tabularaft::schema::{FieldDef, Layout, RecordShape, TableName};
 
 use super::with_bar;
-use crate::args::{DestroyArgs, FieldArg, GlobalArgs, TransformArgs};
+use crate::args::{ContractArgs, FieldArg, GlobalArgs, TransformArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
@@ -64,14 +64,23 @@ fn shape(args: &TransformArgs, present: RecordShape) -> Outcome<RecordShape> {
     Ok(RecordShape { version, fields: stays.chain(named(&args.shape.add)).collect() })
 }
 
-pub(super) async fn contract(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
+pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcome {
     let (client, table) = (connect(global).await?, &args.table);
-    let version = client.layout(&client.table(table).await?).await?.version();
-    let question =
-        format!("Drop the fields and indexes of table {table} that record version {version} does not have?");
-    output::confirm(args.confirmed, &question)?;
-    with_bar(&format!("contract {table}"), global, async |progress| {
-        client.contract_table(table, progress).await
+    let newest = client.layout(&client.table(table).await?).await?.version();
+    let version = args.to_version.unwrap_or(newest);
+    let losses = match client.contraction_losses(table, version).await? {
+        None => "drops the fields that this version does not have".to_owned(),
+        Some(losses) if losses.is_empty() => "drops nothing".to_owned(),
+        Some(losses) => output::escaped(&losses.join(", ")),
+    };
+    let plan = format!("Contracting {table} to record version {version} {losses}.");
+    if args.dry_run {
+        return output::print(&format!("{plan}\n"));
+    }
+    output::confirm(args.confirmed, &format!("{plan} Continue?"))?;
+    with_bar(&format!("contract {table}"), global, async |progress| match version == newest {
+        true => client.contract_table(table, progress).await,
+        false => client.contract_table_to(table, version, progress).await,
     })
     .await?;
     output::print(&format!("{table} is contracted to record version {version}\n"))

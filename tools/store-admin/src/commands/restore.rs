@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use tabularaft::admin::AdminClient;
-use tabularaft::{RestoreOptions, RestoreReport};
+use tabularaft::{BackupReader, RestoreOptions, RestoreReport, Restored};
 
 use crate::args::{GlobalArgs, ImportArgs, RestoreArgs};
 use crate::failure::{Failure, Outcome};
@@ -18,8 +18,40 @@ pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
     if !args.dry_run {
         return from(global, &args.file, "restore", &options, args.output.json).await;
     }
-    let would = connect(global).await?.restore_dry_run(&args.file, &options).await;
-    tell(&would.map_err(|failure| Failure::of(&failure))?, args.output.json)
+    let client = connect(global).await?;
+    let would =
+        client.restore_dry_run(&args.file, &options).await.map_err(|failure| Failure::of(&failure))?;
+    warn_of_older_tables(&client, &args.file, &would).await?;
+    tell(&would, args.output.json)
+}
+
+/// Names the tables that would go back to a former record version, or lose an index.
+async fn warn_of_older_tables(client: &AdminClient, file: &Path, would: &RestoreReport) -> Outcome {
+    // A pipe cannot be read twice.
+    let Some(backup) = file.is_file().then(|| BackupReader::open(file).ok()).flatten() else { return Ok(()) };
+    for (saved, layout) in backup.tables().iter().zip(backup.layouts()) {
+        let restored = would.tables.iter().find(|restored| restored.table == saved.def.name);
+        let Some(restored) = restored.filter(|restored| restored.outcome == Restored::Replaced) else {
+            continue;
+        };
+        let table = &restored.into;
+        let present = client.table(table).await?;
+        let version = client.layout(&present).await?.version();
+        if layout.version() < version {
+            output::warn(&format!(
+                "table {table} has record version {version} and the backup has version {}; running programs bring it \
+                 to their version again, so stop them first if you want to go back",
+                layout.version()
+            ));
+        }
+        for index in present.def.indexes.iter().filter(|index| saved.def.index(&index.name).is_none()) {
+            output::warn(&format!(
+                "the backup lacks the index {} of table {table}; it comes back only if a program declares it",
+                index.name
+            ));
+        }
+    }
+    Ok(())
 }
 
 pub(super) async fn from(

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use tabularaft::admin::TableInfo;
-use tabularaft::schema::__private::Named;
+use tabularaft::schema::__private::{Mark, Named};
 use tabularaft::schema::{Layout, TableDef, TableName, TableOptions, read_json};
 
 use super::copy_table::warn_of_few_disks;
 use crate::args::{
-    CreateArgs, Definition, DestroyArgs, GlobalArgs, OrNone, SetArgs, TableCommand, over_path,
+    CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, OrNone, SetArgs, TableCommand, over_path,
 };
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
@@ -126,8 +126,18 @@ fn definition_in(file: &Path) -> Outcome<(TableDef, Layout)> {
 fn definition(args: Definition) -> Outcome<(TableDef, Layout)> {
     let mut builder =
         TableDef::builder(args.table.as_str()).map_err(Failure::usage)?.kind(args.kind).copy(args.copy);
-    let fields: Vec<Named> =
-        args.fields.into_iter().map(|field| Named::new(field.name, field.field_type)).collect();
+    if let Some(name) =
+        args.expires.as_ref().filter(|name| args.fields.iter().all(|field| field.name != **name))
+    {
+        return Err(Failure::usage(format!(
+            "--expires names {name}, which no --field has; add --field {name}:timestamp"
+        )));
+    }
+    let named = |field: FieldArg| {
+        let expires = args.expires.as_ref() == Some(&field.name);
+        Named::new(field.name, field.field_type).marked(Mark::Expires, expires)
+    };
+    let fields: Vec<Named> = args.fields.into_iter().map(named).collect();
     for field in &fields {
         builder = builder.field(field.name.as_str(), field.of.stored());
     }

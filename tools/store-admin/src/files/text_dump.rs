@@ -9,7 +9,8 @@
 //! {"end":{"records":…}}          last, so that a file that was cut short is seen; the number is for people
 //! ```
 //!
-//! Format 2 differs in the property `layout` of a definition. A dump has it only if a table needs that property.
+//! Format 2 differs in the property `layout` of a definition. Format 3 adds `details` and `history` to it.
+//! A dump has the oldest format that holds its tables.
 //!
 //! Persistent: add, never change or reuse.
 
@@ -29,8 +30,7 @@ use tempfile::TempDir;
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::lines::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
 
-const FORMAT: u32 = 2;
-const FORMAT_WITHOUT_LAYOUTS: u32 = 1;
+const FORMAT: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -69,7 +69,9 @@ pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Out
     let mut reader = BackupReader::open(backup).map_err(|error| Failure::of(&error))?;
     let tables = || reader.tables().iter().zip(reader.layouts());
     let has_layouts = tables().any(|(table, layout)| !layout.is_only(&table.def.shape));
-    emit(&Line::Dump(Head::of(reader.header(), if has_layouts { FORMAT } else { FORMAT_WITHOUT_LAYOUTS })))?;
+    let has_details = reader.layouts().iter().any(|layout| layout.has_details());
+    let format = if has_details { FORMAT } else { 1 + u32::from(has_layouts) };
+    emit(&Line::Dump(Head::of(reader.header(), format)))?;
     for (table, layout) in tables() {
         emit(&Line::Table(layout.with_definition(&table.def)))?;
     }
@@ -104,6 +106,8 @@ struct Making<W> {
     head: Option<Head>,
     tables: Vec<BackupTable>,
     layouts: Vec<Arc<Layout>>,
+    /// The same for the records, whose tagged enums are loaded as they were stored.
+    readers: Vec<Layout>,
     positions: BTreeMap<TableName, usize>,
     writer: Option<BackupWriter<W>>,
     /// The table whose records are being read.
@@ -117,6 +121,7 @@ impl<W: Write> Making<W> {
             head: None,
             tables: Vec::new(),
             layouts: Vec::new(),
+            readers: Vec::new(),
             positions: BTreeMap::new(),
             writer: None,
             at: 0,
@@ -150,6 +155,7 @@ impl<W: Write> Making<W> {
     fn table(&mut self, definition: Value) -> Result<(), String> {
         let (def, layout) = Layout::read_definition(definition)
             .map_err(|error| format!("not a line that `dump --all` writes: {error}"))?;
+        self.readers.push(layout.without_details().for_json(&def));
         if self.writer.is_some() {
             return Err(format!("the definition of {} comes after the first record", def.name));
         }
@@ -174,7 +180,7 @@ impl<W: Write> Making<W> {
         self.at = place;
         let has_records = self.tables.get(place).is_some_and(|table| table.has_records);
         let layout = self
-            .layouts
+            .readers
             .get(place)
             .filter(|_| has_records)
             .ok_or_else(|| format!("table {name} has local content: its records are each node's own"))?;
@@ -287,7 +293,7 @@ mod tests {
     #[test]
     fn a_line_that_does_not_fit_is_named_with_its_reason() {
         for (from, to, line, reason) in [
-            (r#""format":1"#, r#""format":3"#, 1, "format 3"),
+            (r#""format":1"#, r#""format":4"#, 1, "format 4"),
             (r#"{"dump""#, r#"{"pump""#, 1, "pump"),
             (r#""type":"string""#, r#""type":"text""#, 2, "text"),
             (r#"{"text":"a"}"#, r#"{"text":1}"#, 5, "table word"),

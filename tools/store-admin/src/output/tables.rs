@@ -55,6 +55,9 @@ pub(crate) fn info_text(document: &TableDocument<'_>) -> String {
     }
     head.row(["record limit".into(), bytes(info.record_bytes_max.into())]);
     head.row(["options".into(), options(info)]);
+    if let Some(field) = document.layout.expires() {
+        head.row(["expires".into(), format!("each record at its {field}")]);
+    }
     format!("{}\n{}\n{}", head.text(), fields(info, document.layout).text(), copies(&info.copies).text())
 }
 

@@ -63,7 +63,7 @@ fn a_newer_format_is_named_and_not_judged() {
     let crc = crc32c::crc32c(&bytes[..12]);
     bytes[12..16].copy_from_slice(&crc.to_le_bytes());
     let said = refused(&bytes).to_string();
-    assert_eq!(said, "b.backup is a backup of format version 7, this build reads up to 2: use a newer build");
+    assert_eq!(said, "b.backup is a backup of format version 7, this build reads up to 3: use a newer build");
 }
 
 #[test]

@@ -129,7 +129,7 @@ async fn load_local(client: &AdminClient, flags: &GlobalArgs, table: &TableName,
     if is_read_only {
         client.set_table_options(table, vec![TableOption::ReadOnly(false)]).await?;
     }
-    load::one(flags, table, file, None).await?;
+    load::one(flags, table, file, None, Default::default()).await?;
     if is_read_only {
         client.set_table_options(table, vec![TableOption::ReadOnly(true)]).await?;
     }

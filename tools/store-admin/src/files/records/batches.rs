@@ -70,7 +70,7 @@ impl<'i> Batches<'i> {
         let (source, unit): (Box<dyn Source>, _) = match format {
             Format::Ndjson => (Box::new(Lines::new(head.before(input), bytes_max)), "line"),
             Format::Json => (Box::new(ArrayItems::new(head.before(input), bytes_max)), "item"),
-            Format::Csv => (Box::new(CsvRows::new(head.separator()?, head.before(input), bytes_max)), "line"),
+            Format::Csv => (Box::new(CsvRows::new(head.separator()?, head.before(input), &reader)), "line"),
         };
         Ok(Self { source, reader, unit })
     }

@@ -30,22 +30,21 @@ pub(super) fn field_of<'l>(layout: &'l Layout, cell: &str) -> Option<&'l Named> 
     layout.field(name).map(|(_, field)| field).or_else(in_any_case)
 }
 
+pub(super) fn is_number(of: &LogicalType) -> bool {
+    matches!(of.required(), LogicalType::Integer(_) | LogicalType::F32 | LogicalType::F64)
+}
+
 /// A missing value is an empty cell. So is empty text, unless the field is optional.
 pub(super) fn to_cell(of: &LogicalType, value: &Value) -> Result<String, RecordError> {
     if value.is_null() {
         return Ok(String::new());
     }
     let text = of.required().to_text(value)?;
-    let is_number = matches!(of.required(), LogicalType::Integer(_) | LogicalType::F32 | LogicalType::F64);
-    Ok(if is_number || (text.is_empty() && of.required() == of) { text } else { marked(&text) })
+    Ok(if is_number(of) || (text.is_empty() && of.required() == of) { text } else { marked(&text) })
 }
 
-/// The JSON form of a cell; `None` if the cell gives no value. With `has_decimal_commas`, `1,5` is a number.
-pub(super) fn from_cell(
-    of: &LogicalType,
-    cell: &str,
-    has_decimal_commas: bool,
-) -> Result<Option<Json>, RecordError> {
+/// The JSON form of a cell; `None` if the cell gives no value.
+pub(super) fn from_cell(of: &LogicalType, cell: &str) -> Result<Option<Json>, RecordError> {
     let required = of.required();
     let is_text = matches!(required, LogicalType::String | LogicalType::Char);
     let cell = if is_text { cell } else { cell.trim() };
@@ -53,7 +52,6 @@ pub(super) fn from_cell(
         _ if cell.is_empty() && required != of => return Ok(Some(Json::Null)),
         _ if cell.is_empty() && !matches!(of, LogicalType::String | LogicalType::Bytes) => return Ok(None),
         FieldType::Bool => cell.to_ascii_lowercase(),
-        FieldType::F64 if has_decimal_commas => cell.replacen(',', ".", 1),
         _ => unmarked(cell).to_owned(),
     };
     required.to_json(&required.parse_text(&text)?).map(Some)

@@ -6,7 +6,8 @@ use csv_core::{ReadFieldResult, ReaderBuilder};
 use serde_json::Map;
 use tabularaft::schema::__private::Named;
 
-use super::csv_cells::{field_of, from_cell};
+use super::csv_cells::{field_of, from_cell, is_number};
+use super::csv_numbers::Numbers;
 use super::source::{RecordReader, Source};
 
 /// The separator for a file with one column: a byte that UTF-8 does not have.
@@ -15,11 +16,18 @@ const NO_SEPARATOR: u8 = 0xff;
 pub(super) struct CsvRows<R> {
     input: R,
     parser: csv_core::Reader,
-    has_decimal_commas: bool,
+    numbers: Numbers,
     bytes_max: u64,
     position: Position,
-    /// The field of each column; `None` for a column without a name. Empty before the first row.
-    columns: Vec<Option<Named>>,
+    /// Empty before the first row.
+    columns: Vec<Column>,
+}
+
+#[derive(PartialEq)]
+enum Column {
+    Field(Box<Named>),
+    Skipped,
+    Unnamed,
 }
 
 #[derive(Default)]
@@ -49,14 +57,14 @@ impl Position {
 }
 
 impl<R: BufRead> CsvRows<R> {
-    pub(super) fn new(separator: Option<u8>, input: R, bytes_max: u64) -> Self {
+    pub(super) fn new(separator: Option<u8>, input: R, reader: &RecordReader) -> Self {
         let parser = ReaderBuilder::new().delimiter(separator.unwrap_or(NO_SEPARATOR)).build();
-        let has_decimal_commas = separator != Some(b',');
+        let numbers = Numbers::new(reader.options.decimal_mark, separator);
         Self {
             input,
             parser,
-            has_decimal_commas,
-            bytes_max,
+            numbers,
+            bytes_max: reader.text_bytes_max(),
             position: Position::default(),
             columns: Vec::new(),
         }
@@ -98,8 +106,9 @@ impl<R: BufRead> CsvRows<R> {
         ))
     }
 
-    fn record(&self, cells: &[String], reader: &RecordReader) -> Result<Vec<u8>, String> {
-        let named = self.columns.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
+    fn record(&mut self, cells: &[String], reader: &RecordReader) -> Result<Vec<u8>, String> {
+        let named =
+            self.columns.iter().rposition(|column| *column != Column::Unnamed).map_or(0, |last| last + 1);
         if cells.len() < named {
             return Err(format!(
                 "the row has {} cells, and the first row names {named} columns",
@@ -109,8 +118,12 @@ impl<R: BufRead> CsvRows<R> {
         let mut object = Map::new();
         for (at, cell) in cells.iter().enumerate() {
             match self.columns.get(at) {
-                Some(Some(field)) => {
-                    let value = from_cell(&field.of, cell, self.has_decimal_commas);
+                Some(Column::Skipped) => {}
+                Some(Column::Field(field)) => {
+                    let has_marks = is_number(&field.of) && cell.contains(['.', ',']);
+                    let number = has_marks.then(|| self.numbers.plain(cell.trim())).transpose();
+                    let number = number.map_err(|why| format!("field `{}`: {why}", field.name))?;
+                    let value = from_cell(&field.of, number.as_ref().unwrap_or(cell));
                     let value = value.map_err(|error| error.within(&field.name).to_string())?;
                     object.extend(value.map(|value| (field.name.clone(), value)));
                 }
@@ -127,21 +140,27 @@ impl<R: BufRead> CsvRows<R> {
     }
 }
 
-fn columns(names: &[String], reader: &RecordReader) -> Result<Vec<Option<Named>>, String> {
+fn columns(names: &[String], reader: &RecordReader) -> Result<Vec<Column>, String> {
     let mut columns = Vec::new();
-    for name in names {
-        let field = field_of(&reader.layout, name).cloned();
-        let name: String = name.trim().chars().take(64).collect();
-        match field {
-            None if !name.is_empty() => {
+    for name in names.iter().map(|name| name.trim()) {
+        let is_skipped = reader.options.skipped.iter().any(|skipped| skipped.eq_ignore_ascii_case(name));
+        let field = field_of(&reader.layout, name).map(|field| Column::Field(Box::new(field.clone())));
+        let name: String = name.chars().take(64).collect();
+        columns.push(match field {
+            _ if is_skipped => Column::Skipped,
+            None if name.is_empty() => Column::Unnamed,
+            None => {
                 return Err(format!(
-                    "there is no field `{name}`; the first row of a CSV file names the fields, which are {}",
+                    "there is no field `{name}`; the first row of a CSV file names the fields, which are {}; \
+                     --skip-column leaves a column out",
                     reader.field_names()
                 ));
             }
-            Some(_) if columns.contains(&field) => return Err(format!("the column `{name}` occurs twice")),
-            _ => columns.push(field),
-        }
+            Some(field) if columns.contains(&field) => {
+                return Err(format!("the column `{name}` occurs twice"));
+            }
+            Some(field) => field,
+        });
     }
     Ok(columns)
 }

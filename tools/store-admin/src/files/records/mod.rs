@@ -2,6 +2,7 @@
 
 mod batches;
 mod csv_cells;
+mod csv_numbers;
 mod csv_reader;
 mod format;
 mod json_array;
@@ -12,5 +13,5 @@ mod writer;
 
 pub(crate) use batches::{BadLine, Batch, Batches};
 pub(crate) use format::Format;
-pub(crate) use source::RecordReader;
+pub(crate) use source::{ReadOptions, RecordReader};
 pub(crate) use writer::RecordWriter;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tabularaft::schema::{Layout, read_json};
 
+use super::csv_numbers::DecimalMark;
 use crate::files::lines::{Lines, line_bytes_max, without_line};
 use crate::session::OpenTable;
 
@@ -38,6 +39,19 @@ impl<R: BufRead + Send> Source for Lines<R> {
 pub(crate) struct RecordReader {
     pub(super) layout: Arc<Layout>,
     pub(super) record_bytes_max: u32,
+    pub(super) options: ReadOptions,
+}
+
+/// What the user says about a file.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct ReadOptions {
+    /// The decimal mark of the numbers in a CSV file; the other mark may then separate thousands [default: a point if
+    /// commas separate the cells, else that of the first number that shows it]
+    #[arg(long, value_enum, value_name = "MARK", conflicts_with = "all")]
+    pub(crate) decimal_mark: Option<DecimalMark>,
+    /// A column of a CSV file, or a field of JSON records, that is not loaded; repeat for several
+    #[arg(long = "skip-column", value_name = "NAME", conflicts_with = "all")]
+    pub(crate) skipped: Vec<String>,
 }
 
 impl RecordReader {
@@ -48,7 +62,11 @@ impl RecordReader {
 
     /// For records of this layout and size.
     pub(crate) fn of(layout: Arc<Layout>, record_bytes_max: u32) -> Self {
-        Self { layout, record_bytes_max }
+        Self { layout, record_bytes_max, options: ReadOptions::default() }
+    }
+
+    pub(crate) fn with(self, options: ReadOptions) -> Self {
+        Self { options, ..self }
     }
 
     /// The longest text that a record needs.
@@ -58,7 +76,10 @@ impl RecordReader {
 
     /// The encoded record of a JSON object, or why it does not match the table.
     pub(crate) fn record(&self, json: &[u8]) -> Result<Vec<u8>, String> {
-        let json = read_json(json).map_err(|error| self.no_json(&error))?;
+        let mut json = read_json(json).map_err(|error| self.no_json(&error))?;
+        if let Some(object) = json.as_object_mut() {
+            self.options.skipped.iter().for_each(|name| drop(object.shift_remove(name)));
+        }
         self.of_json(&json)
     }
 

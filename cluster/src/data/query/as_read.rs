@@ -1,0 +1,66 @@
+//! A field of a table with the values that a program of another record version reads from it.
+
+use std::borrow::Cow;
+
+use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
+use tabularaft_schema::{Condition, RecordError, Value};
+use tabularaft_store::TableView;
+
+use crate::engine::error::ReadError;
+
+/// What a condition tests, or what records are ordered by.
+#[derive(Debug, Clone)]
+pub(super) struct QueriedField {
+    /// That of the path, unless the values are converted: no key or index has those.
+    pub(super) name: String,
+    pub(super) path: FieldPath,
+    /// The program's type, if the stored values would give another answer than those that it reads.
+    read_as: Option<LogicalType>,
+}
+
+impl QueriedField {
+    pub(super) fn stored(path: FieldPath) -> Self {
+        Self { name: path.name().to_owned(), path, read_as: None }
+    }
+
+    /// The field that a program calls by this name. Without a condition, its order matters.
+    pub(super) fn new(
+        copy: &TableView,
+        own: &Declaration,
+        name: &str,
+        condition: Option<&Condition>,
+    ) -> Result<Self, ReadError> {
+        let path = copy.layout().path(name).map_err(|why| {
+            ReadError::Query(format!("table {} has {}", copy.def().name, why.trim_start_matches("there is ")))
+        })?;
+        let may_differ = !path.of().is_plain();
+        let ours = may_differ.then(|| own.layout.path(name).ok()).flatten();
+        Ok(match ours.filter(|ours| differs(ours.of(), path.of(), condition)) {
+            Some(ours) => Self { name: format!("{name} as read"), path, read_as: Some(ours.of().clone()) },
+            None => Self::stored(path),
+        })
+    }
+
+    pub(super) fn of(&self) -> &LogicalType {
+        self.read_as.as_ref().unwrap_or(self.path.of())
+    }
+
+    /// Its value, given that of the field with which its path begins.
+    pub(super) fn value<'v>(&self, first: &'v Value) -> Result<Cow<'v, Value>, RecordError> {
+        let stored = self.path.value(first)?;
+        let Some(ours) = &self.read_as else { return Ok(stored) };
+        ours.read(&stored, self.path.of()).map(Cow::Owned)
+    }
+}
+
+fn differs(ours: &LogicalType, table: &LogicalType, condition: Option<&Condition>) -> bool {
+    match condition {
+        Some(Condition::Eq(value)) => ours.stands_for_several(value, table),
+        Some(Condition::In(values)) => values.iter().any(|value| ours.stands_for_several(value, table)),
+        Some(Condition::Contains(item)) => {
+            let items = ours.required().item().zip(table.required().item());
+            items.is_some_and(|(ours, table)| ours.stands_for_several(item, table))
+        }
+        _ => ours.sorts_unlike(table) || ours.sees_part_of(table),
+    }
+}

@@ -1,0 +1,153 @@
+//! Records with `#[expires]`: the leader finds those whose time has come in an index, and deletes them.
+//!
+//! A time has come when the clocks of a majority of the voters have passed it, so a minority of wrong clocks deletes nothing
+//! early. A deletion names the version that was read, so it misses a record that has been renewed since.
+
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::Instant;
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
+use tabularaft_schema::{TableId, Value};
+use tabularaft_store::{IndexBounds, IndexEntries, IndexView, RESTORING_PREFIX, StoreError, TableView};
+
+use super::Replica;
+use super::reconcile::{Next, Reconcile};
+use crate::base::runtime;
+use crate::engine::raft::voters_of;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::write::{Request, conditional_deletions};
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// How many records of a table are read at once.
+const BATCH_RECORDS: usize = 5_000;
+const ANSWER_MS: u64 = 1_000;
+/// How long the other voters get once a majority has answered. They matter if a clock of that majority is behind.
+const STRAGGLERS_MS: u64 = 150;
+/// While no record is due, the clocks are read this often, since they may have been set.
+const CLOCKS_EVERY_MS: u64 = 5_000;
+
+#[derive(Default)]
+pub(crate) struct RecordEnds {
+    /// The last time that a majority had reached, and when that was read.
+    agreed: Option<(u64, Instant)>,
+}
+
+impl Reconcile for RecordEnds {
+    const PAUSE_MS: u64 = 200;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let Some(first_ms) = tables(replica).iter().filter_map(|copy| first_end_ms(copy)).min() else {
+            return Next::OnChange;
+        };
+        let look_at = self
+            .agreed
+            .map(|(then_ms, at)| at + runtime::ms(first_ms.saturating_sub(then_ms).min(CLOCKS_EVERY_MS)));
+        if let Some(look_at) = look_at.filter(|at| *at > runtime::now()) {
+            return Next::At(look_at);
+        }
+        loop {
+            match self.delete_some(replica).await {
+                Ok(true) => {}
+                Ok(false) => return Next::Soon,
+                Err(why) => {
+                    tracing::debug!(%why, "records whose time has come are not deleted yet");
+                    return Next::Soon;
+                }
+            }
+        }
+    }
+}
+
+impl RecordEnds {
+    /// Deletes one batch of each table, and returns whether more may be due.
+    async fn delete_some(&mut self, replica: &Replica) -> Result<bool, Failure> {
+        let now_ms = majority_time_ms(replica).await.ok_or("no majority of the voters tells its time")?;
+        self.agreed = Some((now_ms, runtime::now()));
+        let tables = tables(replica);
+        let read = move || tables.iter().map(|copy| ended(copy, now_ms)).collect::<Result<Vec<_>, _>>();
+        let mut has_more = false;
+        let mut writes = Vec::new();
+        for Ended { table, records } in runtime::blocking(read).await?? {
+            has_more |= records.len() == BATCH_RECORDS;
+            let deletions = conditional_deletions(table, records).into_iter();
+            writes.extend(deletions.map(|deletion| replica.write_for_task(Request::one(deletion))));
+        }
+        futures::future::join_all(writes).await.into_iter().try_for_each(|written| written.map(drop))?;
+        Ok(has_more)
+    }
+}
+
+/// A table that is being restored keeps its records until it has been compared with the backup.
+fn tables(replica: &Replica) -> Vec<Arc<TableView>> {
+    let expires = |copy: &&Arc<TableView>| {
+        copy.def().index(EXPIRY_INDEX).is_some()
+            && copy.layout().expires().is_some()
+            && !copy.def().name.starts_with(RESTORING_PREFIX)
+    };
+    replica.store.view().tables().filter(expires).cloned().collect()
+}
+
+/// The entries of the records that have an end, up to this time.
+fn ends(index: &IndexView, upto_ms: Option<u64>) -> IndexEntries<'_> {
+    let key = |value: Value| index.value_type()?.key_of_value(&value).ok();
+    let missing = key(Value::Null);
+    let upto = upto_ms.map(|ms| key(time_value(ms)).expect("an index over a timestamp holds every time"));
+    let low = missing.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(key.as_bytes()));
+    let high = upto.as_ref().map_or(Bound::Unbounded, |key| Bound::Included(key.as_bytes()));
+    index.entries(&IndexBounds::values(low, high), false)
+}
+
+/// When the first record ends. While the table or its index is being loaded, any may have ended.
+fn first_end_ms(copy: &TableView) -> Option<u64> {
+    let Ok(index) = copy.index(EXPIRY_INDEX) else { return Some(0) };
+    unix_ms_of(&index.value_type()?.value_of_key(ends(index, None).next()?.value())?)
+}
+
+struct Ended {
+    table: TableId,
+    /// Storage keys and versions.
+    records: Vec<(Bytes, u64)>,
+}
+
+fn ended(copy: &TableView, now_ms: u64) -> Result<Ended, StoreError> {
+    let mut records = Vec::new();
+    let entries = copy.index(EXPIRY_INDEX).into_iter().flat_map(|index| ends(index, Some(now_ms)));
+    for entry in entries.take(BATCH_RECORDS) {
+        let row = copy.get(entry.storage_key())?;
+        records.extend(row.map(|row| (Bytes::copy_from_slice(entry.storage_key()), row.version())));
+    }
+    Ok(Ended { table: copy.id(), records })
+}
+
+/// The latest time that the clocks of a majority of the voters have reached.
+async fn majority_time_ms(replica: &Replica) -> Option<u64> {
+    let voters = voters_of(&replica.store.view());
+    let majority = voters.len() / 2 + 1;
+    let mut asking: FuturesUnordered<_> = voters.into_keys().map(|voter| time_of(replica, voter)).collect();
+    let mut times = Vec::new();
+    while times.len() < majority {
+        times.extend(asking.next().await?);
+    }
+    let deadline = runtime::after(runtime::ms(STRAGGLERS_MS));
+    while let Some(Some(time)) = runtime::until(deadline, asking.next()).await {
+        times.extend(time);
+    }
+    times.sort_unstable();
+    times.into_iter().nth_back(majority - 1)
+}
+
+async fn time_of(replica: &Replica, voter: u64) -> Option<u64> {
+    if voter == replica.node() {
+        return Some(runtime::unix_ms());
+    }
+    let address = replica.peers.address_of(voter)?;
+    match replica.peers.call_within(&address, &Call::Time, replica.config.patience_ms(ANSWER_MS)).await {
+        Ok(Answer::Time { node, unix_ms }) if node == voter => Some(unix_ms),
+        _ => None,
+    }
+}

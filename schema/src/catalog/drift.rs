@@ -1,0 +1,181 @@
+//! In words: what a program declares and its table does not do, and what a change of a layout would alter.
+
+use std::cmp::Ordering;
+
+use super::schema::Schema;
+use super::table::Table;
+use crate::index::definition::IndexDef;
+use crate::layout::expiry::EXPIRY_INDEX;
+use crate::layout::history::Declared;
+use crate::layout::table_layout::Layout;
+use crate::logical::logical_type::Named;
+use crate::record::declaration::Declaration;
+use crate::table::definition::TableDef;
+use crate::table::setting::Setting;
+use crate::table::table_kind::TableKind;
+
+#[doc(hidden)]
+impl Schema {
+    /// One warning, with the command to run, for each part of a declaration that has not taken effect.
+    #[must_use]
+    pub fn drift(&self, table: &Table, own: &Declaration) -> Vec<String> {
+        let layout = self.layout(table);
+        let def = &table.def;
+        let all = match own.layout.version.cmp(&layout.version) {
+            Ordering::Greater => Vec::new(),
+            Ordering::Less => superseded(def, &layout, own),
+            Ordering::Equal => {
+                [settings(def, &layout, own), indexes(def, &layout, own), fields(def, &layout, &own.layout)]
+                    .concat()
+            }
+        };
+        let of_table = format!("table {}: record version {} declares", def.name, own.layout.version);
+        all.into_iter().map(|what| format!("{of_table} {what}")).collect()
+    }
+
+    /// Whether an index of a table gives way to one of the same name that a program of this version declares.
+    #[must_use]
+    pub fn is_outdated(&self, table: &Table, wanted: &IndexDef, version: u32) -> bool {
+        let layout = self.layout(table);
+        let is_remembered = layout.history.declared.iter().any(|declared| {
+            declared.version == version
+                && declared
+                    .indexes
+                    .iter()
+                    .any(|index| wanted.stands_for(index) && wanted.unique == index.unique)
+        });
+        version != layout.version || (is_remembered && layout.history.declared.len() > 1)
+    }
+
+    /// What a table loses or changes on its way to the next schema.
+    #[must_use]
+    pub fn losses(&self, table: &Table, next: &Self) -> Vec<String> {
+        let Some(after) = next.table_by_id(table.id) else { return Vec::new() };
+        let present = self.layout(table);
+        let layout = next.layout(after);
+        let mut losses: Vec<_> =
+            present.lacked_by(&layout).iter().map(|what| format!("drops {what}")).collect();
+        if table.def.kind == TableKind::Bag && !losses.is_empty() {
+            losses.push("merges the records that become equal".to_owned());
+        }
+        for index in table.def.indexes.iter().filter(|index| index.name != EXPIRY_INDEX) {
+            let same = index.renamed(&present, &layout);
+            match after
+                .def
+                .indexes
+                .iter()
+                .find(|kept| same.as_ref().is_some_and(|same| same.stands_for(kept)))
+            {
+                None => losses.push(format!("drops the index {} over {}", index.name, index.on)),
+                Some(kept) if kept.unique != index.unique => {
+                    losses.push(format!("allows duplicates in the index {}", kept.name))
+                }
+                Some(_) => {}
+            }
+        }
+        let changed =
+            Setting::of(&after.def).into_iter().filter(|setting| !Setting::of(&table.def).contains(setting));
+        losses.extend(changed.map(|setting| format!("sets {} to {}", setting.name(), setting.value())));
+        let expires = layout.expires().filter(|field| present.expires() != Some(field));
+        losses.extend(
+            expires.map(|field| {
+                format!("deletes each record at the time in {field} (at once if that has passed)")
+            }),
+        );
+        losses
+    }
+}
+
+fn at_contraction(def: &TableDef) -> String {
+    format!("that takes effect with `store-admin table contract {}`", def.name)
+}
+
+/// What a newer version has changed. Going back to the older program does not undo it.
+fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
+    let newest = layout.history.declared.last().map(Declared::settings).unwrap_or_default();
+    let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
+    let changed = pairs.filter(|(wanted, now)| wanted != now && newest.contains(now));
+    let settings = changed.map(|(wanted, _)| format!("{} {}", wanted.name(), wanted.value()));
+    let expires = own.layout.expires().filter(|_| layout.expires().is_none());
+    let way_out = format!(
+        "if that is abandoned, run `store-admin table contract {} --to-version {}`",
+        def.name, own.layout.version
+    );
+    let all = settings.chain(expires.map(|field| format!("that records expire by the field {field}")));
+    all.map(|what| format!("{what}, and the table follows version {}; {way_out}", layout.version)).collect()
+}
+
+fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
+    let history = &layout.history;
+    let warning = |(wanted, now): (Setting, Setting)| {
+        let name = wanted.name();
+        let is_remembered =
+            history.declared.last().is_some_and(|declared| declared.settings().contains(&wanted));
+        let way_out = match is_remembered {
+            true if history.waiting.contains(name) => at_contraction(def),
+            // An operator has set it.
+            true if !history.unexplained.contains(name) => return None,
+            _ => format!(
+                "run `store-admin table set {} --{name} {}`, or change the declaration",
+                def.name,
+                wanted.value()
+            ),
+        };
+        Some(format!("{name} {}, and the table has {}; {way_out}", wanted.value(), now.value()))
+    };
+    let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
+    pairs.filter(|(wanted, now)| wanted != now).filter_map(warning).collect()
+}
+
+fn indexes(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
+    let wanted: Vec<IndexDef> =
+        own.def.indexes.iter().filter_map(|index| index.renamed(&own.layout, layout)).collect();
+    let text = |index: &IndexDef| {
+        format!("{} index {} over {}", if index.unique { "a unique" } else { "an" }, index.name, index.on)
+    };
+    let history = &layout.history;
+    let mut warnings = Vec::new();
+    for index in &wanted {
+        let is_there =
+            def.indexes.iter().any(|present| present.stands_for(index) && present.unique == index.unique);
+        let Some(present) = def.index(&index.name).filter(|_| !is_there) else { continue };
+        let is_former = history.declared.iter().any(|declared| declared.indexes.contains(present));
+        let way_out = match present.stands_for(index) && is_former {
+            true => at_contraction(def),
+            false => format!(
+                "run `store-admin index drop {} {}`, and start the program again",
+                def.name, index.name
+            ),
+        };
+        warnings.push(format!("{}, and the table has {}; {way_out}", text(index), text(present)));
+    }
+    let remembered = history.declared.last().into_iter().flat_map(|declared| &declared.indexes);
+    for index in
+        remembered.filter(|index| def.indexes.contains(index) && own.def.index(&index.name).is_none())
+    {
+        warnings.push(format!(
+            "the index {0} no longer; run `store-admin index drop {1} {0}`",
+            index.name, def.name
+        ));
+    }
+    warnings
+}
+
+fn fields(def: &TableDef, layout: &Layout, program: &Layout) -> Vec<String> {
+    let in_table = |field: &Named| Some(field.counterpart(program.fields(), layout.fields())?.1);
+    let mut warnings = Vec::new();
+    if program.expiry_field().and_then(in_table) != layout.expiry_field() {
+        let wanted =
+            program.expires().map_or_else(|| "no field".to_owned(), |field| format!("the field {field}"));
+        warnings.push(format!("that records expire by {wanted}; {}", at_contraction(def)));
+    }
+    for field in program.fields().iter().filter(|field| field.default.is_some() && layout.is_declared) {
+        if in_table(field).is_some_and(|same| same.of == field.of && same.default != field.default) {
+            warnings.push(format!(
+                "another default of the field {} than the table has; raise the version",
+                field.name
+            ));
+        }
+    }
+    warnings
+}

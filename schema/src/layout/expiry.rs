@@ -1,0 +1,78 @@
+//! The field that holds the end of a record, and the index by which the leader finds the records that have ended.
+
+use super::table_layout::Layout;
+use crate::index::definition::{IndexDef, IndexOn};
+use crate::logical::logical_type::{LogicalType, Named};
+use crate::logical::marks::Mark;
+use crate::logical::scalars::{time, time_bytes};
+use crate::record::value::Value;
+use crate::table::definition::TableDef;
+
+/// Persistent: the name of the index that a table with such a field has.
+pub const EXPIRY_INDEX: &str = "tabularaft_expires";
+
+/// The stored value of a time in milliseconds since 1970.
+#[must_use]
+pub fn time_value(unix_ms: u64) -> Value {
+    Value::Bytes(time_bytes((unix_ms / 1_000) as i64, (unix_ms % 1_000) as u32 * 1_000_000))
+}
+
+/// The milliseconds since 1970 of a stored time; 0 for an earlier one.
+#[must_use]
+pub fn unix_ms_of(value: &Value) -> Option<u64> {
+    let Value::Bytes(bytes) = value else { return None };
+    Some(time(bytes)?.timestamp_millis().try_into().unwrap_or(0))
+}
+
+impl Layout {
+    /// The field at whose time a record is deleted, if the table has one: `#[expires]`.
+    #[must_use]
+    pub fn expires(&self) -> Option<&str> {
+        self.expiry_field().map(|field| field.name.as_str())
+    }
+
+    pub(crate) fn expiry_field(&self) -> Option<&Named> {
+        self.fields().iter().find(|field| field.is(Mark::Expires))
+    }
+
+    /// Gives the definition the index that this layout needs, and takes one away that it does not.
+    pub(crate) fn set_expiry_index(&self, def: &mut TableDef) {
+        let wanted =
+            self.expires().map(|field| IndexDef::new(EXPIRY_INDEX, IndexOn::Field(field.to_owned())));
+        if def.index(EXPIRY_INDEX) != wanted.as_ref() {
+            def.indexes.retain(|index| index.name != EXPIRY_INDEX);
+            def.indexes.extend(wanted);
+        }
+    }
+
+    pub(crate) fn check_expiry(&self, def: &TableDef) -> Result<(), String> {
+        let mut marked = self.fields().iter().filter(|field| field.is(Mark::Expires));
+        let Some(Named { name, of, .. }) = marked.next() else { return Ok(()) };
+        if marked.next().is_some() {
+            return Err("only one field can hold the time at which a record expires".to_owned());
+        }
+        if of.required().widest() != LogicalType::Timestamp {
+            return Err(format!("records cannot expire by the field `{name}` of type {of}; use a timestamp"));
+        }
+        if def.options.local_content {
+            return Err(
+                "the leader does not expire local records; remove `expires` or `local_content`".to_owned()
+            );
+        }
+        Ok(())
+    }
+
+    /// This expansion of `present` with the program's `#[expires]`, as far as that deletes no record that older programs keep.
+    pub(crate) fn with_safe_expiry(&self, present: &Self, program: &Self) -> Self {
+        let wanted = program.expiry_field().filter(|field| {
+            match field.counterpart(program.fields(), present.fields()) {
+                Some((_, old)) => old.is(Mark::Expires),
+                None => field.initial().is_ok_and(|value| value.is_null()),
+            }
+        });
+        self.with_each_field(|field| {
+            field.marks.remove(&Mark::Expires);
+            field.marks.extend(wanted.filter(|wanted| wanted.name == field.name).map(|_| Mark::Expires));
+        })
+    }
+}

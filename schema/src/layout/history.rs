@@ -1,0 +1,63 @@
+//! What a table remembers of its programs' declarations, to tell a changed declaration from an operator's setting.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::index::definition::IndexDef;
+use crate::table::copy_mode::CopyMode;
+use crate::table::definition::TableDef;
+use crate::table::options::TableOptions;
+use crate::table::setting::Setting;
+
+/// In the layout of a program it holds that program's declaration alone.
+// Persistent, as JSON, as is `Declared`: add fields, never change one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct History {
+    /// Those since the last contraction, in ascending order of their versions.
+    pub(crate) declared: Vec<Declared>,
+    /// The settings whose change could lose something, and waits for the contraction.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) waiting: BTreeSet<String>,
+    /// The settings that differed from the first remembered declaration, for a reason that the table does not know.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unexplained: BTreeSet<String>,
+    /// The versions from and to which the registered migrations lead that records take on their way to this layout.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) migrations: Vec<(u32, u32)>,
+}
+
+/// What one record version has declared beside its fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Declared {
+    pub(crate) version: u32,
+    copy: CopyMode,
+    options: TableOptions,
+    /// Over the fields as the table names them now.
+    pub(crate) indexes: Vec<IndexDef>,
+}
+
+impl History {
+    /// That of the program with this definition.
+    pub(crate) fn of(def: &TableDef) -> Self {
+        let declared = Declared {
+            version: def.shape.version,
+            copy: def.copy,
+            options: def.options.clone(),
+            indexes: def.indexes.clone(),
+        };
+        Self { declared: vec![declared], ..Self::default() }
+    }
+
+    pub(crate) fn has_declared(&self, index: &IndexDef) -> bool {
+        self.declared.iter().flat_map(|declared| &declared.indexes).any(|declared| index.stands_for(declared))
+    }
+}
+
+impl Declared {
+    pub(crate) fn settings(&self) -> Vec<Setting> {
+        Setting::all(self.copy, &self.options)
+    }
+}

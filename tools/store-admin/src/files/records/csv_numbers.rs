@@ -1,0 +1,105 @@
+//! Numbers as spreadsheets save them, with a point or a comma as the decimal mark, and the other between thousands.
+
+use clap::ValueEnum;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum DecimalMark {
+    /// 1,250.5
+    #[value(alias = ".")]
+    Point,
+    /// 1.250,5
+    #[value(alias = ",")]
+    Comma,
+}
+
+/// Reads the numbers of one file, which has one decimal mark.
+pub(super) struct Numbers {
+    mark: Option<DecimalMark>,
+    /// Whether the user has named the mark. Only then is the other one taken for a separator of thousands.
+    is_given: bool,
+}
+
+const OPTION: &str = "name the decimal mark with --decimal-mark point or --decimal-mark comma";
+
+impl Numbers {
+    pub(super) fn new(given: Option<DecimalMark>, separator: Option<u8>) -> Self {
+        let usual = (separator == Some(b',')).then_some(DecimalMark::Point);
+        Self { mark: given.or(usual), is_given: given.is_some() }
+    }
+
+    /// The number with a point and without separators. Text that is no number in any notation stays as it is.
+    pub(super) fn plain(&mut self, cell: &str) -> Result<String, String> {
+        let with_point = read(cell, '.', ',');
+        let with_comma = read(cell, ',', '.');
+        if with_point == with_comma {
+            return Ok(cell.to_owned());
+        }
+        let mark = match (self.mark, &with_point, &with_comma) {
+            (Some(mark), ..) => mark,
+            (None, Some(one), Some(other)) => {
+                return Err(format!("{cell} may mean {one} or {other}; {OPTION}"));
+            }
+            (None, Some(_), None) => DecimalMark::Point,
+            (None, None, _) => DecimalMark::Comma,
+        };
+        self.mark = Some(mark);
+        let (number, name, between_thousands) = match mark {
+            DecimalMark::Point => (with_point, "point", ','),
+            DecimalMark::Comma => (with_comma, "comma", '.'),
+        };
+        match number {
+            Some(number) if self.is_given || !cell.contains(between_thousands) => Ok(number),
+            Some(number) => {
+                Err(format!("{cell} may mean {number}; to confirm that, give --decimal-mark {name}"))
+            }
+            None => {
+                Err(format!("{cell} is no number with a decimal {name}, and a file has one mark; {OPTION}"))
+            }
+        }
+    }
+}
+
+/// The number that the text is with this decimal mark and this separator of thousands.
+fn read(text: &str, mark: char, separator: char) -> Option<String> {
+    let (whole, fraction) = text.split_once(mark).unwrap_or((text, ""));
+    let mut groups = whole.trim_start_matches(['+', '-']).split(separator);
+    let begins_well =
+        groups.next().is_some_and(|first| (1..=3).contains(&first.len()) && !first.starts_with('0'));
+    let is_grouped = begins_well
+        && groups.all(|group| group.len() == 3 && group.bytes().all(|byte| byte.is_ascii_digit()));
+    if fraction.contains(separator) || (whole.contains(separator) && !is_grouped) {
+        return None;
+    }
+    let plain = text.replace(separator, "").replace(mark, ".");
+    plain.parse::<f64>().is_ok().then_some(plain)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn all(given: Option<DecimalMark>, cells: &str) -> Result<String, String> {
+        let mut numbers = Numbers::new(given, Some(b';'));
+        cells
+            .split(' ')
+            .map(|cell| numbers.plain(cell))
+            .collect::<Result<Vec<_>, _>>()
+            .map(|all| all.join(" "))
+    }
+
+    #[test]
+    fn a_number_in_doubt_is_refused_with_the_option_that_decides_it() {
+        for cells in ["1,250", "-1.250", "12.5 1,250", "12,5 1.250", "1,5 2.5", "1,250.5", "1.250.000"] {
+            assert!(all(None, cells).unwrap_err().contains("--decimal-mark"), "{cells}");
+        }
+        assert!(all(Some(DecimalMark::Point), "1,5").is_err());
+    }
+
+    #[test]
+    fn the_option_or_an_earlier_number_shows_the_mark() {
+        assert_eq!(all(None, "7 0,125 1,250 1,5e3 x").unwrap(), "7 0.125 1.250 1.5e3 x");
+        assert_eq!(all(None, "1234.567 1.250").unwrap(), "1234.567 1.250");
+        assert_eq!(all(Some(DecimalMark::Point), "1,250 -1,250,000.5").unwrap(), "1250 -1250000.5");
+        assert_eq!(all(Some(DecimalMark::Comma), "1,250 1.250").unwrap(), "1.250 1250");
+    }
+}
