@@ -7,6 +7,7 @@
 //! The trials of [`services`] run both on processes and in the [simulation](sim).
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
+pub mod chains;
 pub mod chaos;
 pub mod checker;
 pub mod classics;

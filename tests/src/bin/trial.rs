@@ -2,16 +2,17 @@
 
 use std::process::ExitCode;
 
-use tabularaft_tests::{chaos, fleet, services, sim};
+use tabularaft_tests::{chains, chaos, fleet, services, sim};
 
 fn main() -> ExitCode {
     match std::env::args().nth(1).as_deref() {
         Some("sim") => sim::command(),
+        Some("chains") => chains::command(),
         Some("chaos") => chaos::command(),
         Some("form") => fleet::command(),
         Some("services") => services::command(),
         _ => {
-            eprintln!("usage: trial sim|chaos|form|services [--help]");
+            eprintln!("usage: trial sim|chains|chaos|form|services [--help]");
             ExitCode::from(2)
         }
     }

@@ -31,6 +31,7 @@ usage: cargo xtask COMMAND
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
+  chains  [--first N] [--cases N]: random deployments of changed structs, with their writers, against a model
   chaos   [--minutes M] [--seed N] [--history DIR]: real node processes, killed, paused, cut off under load; all checked
   form    [form|rolling|hang|starve] [--runs N]: real node processes form a cluster, restart, hang or starve; with figures
   soak    [--minutes M]: three node processes under overwrites and restarts; disk, memory, descriptors and tasks level off
@@ -55,6 +56,7 @@ fn main() -> ExitCode {
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
+        ["chains", words @ ..] => trials::run("chains", words),
         ["chaos", words @ ..] => trials::run("chaos", words),
         ["form", words @ ..] => trials::form(words),
         words @ ["soak", ..] => trials::form(words),
