@@ -13,6 +13,7 @@ use tokio::task::JoinHandle;
 
 use super::advice;
 use super::bounds::Bounds;
+use super::deployments;
 use super::exposure::Exposure;
 use super::kind::{NodeKind, TableKind};
 use super::records::{self, Attempt, BULK_BYTES_PER_SECOND, BULK_EVERY_MS, FAMILIES};
@@ -34,6 +35,7 @@ enum Lane {
     Tables,
     Records,
     Bulk,
+    Deployments,
     Advice(Host),
 }
 
@@ -42,7 +44,7 @@ impl Lane {
         match self {
             Self::Nodes | Self::Advice(_) => 1,
             Self::Tables => 3,
-            Self::Records | Self::Bulk => 8,
+            Self::Records | Self::Bulk | Self::Deployments => 8,
         }
     }
 }
@@ -115,6 +117,10 @@ impl Operator {
             && let Some(&family) = self.random.pick(&FAMILIES)
         {
             self.start(stage, Lane::Records, host, |session| async move { session.audit(family).await });
+        }
+        if self.swarm.deploys() && self.random.once_in(60) {
+            let any = self.arguments(stage);
+            self.start(stage, Lane::Deployments, host, |session| deployments::act(session, any));
         }
         self.start_job(stage, host);
         self.load(stage);
@@ -286,11 +292,17 @@ impl Operator {
         for line in notes.trace.drain(..) {
             stage.note(&line);
         }
+        let wrong_clock = self.swarm.wrong_clock();
+        stage.world.skews_ms.extend(wrong_clock.map(|host| (host, deployments::SKEW_MS as i64)));
+        // Two voters may be one at any moment, whose clock is the majority.
+        notes.passes.note_time(stage.world.unix_ms(), wrong_clock.is_some() && stage.known.voters.len() < 3);
         for table in self.exposure.look(stage) {
             let table = table.def.name.as_str();
             // A table that is being restored has its name behind a prefix.
             if let Some(family) = FAMILIES.into_iter().find(|family| table.contains(family)) {
                 notes.models.entry(family).or_default().expose(now_ms, 0);
+            } else if table == deployments::TABLE {
+                notes.passes.expose(now_ms);
             } else if table.starts_with("ram") {
                 stage.ledger.lose_ram();
             }

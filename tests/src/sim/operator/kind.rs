@@ -135,9 +135,14 @@ fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
     Ok(match request {
         Ask::Create { .. } => TableKind::CreateWithLayout,
         Ask::Transform { .. } => TableKind::TransformLayout,
-        Ask::Contract(_) => TableKind::Contract,
+        Ask::Contract(_) | Ask::ContractTo(..) => TableKind::Contract,
         Ask::Put { .. } => TableKind::PutVersioned,
         Ask::Delete { .. } => TableKind::DeleteMany,
-        Ask::Layout(_) | Ask::Versions(_) | Ask::Scan(..) | Ask::Explain(..) => return Err(READS),
+        Ask::Layout(_)
+        | Ask::DetailedLayout(_)
+        | Ask::Losses(..)
+        | Ask::Versions(_)
+        | Ask::Scan(..)
+        | Ask::Explain(..) => return Err(READS),
     })
 }

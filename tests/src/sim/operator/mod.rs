@@ -7,11 +7,13 @@
 //! | `driver.rs` | when requests are sent, and which faults may happen beside them |
 //! | `session.rs`, `requests.rs`, `records.rs` | one request at one node, with its random arguments |
 //! | `model.rs`, `exposure.rs` | which records must be there, and when the promises allow a loss |
+//! | `deployments.rs` | programs of two record versions that come and go, and their expiring records |
 //! | `bounds.rs` | what holds at each node all the time |
 //! | `advice.rs` | the commands that the status names |
 
 mod advice;
 mod bounds;
+mod deployments;
 mod driver;
 mod exposure;
 mod kind;

@@ -213,7 +213,7 @@ impl Session {
                 self.audit(family).await?;
             }
         }
-        Ok(())
+        self.audit_passes_at_last().await
     }
 
     async fn require_same(&self, family: Family, tables: &[TableRef]) -> Attempt {

@@ -13,6 +13,7 @@ use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 use tabularaft::schema::TableOption;
 use tabularaft::{Node, TableName};
 
+use super::deployments::Passes;
 use super::kind::classify;
 use super::model::Model;
 use super::records::{Family, family_of};
@@ -27,6 +28,7 @@ pub(super) struct Notes {
     /// The last backup of each family, and the keys that it must have.
     pub(super) backups: BTreeMap<Family, (PathBuf, BTreeSet<u64>)>,
     pub(super) counts: BTreeMap<&'static str, u64>,
+    pub(super) passes: Passes,
     pub(super) trace: Vec<String>,
     pub(super) violation: Option<String>,
 }
@@ -103,10 +105,14 @@ impl Session {
     }
 
     /// A node that has left answers for a cluster of its own, of which the model knows nothing.
+    pub(super) fn require_cluster(&self) -> Result<(), &'static str> {
+        let cluster = self.node.store_view().and_then(|view| Some(view.system().cluster.as_ref()?.id));
+        if cluster == Some(self.cluster) { Ok(()) } else { Err("the node is not in the cluster") }
+    }
+
     async fn in_cluster(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
         let is_relevant = || {
-            let cluster = self.node.store_view().and_then(|view| Some(view.system().cluster.as_ref()?.id));
-            cluster == Some(self.cluster)
+            self.require_cluster().is_ok()
                 || matches!(request, AdminRequest::Join { .. } | AdminRequest::Leave)
         };
         if !is_relevant() {

@@ -45,6 +45,16 @@ impl Swarm {
         self.has("slow disks", 8)
     }
 
+    pub(super) fn deploys(&self) -> bool {
+        self.has("deployments", 2)
+    }
+
+    /// The machine whose clock is an hour ahead.
+    pub(super) fn wrong_clock(&self) -> Option<Host> {
+        let mut random = Random::new(self.seed, "wrong clock");
+        (self.deploys() && random.once_in(2)).then(|| random.below(3) as Host)
+    }
+
     pub(super) fn writes_much(&self) -> bool {
         self.has("large writes", 5)
     }
