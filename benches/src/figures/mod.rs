@@ -1,6 +1,7 @@
 //! The figures. The top of each file explains the names that it prints.
 
 mod copy;
+mod expiry;
 mod failover;
 mod growth;
 mod idle;
@@ -50,6 +51,8 @@ pub enum Figure {
     },
     /// Transactions, from no contention to one hot record
     Transactions,
+    /// The CPU time for records that expire, in a small and in a large table
+    Expiry,
     /// The CPU time and the memory of large tables
     Growth {
         /// Only this part
@@ -78,6 +81,7 @@ impl Figure {
             Self::Idle(scale) => idle::take(&scale).await,
             Self::SchemaChanges { records } => schema_changes::take(records).await,
             Self::Transactions => transactions::take().await,
+            Self::Expiry => expiry::take().await,
             Self::Growth { part } => growth::take(part.as_deref()).await,
             Self::WriteCost { callers, writes } => write_cost::take(callers, writes).await,
             Self::Node(node) => bench_node::run(node).await,
