@@ -17,6 +17,9 @@ use crate::logical::serializer::write_record;
 use crate::record::typed::Record;
 use crate::table::definition::TableDef;
 
+/// The first size of the buffer of a record. An empty one would grow several times for each write.
+const USUAL_RECORD_BYTES: usize = 128;
+
 /// The definition and the layout of a record type. Each type has one, for the life of the process.
 #[derive(Debug)]
 pub struct Declaration {
@@ -104,7 +107,7 @@ impl Declaration {
     #[inline]
     pub(crate) fn encode<R: Record>(&self, record: &R) -> Result<Vec<u8>, RecordError> {
         let mut bytes = match self.is_postcard {
-            true => postcard::to_stdvec(record)
+            true => postcard::to_extend(record, Vec::with_capacity(USUAL_RECORD_BYTES))
                 .map_err(|error| RecordError::Encode { table: R::TABLE, problem: error.to_string() })?,
             false => write_record(record, &self.layout.root).map_err(RecordError::at_top)?,
         };

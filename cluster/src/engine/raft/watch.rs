@@ -57,8 +57,12 @@ impl<T> Channel<T> {
     }
 
     fn wake_all(&self) {
-        let waiters = std::mem::take(&mut self.ends.lock().waiters);
-        waiters.into_iter().for_each(|(_, waker)| waker.wake());
+        let mut ends = self.ends.lock();
+        // There is mostly one waiter. The list keeps its memory then, and the others need none.
+        let Some(last) = ends.waiters.pop() else { return };
+        let others: Vec<_> = ends.waiters.drain(..).collect();
+        drop(ends);
+        others.into_iter().chain([last]).for_each(|(_, waker)| waker.wake());
     }
 }
 
