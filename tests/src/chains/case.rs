@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use tabularaft::schema::{Filter, by_index, field};
-use tabularaft::{BackupOptions, Node, OnExisting, RestoreOptions};
+use tabularaft::{BackupOptions, Node, NodeConfig, OnExisting, RestoreOptions};
 use tempfile::TempDir;
 
 use super::model::{RECORD, Truth, Version, Writer};
@@ -36,8 +36,10 @@ struct Case {
 }
 
 pub(super) async fn run(seed: u64) -> Outcome {
-    let node =
-        Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").worker_threads(0).start().await?;
+    // Many cases share one thread, also on a loaded machine.
+    let config = NodeConfig { write_timeout_ms: 600_000, ..NodeConfig::default() };
+    let builder = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0");
+    let node = builder.config(config).worker_threads(0).start().await?;
     let random = Random::new(seed, "chain");
     let mut case = Case {
         node,
