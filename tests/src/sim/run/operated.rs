@@ -38,7 +38,7 @@ impl Run {
         self.form_for(&swarm, &mut random)?;
         self.disturb()?;
         if random.once_in(2) {
-            self.test_the_status(&mut random)?;
+            self.test_the_status(&swarm, &mut random)?;
         }
         self.heal()?;
         if swarm.has_slow_disks() {
@@ -101,7 +101,7 @@ impl Run {
 
     /// While the present faults last: if the status keeps saying that a voter may fail, or that it is safe to stop,
     /// stops that voter. Writes must continue.
-    fn test_the_status(&mut self, random: &mut Random) -> Result<(), String> {
+    fn test_the_status(&mut self, swarm: &Swarm, random: &mut Random) -> Result<(), String> {
         self.stage.note("the faults stay as they are");
         self.stage.disarm();
         let situation = self.stage.situation();
@@ -131,7 +131,8 @@ impl Run {
         } else {
             Fault::Kill(victim)
         });
-        let deadline = self.stage.world.now_ms() + PATIENCE_MS;
+        let backlog_ms = if swarm.has_slow_disks() { BACKLOG_MS } else { 0 };
+        let deadline = self.stage.world.now_ms() + PATIENCE_MS + backlog_ms;
         let mut writes = Vec::new();
         while self.stage.world.now_ms() < deadline {
             self.pass(ASK_EVERY_MS)?;
