@@ -14,6 +14,7 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Position};
 
 use super::commit_lag::CommitLag;
+use super::confirmations::{Confirmations, Stamp};
 use super::disk_times::DiskTimes;
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
@@ -35,6 +36,8 @@ const NEWEST_ENTRY_MS: u64 = 1_000;
 const METRICS_MS: u64 = 1_000;
 /// How long a purge waits for a follower that still receives the entries.
 const PURGE_WAIT_MS: u64 = 1_000;
+/// How often openraft is asked for a read index that the followers have not confirmed. Each time it sends heartbeats.
+const READ_ATTEMPTS: u32 = 16;
 
 /// Why Raft did not carry out a request.
 #[derive(Debug, thiserror::Error)]
@@ -69,6 +72,7 @@ pub(crate) struct RaftHandle {
     pub(super) majority: MajorityWatch,
     pub(super) intake: Arc<Intake>,
     pub(super) streams: Arc<Streams>,
+    pub(super) confirmations: Arc<Confirmations>,
     pub(super) lag: Arc<Mutex<CommitLag>>,
     pub(crate) times: Arc<DiskTimes>,
     /// Held from the check until the apply, both by a change of voters and by the deletion of a copy. So no learner
@@ -144,13 +148,20 @@ impl RaftHandle {
     /// Confirms with a majority that this node still leads, and returns the read index: what a linearizable read
     /// must have applied. It is at least an entry of the leader's own term.
     pub(crate) async fn read_index(&self) -> Result<Position, ReadError> {
-        match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
-            Ok(linearizer) => Ok(position(linearizer.read_log_id().log_id())),
-            Err(error) => {
+        let round = self.confirmations.begin_read();
+        for _ in 0..READ_ATTEMPTS {
+            let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.map_err(|error| {
                 tracing::debug!(%error, "no read index");
-                Err(ReadError::NoLeader)
+                ReadError::NoLeader
+            })?;
+            let at = position(linearizer.read_log_id().log_id());
+            let metrics = self.metrics.borrow_watched();
+            let voters = metrics.membership_config.get_joint_config();
+            if self.confirmations.confirm(Stamp { term: at.term, round }, metrics.id, voters) {
+                return Ok(at);
             }
         }
+        Err(ReadError::NoLeader)
     }
 
     /// Initializes a cluster of one node; done exactly once per cluster.

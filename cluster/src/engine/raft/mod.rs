@@ -3,6 +3,7 @@
 mod applied;
 mod codec;
 mod commit_lag;
+mod confirmations;
 #[cfg(feature = "test-hooks")]
 mod decoders;
 mod disk_times;

@@ -18,6 +18,7 @@ use openraft::raft::{
 };
 
 use super::codec;
+use super::confirmations::Confirmations;
 use super::disk_times::DiskTimes;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
@@ -52,6 +53,7 @@ pub(crate) struct Network {
     pub(super) offering: Offering,
     pub(super) majority: MajorityWatch,
     pub(super) streams: Arc<Streams>,
+    pub(super) confirmations: Arc<Confirmations>,
     pub(super) times: Arc<DiskTimes>,
 }
 
@@ -160,8 +162,13 @@ impl RaftNetworkV2<TypeConfig> for Link {
                 }
             };
             let (majority, target) = (self.network.majority.clone(), self.target);
-            let send =
-                move |request| append(connection.clone(), request, majority.report_for(target)).boxed();
+            let confirmations = &self.network.confirmations;
+            let send = move |request: AppendEntriesRequest<TypeConfig>| {
+                let confirmations = Arc::clone(confirmations);
+                let sent = confirmations.stamp(request.vote.leader_id.term);
+                let on_accepted = move || confirmations.note(target, sent);
+                append(connection.clone(), request, majority.report_for(target), on_accepted).boxed()
+            };
             let answers = pipeline::answers(input, send, self.appends == Lane::Raft);
             let streams = &self.network.streams;
             if self.appends == Lane::Raft {
@@ -252,6 +259,7 @@ async fn append(
     connection: Connection,
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
+    on_accepted: impl FnOnce() + Send + 'static,
 ) -> BoxFuture<'static, Rpc<StreamAppendResult<TypeConfig>>> {
     let (previous, last) = span(&request);
     let sent = match encode(&RaftMessage::Append { request: request.into(), report }) {
@@ -261,7 +269,11 @@ async fn append(
     Box::pin(async move {
         let answer =
             connection.reply_of(sent?, APPEND_IDLE_TIMEOUT).await.map_err(|error| unreachable(&error))?;
-        Ok(append_response(decode(&answer)?, previous, last)?.into_stream_result(previous, last))
+        let response = append_response(decode(&answer)?, previous, last)?;
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            on_accepted();
+        }
+        Ok(response.into_stream_result(previous, last))
     })
 }
 

@@ -11,6 +11,7 @@ use tracing::instrument::WithSubscriber as _;
 
 use super::applied::AppliedSignals;
 use super::commit_lag::CommitLag;
+use super::confirmations::Confirmations;
 use super::divergence::DivergenceCheck;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
@@ -61,11 +62,13 @@ pub(crate) async fn start(
     log_store.executor = parts.peers.runtimes().own.clone();
     let times = Arc::clone(&log_store.times);
     let streams = Arc::new(Streams::default());
+    let confirmations = Arc::new(Confirmations::default());
     let network = Network {
         peers: Arc::clone(&parts.peers),
         offering: parts.offering,
         majority: majority.clone(),
         streams: Arc::clone(&streams),
+        confirmations: Arc::clone(&confirmations),
         times: Arc::clone(&times),
     };
     let starting = Raft::new(
@@ -96,6 +99,7 @@ pub(crate) async fn start(
         restored_log: Arc::new(restored_log),
         majority,
         streams,
+        confirmations,
         times,
         placement: Arc::default(),
     };

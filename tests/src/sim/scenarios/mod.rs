@@ -13,5 +13,6 @@ pub(crate) mod local_tables;
 pub(crate) mod log_lines;
 pub(crate) mod narrow_links;
 pub(crate) mod new_addresses;
+pub(crate) mod paused_leader;
 pub(crate) mod record_ends;
 pub(crate) mod voters_lose_power;
