@@ -34,9 +34,10 @@ async fn is_found(weakness: Weakness, why: &str) {
         match plan.run().await {
             Ok(_) => {}
             Err(failure) => {
-                std::fs::remove_dir_all(&failure.dir).unwrap();
                 println!("attempt {attempt}: {failure}");
                 assert!(failure.why.starts_with(UNTRUE) && failure.why.contains(why), "{failure}");
+                // After the check, so that another kind of failure keeps its logs.
+                std::fs::remove_dir_all(&failure.dir).unwrap();
                 return;
             }
         }
