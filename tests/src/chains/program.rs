@@ -1,9 +1,11 @@
 //! The calls of one version's program, with its records as serde's JSON.
 
 use std::marker::PhantomData;
+use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use serde_json::{Value as Json, json};
+use tabularaft::admin::AdminClient;
 use tabularaft::schema::{Filter, Value};
 use tabularaft::{Node, Record, Table, TableName};
 
@@ -51,6 +53,13 @@ pub(super) trait Program {
     fn normal(&self, record: &Json) -> Json;
 }
 
+/// Only an operator contracts a table to a former version.
+async fn abandon_for<R: Record>(node: &Node) -> Outcome {
+    let admin =
+        AdminClient::connect(&node.listen_address().to_string(), None, Duration::from_secs(600)).await?;
+    Ok(admin.contract_table_to(&table_name(), R::table_def().shape.version, |_| {}).await?)
+}
+
 fn typed<R: Record>(record: &Json) -> R {
     R::deserialize(record).expect("the model has the fields of the type")
 }
@@ -63,7 +72,10 @@ impl<R: Record<Key = u64>> Program for PhantomData<R> {
             match call {
                 Call::Declare => node.create_table_named::<R>(&table_name()).await?,
                 Call::Transform => node.transform_named::<R>(&table_name()).await?,
-                Call::Contract => node.contract::<R>().await?,
+                Call::Contract => match node.contract::<R>().await {
+                    Err(error) if error.to_string().contains("to abandon") => abandon_for::<R>(node).await?,
+                    outcome => outcome?,
+                },
                 Call::Insert(record) => drop(table()?.insert(&typed(&record)).await?),
                 Call::InsertInTransaction(record) => {
                     let table = table()?;

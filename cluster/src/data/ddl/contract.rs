@@ -24,7 +24,8 @@ impl Node {
     /// indexes that only other versions declare are dropped, and programs of former record versions no longer start. A
     /// declared change that can lose records, such as a shorter time to live, takes effect.
     ///
-    /// From feature level 3 the type may be older than the table. That abandons the newer versions, **with their fields**.
+    /// A type that is older than the table is refused, so a program that is rolled back destroys nothing.
+    /// [`AdminClient::contract_table_to`](crate::admin::AdminClient::contract_table_to) abandons newer versions.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -175,6 +176,10 @@ fn contraction(
         _ if !(present.oldest_version()..=present.version()).contains(&version) => {
             format!("it is expanded for the versions {} to {}", present.oldest_version(), present.version())
         }
+        _ if version < present.version() && matches!(target, Target::Type(_)) => format!(
+            "it has version {}; to abandon that with its fields, run `store-admin table contract {table} --to-version {version}`",
+            present.version()
+        ),
         None if !obstacles.is_empty() && version == present.version() => format!(
             "{obstacles}; run the new program on these members, or name the version to keep with `--to-version`"
         ),

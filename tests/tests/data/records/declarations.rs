@@ -71,6 +71,7 @@ async fn an_abandoned_version_is_contracted_away_only_by_name() {
     says(admin.refused(&["table", "contract", "cart", "--to-version", "1", "--yes"]), &["of version 2"]);
     node.create_table::<First>().await.unwrap();
     says(admin.refused(&["table", "contract", "cart", "--yes"]), &["--to-version"]);
+    says(node.contract::<First>().await.unwrap_err(), &["--to-version 1"]);
     admin.line("table contract cart --to-version 1 --yes");
     assert_eq!(admin.line("get cart 1"), "{\"id\":1,\"fax\":2}\n");
     assert_eq!(settings(&node), (CopyMode::Ram, Some(60), Some(10)));
