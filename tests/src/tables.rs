@@ -95,7 +95,7 @@ impl LargeWord {
     /// A record of 100 to 900 KB.
     pub fn new(key: impl ToString, word: u64) -> Self {
         let bytes = 100_000 * (1 + word % 9) as usize;
-        Self { key: key.to_string(), word: format!("{word:0>bytes$}") }
+        Self { key: key.to_string(), word: "0".repeat(bytes) + &word.to_string() }
     }
 }
 
