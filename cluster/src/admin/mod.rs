@@ -17,7 +17,7 @@ pub use crate::engine::replica::held_views::HeldView;
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 pub use auth::caller::TokenRole;
 pub use client::admin_client::{AdminClient, Written};
-pub(crate) use client::layouts::is_unknown_request;
+pub(crate) use client::layouts::{ask_layout, is_unknown_request};
 pub use protocol::document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,

@@ -93,8 +93,7 @@ impl Layout {
     /// A record of the layout `from` as a reader with this layout sees it. Fields that `from` lacks get their defaults.
     #[doc(hidden)]
     pub fn convert(&self, record: &[u8], from: &Self) -> Result<Vec<u8>, RecordError> {
-        let values = Convert::Read.fields(&from.values(record)?, from.fields(), self.fields());
-        self.encode(&values.map_err(RecordError::at_top)?)
+        self.convert_only(record, from, |_| true)
     }
 
     /// As [`convert`](Self::convert), for a reader of the fields at these places. The others get their defaults.
@@ -104,15 +103,8 @@ impl Layout {
         from: &Self,
         is_read: impl Fn(usize) -> bool,
     ) -> Result<Vec<u8>, RecordError> {
-        let stored = from.values(record)?;
-        let value = |(place, field): (usize, &Named)| {
-            let theirs = field.counterpart(self.fields(), from.fields()).filter(|_| is_read(place));
-            match theirs.and_then(|(at, theirs)| Some((stored.get(at)?, theirs))) {
-                Some((value, theirs)) => field.of.read(value, &theirs.of),
-                None => field.initial(),
-            }
-        };
-        self.encode(&self.fields().iter().enumerate().map(value).collect::<Result<Vec<_>, _>>()?)
+        let values = Convert::Read.some_fields(&from.values(record)?, from.fields(), self.fields(), is_read);
+        self.encode(&values.map_err(RecordError::at_top)?)
     }
 
     /// What the table with this layout stores for a program's record. Fields that the program lacks keep what they have in

@@ -81,15 +81,26 @@ impl Convert {
         from: &[Named],
         to: &[Named],
     ) -> Result<Vec<Value>, RecordError> {
-        let field = |field: &Named| {
+        self.some_fields(values, from, to, |_| true)
+    }
+
+    /// As [`fields`](Self::fields), for the fields at these places. The others get their defaults.
+    pub(crate) fn some_fields(
+        self,
+        values: &[Value],
+        from: &[Named],
+        to: &[Named],
+        is_wanted: impl Fn(usize) -> bool,
+    ) -> Result<Vec<Value>, RecordError> {
+        let field = |(place, field): (usize, &Named)| {
             let given = field.counterpart(to, from).and_then(|(at, theirs)| Some((values.get(at)?, theirs)));
-            let value = match given {
+            let value = match given.filter(|_| is_wanted(place)) {
                 Some((value, theirs)) => self.value(value, &theirs.of, &field.of),
                 None => field.initial(),
             };
             value.map_err(|error| error.within_name(&field.name))
         };
-        to.iter().map(field).collect()
+        to.iter().enumerate().map(field).collect()
     }
 
     fn each<'t>(

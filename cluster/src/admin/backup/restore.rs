@@ -19,7 +19,7 @@ use super::options::RestoreOptions;
 use super::plan::{Existing, How, Planned, plan};
 use super::report::{RestoreReport, Restored, RestoredTable};
 use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableRef, TableSwap};
-use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
+use crate::admin::{AdminError, AdminErrorKind, ask_layout, is_unknown_request};
 use crate::base::progress::Progress;
 use crate::data::ddl::renewal::renew;
 
@@ -134,18 +134,12 @@ async fn existing(
     Ok(existing)
 }
 
-/// With as many details as the node's release has.
 async fn layout_of(endpoint: Endpoint<'_>, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
-    for request in [LayoutRequest::DetailedLayout(def.name.clone()), LayoutRequest::Layout(def.name.clone())]
-    {
-        match endpoint.ask(AdminRequest::Layouts(request)).await {
-            Ok(AdminReply::Layout(found)) => return Ok(found.layout),
-            Ok(other) => return Err(unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => {}
-            Err(error) => return Err(error),
-        }
+    match ask_layout(&def.name, |request| endpoint.ask(request)).await? {
+        Some(AdminReply::Layout(found)) => Ok(found.layout),
+        Some(other) => Err(unexpected(&other)),
+        None => Ok(Arc::new(Layout::of_shape(&def.shape))),
     }
-    Ok(Arc::new(Layout::of_shape(&def.shape)))
 }
 
 impl Restore<'_> {

@@ -16,6 +16,20 @@ pub(crate) fn is_unknown_request(error: &AdminError) -> bool {
     error.kind == AdminErrorKind::Invalid && error.message.contains("cannot be read")
 }
 
+/// Asks for a layout, with as many details as the node's release has; `None` if that has no layouts.
+pub(crate) async fn ask_layout<F: Future<Output = Result<AdminReply, AdminError>>>(
+    table: &TableName,
+    ask: impl Fn(AdminRequest) -> F,
+) -> Result<Option<AdminReply>, AdminError> {
+    for request in [LayoutRequest::DetailedLayout(table.clone()), LayoutRequest::Layout(table.clone())] {
+        match ask(AdminRequest::Layouts(request)).await {
+            Err(error) if is_unknown_request(&error) => {}
+            answer => return answer.map(Some),
+        }
+    }
+    Ok(None)
+}
+
 /// Layouts and record versions. Errors are the same as for all requests.
 impl AdminClient {
     /// The layout that converts the records of this table from and to JSON.
@@ -29,20 +43,15 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn layout(&self, table: &TableInfo) -> Result<Arc<Layout>, AdminError> {
         let TableDef { name, shape, .. } = &table.def;
-        let mut answer = self.ask(&AdminRequest::Layouts(LayoutRequest::DetailedLayout(name.clone()))).await;
-        if answer.as_ref().is_err_and(is_unknown_request) {
-            answer = self.ask(&AdminRequest::Layouts(LayoutRequest::Layout(name.clone()))).await;
-        }
-        match answer {
-            Ok(AdminReply::Layout(found))
+        match ask_layout(name, |request| async move { self.ask(&request).await }).await? {
+            Some(AdminReply::Layout(found))
                 if (found.id, found.stored_version) == (table.id, shape.version) =>
             {
                 Ok(Arc::new(found.layout.for_json(&table.def)))
             }
-            Ok(AdminReply::Layout(_)) => Err(AdminError::not_ready(reshaped(name))),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => Ok(Arc::new(Layout::of_shape(shape))),
-            Err(error) => Err(error),
+            Some(AdminReply::Layout(_)) => Err(AdminError::not_ready(reshaped(name))),
+            Some(other) => Err(self.unexpected(&other)),
+            None => Ok(Arc::new(Layout::of_shape(shape))),
         }
     }
 
