@@ -24,8 +24,9 @@ openraft::declare_raft_types!(
 pub(crate) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
 pub(super) type Metrics = openraft::RaftMetrics<TypeConfig>;
 pub(super) type MetricsReceiver = openraft::type_config::alias::WatchReceiverOf<TypeConfig, Metrics>;
-pub(crate) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
-pub(crate) type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
+// These two are no associated types: a `From` for one would conflict with each blanket `From` in the user's crate.
+pub(crate) type Vote = openraft::Vote<LeaderId<u64, u64>>;
+pub(crate) type Entry = openraft::Entry<CommittedLeaderId<u64>, EntryPayload>;
 pub(super) type Membership = openraft::Membership<u64, Peer>;
 pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type EntryPayload = openraft::EntryPayload<Payload, u64, Peer>;
