@@ -10,10 +10,13 @@
 
 use std::fmt::Debug;
 
+use futures::FutureExt as _;
 use tracing::dispatcher::{self, Dispatch};
 use tracing::field::{Field, Visit};
+use tracing::instrument::WithSubscriber as _;
+use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
-use tracing::subscriber::Interest;
+use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Event, Level, Metadata, Subscriber};
 
 /// Forwards to `inner` everything but openraft's warnings and heartbeat lines.
@@ -21,16 +24,22 @@ struct Quiet {
     inner: Dispatch,
 }
 
-/// The subscriber for openraft's tasks: the current one without the warnings. If `openraft=debug` is enabled,
-/// nothing is dropped.
-pub(super) fn subscriber() -> Dispatch {
-    let inner = dispatcher::get_default(Dispatch::clone);
-    let is_looked_at =
-        dispatcher::with_default(&inner, || tracing::enabled!(target: "openraft", Level::DEBUG));
-    match is_looked_at || inner.is::<Quiet>() {
-        true => inner,
-        false => Dispatch::new(Quiet { inner }),
+/// Lets a future of openraft log through the filter. A program without a subscriber gets none: setting any turns off
+/// tracing's bridge to `log` for the whole process. If `openraft=debug` is enabled, nothing is dropped.
+pub(super) fn filtered<F: Future>(future: F) -> impl Future<Output = F::Output> {
+    match subscriber() {
+        Some(subscriber) => future.with_subscriber(subscriber).left_future(),
+        None => future.right_future(),
     }
+}
+
+fn subscriber() -> Option<Dispatch> {
+    let inner = dispatcher::get_default(Dispatch::clone);
+    if inner.is::<NoSubscriber>() {
+        return None;
+    }
+    let is_kept = inner.is::<Quiet>() || tracing::enabled!(target: "openraft", Level::DEBUG);
+    Some(if is_kept { inner } else { Dispatch::new(Quiet { inner }) })
 }
 
 fn is_dropped(metadata: &Metadata<'_>) -> bool {
@@ -53,6 +62,11 @@ fn is_heartbeat(event: &Event<'_>) -> bool {
 }
 
 impl Subscriber for Quiet {
+    /// The process takes the highest hint of all subscribers, and `inner` is one of them.
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        Some(LevelFilter::OFF)
+    }
+
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
         match is_dropped(metadata) {
             true => Interest::never(),
@@ -135,7 +149,7 @@ mod tests {
     #[test]
     fn only_the_warnings_and_heartbeats_of_openraft_are_left_out() {
         let kept = Kept::default();
-        let quiet = dispatcher::with_default(&Dispatch::new(kept.clone()), subscriber);
+        let quiet = dispatcher::with_default(&Dispatch::new(kept.clone()), subscriber).unwrap();
         dispatcher::with_default(&quiet, || {
             tracing::warn!(target: "openraft::replication", "a peer is unreachable");
             tracing::error!(target: "openraft::core", "the disk failed");

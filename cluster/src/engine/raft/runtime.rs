@@ -11,8 +11,8 @@ use futures::channel::oneshot;
 use futures::future::{BoxFuture, Either, Ready, ready};
 use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
-use tracing::instrument::WithSubscriber as _;
 
+use super::log_filter;
 use super::timeout::{Elapsed, Timeout};
 use crate::base::{handover, runtime};
 
@@ -59,7 +59,7 @@ impl AsyncRuntime for RaftRuntime {
         });
         // openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
         // openraft's tasks log to the subscriber of the task that starts them.
-        TokioRuntime::spawn(handover::chained(future.with_current_subscriber()));
+        TokioRuntime::spawn(handover::chained(log_filter::filtered(future)));
         outcome.map(|outcome| outcome.unwrap_or(Err(JoinError::Dropped))).boxed()
     }
 
@@ -172,7 +172,7 @@ mod tests {
         let (task, faulty) =
             (RaftRuntime::spawn(ended), RaftRuntime::spawn(failed.map(|_| panic!("on purpose"))));
         tokio::task::yield_now().await;
-        handover::run(|| (end.send(7), drop(fail))).0.unwrap();
+        handover::chained(async { (end.send(7), drop(fail)) }).await.0.unwrap();
         assert_eq!(task.now_or_never().unwrap().unwrap(), Ok(7));
         assert!(RaftRuntime::is_panic(&faulty.now_or_never().unwrap().unwrap_err()));
     }

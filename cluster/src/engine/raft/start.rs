@@ -7,7 +7,6 @@ use parking_lot::Mutex;
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
-use tracing::instrument::WithSubscriber as _;
 
 use super::applied::AppliedSignals;
 use super::commit_lag::CommitLag;
@@ -84,7 +83,7 @@ pub(crate) async fn start(
             parts.peers.runtimes().clone(),
         ),
     );
-    let raft = starting.with_subscriber(log_filter::subscriber()).await.map_err(failed)?;
+    let raft = log_filter::filtered(starting).await.map_err(failed)?;
     let metrics = raft.metrics();
     majority.begin(metrics.clone());
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
