@@ -3,25 +3,29 @@
 #![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use tokio::runtime::{EnterGuard, Handle};
+use arc_swap::ArcSwap;
+use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle, JoinSet};
+
+use crate::base::host::Host;
 
 /// A runtime to spawn on. The default is the runtime of the caller: it is for clients, which have no start.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Executor(Option<Handle>);
+pub(crate) struct Executor(Option<Arc<ArcSwap<Handle>>>);
 
 impl From<Handle> for Executor {
     fn from(handle: Handle) -> Self {
-        Self(Some(handle))
+        Self(Some(Arc::new(ArcSwap::from_pointee(handle))))
     }
 }
 
 impl Executor {
     /// Starts a task that continues when its handle is dropped.
     pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(&self, task: F) -> JoinHandle<F::Output> {
-        self.handle().spawn(task)
+        self.with(|runtime| runtime.spawn(task))
     }
 
     /// Starts a task that is aborted when its handle is dropped.
@@ -34,24 +38,36 @@ impl Executor {
 
     /// Starts a task that is aborted with the set.
     pub(crate) fn spawn_in(&self, set: &mut JoinSet<()>, task: impl Future<Output = ()> + Send + 'static) {
-        set.spawn_on(task, &self.handle());
+        self.with(|runtime| set.spawn_on(task, runtime));
     }
 
-    /// Timers and sockets belong to this runtime if they are created while the guard lives.
-    pub(crate) fn enter(&self) -> Option<EnterGuard<'_>> {
-        self.0.as_ref().map(Handle::enter)
+    /// The timers and sockets that `create` makes belong to this runtime.
+    pub(crate) fn enter<T>(&self, create: impl FnOnce() -> T) -> T {
+        self.with(|runtime| {
+            let _entered = runtime.enter();
+            create()
+        })
     }
 
-    pub(crate) fn is_current(&self) -> bool {
-        self.0.as_ref().is_none_or(|own| Handle::try_current().is_ok_and(|current| current.id() == own.id()))
+    /// From now on this and all its clones spawn on the other's runtime.
+    pub(super) fn redirect(&self, to: &Self) {
+        if let Some(own) = &self.0 {
+            own.store(Arc::new(to.with(Handle::clone)));
+        }
     }
 
     pub(crate) fn alive_tasks(&self) -> usize {
-        self.handle().metrics().num_alive_tasks()
+        self.with(|runtime| runtime.metrics().num_alive_tasks())
     }
 
-    fn handle(&self) -> Handle {
-        self.0.clone().unwrap_or_else(Handle::current)
+    fn with<T>(&self, work: impl FnOnce(&Handle) -> T) -> T {
+        match &self.0 {
+            Some(runtime) => work(&runtime.load()),
+            None => {
+                let host = Host::for_tasks();
+                work(&host.enter(Handle::current))
+            }
+        }
     }
 }
 

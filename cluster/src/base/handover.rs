@@ -40,8 +40,6 @@ thread_local! {
 /// Where the task runs that is polled now.
 #[derive(Clone, Copy, PartialEq)]
 enum Host {
-    /// A thread that does not belong to the task's runtime.
-    Caller,
     /// Its home, in which no other has been polled.
     Home,
     /// A home in which others were polled.
@@ -83,7 +81,7 @@ pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F)
     *task.0.future.lock() = Some((future.boxed(), Arc::clone(&task.0).into()));
     let outcome = poll_fn(|context| {
         task.0.home.register(context.waker());
-        run_as(Host::Home, || task.0.poll());
+        turn(|| task.0.poll());
         outcome.poll_unpin(context)
     });
     outcome
@@ -92,22 +90,15 @@ pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F)
         .unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-/// Runs `first`, and then the chained tasks that it has woken, in this thread. Their runtime must be the current one, and this
-/// thread none of its own.
-pub(crate) fn run<T>(first: impl FnOnce() -> T) -> T {
-    run_as(Host::Caller, first)
-}
-
-fn run_as<T>(host: Host, first: impl FnOnce() -> T) -> T {
+/// Runs `first`, and then the chained tasks that it has woken, in this thread.
+fn turn<T>(first: impl FnOnce() -> T) -> T {
     if QUEUE.with_borrow(|queue| queue.turn.is_some()) {
         return first();
     }
-    QUEUE.with_borrow_mut(|queue| queue.turn = Some(host));
+    QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Home));
     let _end = SendsHome;
     let output = first();
-    if host == Host::Home {
-        QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Shared));
-    }
+    QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Shared));
     std::iter::from_fn(waiting).take(POLLS_MAX).for_each(|task| task.poll());
     output
 }
@@ -250,7 +241,7 @@ mod tests {
         let in_thread = |work: &(dyn Fn() + Sync)| {
             thread::scope(|scope| scope.spawn(|| (work(), thread::current().id()).1).join().unwrap())
         };
-        let other = in_thread(&|| run(|| ask.try_send(()).unwrap()));
+        let other = in_thread(&|| turn(|| ask.try_send(()).unwrap()));
         assert_eq!(answers.try_recv(), Ok(other));
         in_thread(&|| ask.try_send(()).unwrap());
         assert_eq!(answers.recv().await, Some(thread::current().id()));
@@ -269,7 +260,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_task_that_yields_in_a_callers_turn_continues_before_another_blocks() {
+    async fn a_task_that_yields_in_a_turn_continues_before_another_blocks() {
         let ((start, started), (wake, woken)) = (oneshot::channel(), oneshot::channel());
         let (beat, beats) = std::sync::mpsc::sync_channel(1);
         Executor::default().spawn(chained(async move {
@@ -284,20 +275,8 @@ mod tests {
             beats.recv_timeout(runtime::ms(20_000))
         }));
         tokio::task::yield_now().await;
-        runtime::blocking(|| run(|| start.send(()))).await.unwrap().unwrap();
+        runtime::blocking(|| turn(|| start.send(()))).await.unwrap().unwrap();
         blocking.await.unwrap().unwrap();
-    }
-
-    #[tokio::test]
-    async fn tasks_that_are_about_to_block_stay_in_a_callers_turn() {
-        let steps = [oneshot::channel::<()>(), oneshot::channel()].map(|(start, started)| {
-            let step = started.then(|_| alone()).map(|()| thread::current().id());
-            (start, Executor::default().spawn(chained(step)))
-        });
-        let (starts, steps): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
-        tokio::task::yield_now().await;
-        let caller = runtime::blocking(|| (run(|| drop(starts)), thread::current().id()).1).await.unwrap();
-        assert_eq!(futures::future::try_join_all(steps).await.unwrap(), [caller; 2]);
     }
 
     #[tokio::test]
@@ -321,8 +300,8 @@ mod tests {
         })));
         tokio::task::yield_now().await;
         let (before, (done, is_done)) = (polls.load(Ordering::Relaxed), oneshot::channel());
-        run(|| items.try_send(pending().boxed())).unwrap();
-        run(|| items.try_send(async { done.send(()).unwrap() }.boxed())).unwrap();
+        turn(|| items.try_send(pending().boxed())).unwrap();
+        turn(|| items.try_send(async { done.send(()).unwrap() }.boxed())).unwrap();
         assert_eq!((is_done.now_or_never(), polls.load(Ordering::Relaxed) - before), (Some(Ok(())), 2));
     }
 
@@ -331,7 +310,7 @@ mod tests {
         let (wake, woken) = oneshot::channel();
         let faulty = Executor::default().spawn(chained(woken.map(|_| panic!("on purpose"))));
         tokio::task::yield_now().await;
-        run(|| wake.send(())).unwrap();
+        turn(|| wake.send(())).unwrap();
         assert!(faulty.await.unwrap_err().is_panic());
     }
 

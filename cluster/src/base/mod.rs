@@ -5,6 +5,7 @@ pub(crate) mod counters;
 pub(crate) mod example;
 pub(crate) mod executor;
 pub(crate) mod handover;
+pub(crate) mod host;
 pub(crate) mod progress;
 pub(crate) mod runtime;
 pub(crate) mod runtimes;

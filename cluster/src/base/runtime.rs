@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
 
 use std::future::{Future, poll_fn};
+use std::pin::Pin;
 use std::task::Poll;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -12,9 +13,11 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::task::JoinHandle;
 
-pub(crate) use tokio::time::sleep;
-
+use crate::base::host::Host;
 use crate::base::simulation::{self, Mutation};
+
+/// A future that is compiled in this crate, and not again in each that awaits it; see decision 0030.
+pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + Sync + 'a>>;
 
 /// Monotonic time.
 pub(crate) fn now() -> Instant {
@@ -72,22 +75,28 @@ pub(crate) async fn next_ready<T>(futures: &mut Vec<BoxFuture<'static, T>>) -> T
     .await
 }
 
+/// Waits for this long, counted from the call.
+pub(crate) fn sleep(duration: Duration) -> impl Future<Output = ()> {
+    sleep_until(Some(after(duration)))
+}
+
 /// Waits until the instant; for ever without one.
 pub(crate) async fn sleep_until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at.into()).await,
-        None => std::future::pending().await,
-    }
+    let Some(at) = at else { return std::future::pending().await };
+    let host = Host::for_timers();
+    host.enter(|| tokio::time::sleep_until(at.into())).await;
 }
 
 /// Runs `future` for at most `limit`; `None` when time ran out.
 pub(crate) async fn within<F: Future>(limit: Duration, future: F) -> Option<F::Output> {
-    tokio::time::timeout(limit, future).await.ok()
+    let host = Host::for_timers();
+    host.enter(|| tokio::time::timeout(limit, future)).await.ok()
 }
 
 /// Runs `future` until `deadline`; `None` when time ran out.
 pub(crate) async fn until<F: Future>(deadline: Instant, future: F) -> Option<F::Output> {
-    tokio::time::timeout_at(deadline.into(), future).await.ok()
+    let host = Host::for_timers();
+    host.enter(|| tokio::time::timeout_at(deadline.into(), future)).await.ok()
 }
 
 /// Tries until it succeeds, fails permanently or the deadline has passed, with a pause in between. A running
@@ -136,13 +145,19 @@ pub(crate) fn random_fraction() -> f64 {
 }
 
 /// Starts blocking work on a thread of its own. It continues when the handle is dropped. The thread is one of the current
-/// runtime, which waits for it at its end.
+/// runtime, if there is one, which waits for it at its end.
 pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     if simulation::is_running() {
         // A thread would run at its own pace.
         return tokio::spawn(async move { work() });
     }
-    tokio::task::spawn_blocking(work)
+    let host = Host::for_tasks();
+    let kept = host.clone();
+    let work = move || {
+        let _kept = kept;
+        work()
+    };
+    host.enter(|| tokio::task::spawn_blocking(work))
 }
 
 /// Returns `Pending` once. Unlike tokio's `yield_now`, it works under any executor, also a `block_on` inside of a task.

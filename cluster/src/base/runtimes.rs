@@ -2,8 +2,8 @@
 
 use std::io;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::base::executor::Executor;
+use crate::base::host::Trust;
 use crate::base::{handover, runtime};
 
 /// By default a node has as many threads as the application's runtime, within these limits. With two, a long apply does not
@@ -23,10 +24,12 @@ const THREADS_MIN: usize = 2;
 const THREADS_MAX: usize = 8;
 /// How long the end of the application's runtime waits for the node's threads.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the tasks of single calls may take to find their node stopped.
+const LAST_TASKS_TIMEOUT: Duration = Duration::from_secs(1);
 /// A step that takes longer than this has another thread beside it that serves sockets and timers.
 const LONG_STEP: Duration = Duration::from_millis(20);
 
-/// The node's threads end with the last clone, or with the application's runtime.
+/// The node's threads end when they are released, with the last clone, or with the application's runtime.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Runtimes {
     /// Runs the node. No future of the application is polled here.
@@ -37,6 +40,8 @@ pub(crate) struct Runtimes {
     pub(crate) failed: watch::Sender<Vec<&'static str>>,
     /// `None`: both runtimes are the same.
     threads: Option<Arc<oneshot::Sender<()>>>,
+    running: Weak<Mutex<Threads>>,
+    _trusted: Arc<[Trust]>,
     /// Whether another thread is about to be woken; `None` with a paused clock.
     relief: Option<Arc<AtomicBool>>,
 }
@@ -47,39 +52,60 @@ impl Runtimes {
         let current = Handle::current();
         let threads =
             threads.unwrap_or_else(|| current.metrics().num_workers().clamp(THREADS_MIN, THREADS_MAX));
+        let trust = Trust::new(&current);
         let application = Executor::from(current);
         let relief = (!runtime::is_paused()).then(Arc::default);
         // Two runtimes would not agree on the time of a paused clock.
         if threads == 0 || relief.is_none() {
-            return Ok(Self { own: application.clone(), application, relief, ..Self::default() });
+            let _trusted = Arc::new([trust]);
+            return Ok(Self { own: application.clone(), application, relief, _trusted, ..Self::default() });
         }
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)
             .thread_name("tabularaft")
             .enable_all()
             .build()?;
-        let (own, (in_use, unused)) = (runtime.handle().clone().into(), oneshot::channel());
-        let mut threads = Threads(Some(runtime));
+        let own = runtime.handle().clone().into();
+        let _trusted = Arc::new([trust, Trust::new(runtime.handle())]);
+        let (in_use, unused) = oneshot::channel();
+        let threads = Arc::new(Mutex::new(Threads(Some(runtime))));
+        let running = Arc::downgrade(&threads);
         application.spawn(async move {
             let _ = unused.await;
-            threads.end_in_background();
+            threads.lock().end_in_background();
         });
-        Ok(Self { own, application, threads: Some(Arc::new(in_use)), relief, ..Self::default() })
+        Ok(Self {
+            own,
+            application,
+            threads: Some(Arc::new(in_use)),
+            running,
+            _trusted,
+            relief,
+            ..Self::default()
+        })
     }
 
     pub(crate) fn has_threads(&self) -> bool {
         self.threads.is_some()
     }
 
-    /// Runs `wake`, and then the chained tasks that it has woken, in this thread unless it is one of the node.
-    pub(crate) fn run_here<T>(&self, wake: impl FnOnce() -> T) -> T {
-        if !self.has_threads() || self.own.is_current() {
-            return wake();
+    /// Ends the node's threads once their tasks have ended. What a handle of the stopped node still spawns runs on the
+    /// application's runtime.
+    pub(crate) fn release_threads(&self) {
+        if !self.has_threads() {
+            return;
         }
-        let _own = self.own.enter();
-        // If the caller's budget ran out, its runtime would have to wake the node's tasks again.
-        let turn = tokio::task::unconstrained(async { handover::run(wake) });
-        turn.now_or_never().expect("a turn waits for nothing")
+        let Self { own, application, running, .. } = self.clone();
+        self.own.spawn(async move {
+            own.redirect(&application);
+            let deadline = runtime::after(LAST_TASKS_TIMEOUT);
+            while Handle::current().metrics().num_alive_tasks() > 1 && runtime::now() < deadline {
+                runtime::sleep(runtime::ms(2)).await;
+            }
+            if let Some(running) = running.upgrade() {
+                running.lock().end_in_background();
+            }
+        });
     }
 
     /// For a chained task, before work that may take long: no heartbeat will wait behind it.

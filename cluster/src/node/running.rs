@@ -55,6 +55,7 @@ impl NodeShared {
                     .lasting("stop", async move { (stopping.wiring.stop)(&stopping, leaves).await }.boxed())
                     .await;
                 node.stopped.send_replace(Some(cause));
+                node.runtimes().release_threads();
             }
         })
     }

@@ -291,6 +291,11 @@ impl NodeBuilder {
             0,
             WORKER_THREADS_MAX,
         )?;
+        if tokio::runtime::Handle::try_current().is_err() {
+            return Err(
+                "a node is started on a tokio runtime; create one, and call its `block_on`".to_owned()
+            );
+        }
         let runtimes = Runtimes::start(self.worker_threads).map_err(|error| {
             format!("the threads of the node cannot be started: {error}; raise the limits of the process")
         })?;

@@ -253,8 +253,7 @@ impl Proxy {
         });
         // Tasks start in any order, so the first poll is here.
         let executor = &self.caller.destination.origin.connections.executor;
-        let _its_timers = executor.enter();
-        if sending.as_mut().now_or_never().is_none() {
+        if executor.enter(|| sending.as_mut().now_or_never()).is_none() {
             executor.spawn(sending);
         }
         Ok(())

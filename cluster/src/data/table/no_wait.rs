@@ -158,7 +158,21 @@ struct Writer<R> {
 impl<R: Record> Writer<R> {
     async fn run(self, mut waiting: mpsc::Receiver<Item>) {
         let mut gathered = Vec::new();
-        while waiting.recv_many(&mut gathered, GROUP_WRITES_MAX).await > 0 {
+        let mut stopped = self.table.node.stopped.subscribe();
+        loop {
+            tokio::select! {
+                // Both arms are cancel-safe. The node's threads wait for this task, so that `flush` learns of each failure.
+                biased;
+                _ = waiting.recv_many(&mut gathered, GROUP_WRITES_MAX) => {}
+                _ = stopped.wait_for(Option::is_some) => {}
+            }
+            if gathered.is_empty() {
+                // A write that was queued meanwhile is still received.
+                waiting.close();
+                if waiting.recv_many(&mut gathered, GROUP_WRITES_MAX).await == 0 {
+                    return;
+                }
+            }
             let mut left = std::mem::take(&mut gathered);
             while !left.is_empty() {
                 let rest = left.split_off(group_length(&left));

@@ -46,8 +46,7 @@ impl LogStore {
         let Self { counters, times, executor, .. } = self.clone();
         let began = runtime::now();
         move || {
-            let _clock = executor.enter();
-            let took = runtime::now().saturating_duration_since(began);
+            let took = executor.enter(runtime::now).saturating_duration_since(began);
             counters.sync_times.note(took);
             times.note_sync(took);
         }

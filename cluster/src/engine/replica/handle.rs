@@ -134,8 +134,7 @@ impl Replica {
             applied: applied.clone(),
         });
         let leader = LeaderClient { peers: Arc::clone(&peers), leadership: leadership.clone() };
-        let (hot_records, leasing) =
-            HotRecords::new(LockClient { leader, sequencer: work.clone() }, peers.runtimes().clone());
+        let (hot_records, leasing) = HotRecords::new(LockClient { leader, sequencer: work.clone() });
         let tasks = Tasks::new(peers.runtimes());
         tasks.spawn("proposer", chained(proposing));
         tasks.spawn("row locks", chained(leasing));
@@ -332,7 +331,12 @@ impl Replica {
             let is_nearly_full = self.is_nearly_full();
             let written =
                 runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
-            return written.await.unwrap_or(Err(WriteError::Stopped));
+            let late =
+                || WriteError::Unknown { why: "the disk did not answer before the deadline".to_owned() };
+            return runtime::until(deadline, written)
+                .await
+                .ok_or_else(late)?
+                .unwrap_or(Err(WriteError::Stopped));
         }
         let submitted = self.submit(request, true, deadline).await?;
         submitted.outcome().await.map_err(|error| self.explain(error))
@@ -372,7 +376,7 @@ impl Replica {
         request: Request,
         is_droppable: bool,
         deadline: Instant,
-    ) -> Result<Submitted, WriteError> {
+    ) -> Result<Submitted<'_>, WriteError> {
         self.check_disk()?;
         if let Some(reason) = self.removal() {
             return Err(WriteError::NotMember { reason: reason.to_owned() });

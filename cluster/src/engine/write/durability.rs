@@ -8,7 +8,6 @@ use tabularaft_store::Effect;
 use tokio::time::Sleep;
 
 use super::request::{Op, Request};
-use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 
 /// How long after a [`Durability::Written`] write the leader has all logs synced.
@@ -107,7 +106,7 @@ impl Unsynced {
     }
 
     fn begin(&mut self) {
-        self.due = Some(Box::pin(runtime::sleep(SYNC_AFTER)));
+        self.due = Some(Box::pin(tokio::time::sleep(SYNC_AFTER)));
     }
 }
 

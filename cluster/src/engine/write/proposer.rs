@@ -57,8 +57,7 @@ pub(crate) struct ProposerParts {
 impl Proposer {
     /// The handle, and the task that its owner runs.
     pub(crate) fn new(parts: ProposerParts) -> (Self, impl Future<Output = ()> + Send) {
-        let (proposer, incoming) =
-            Self::channel(Arc::clone(parts.peers.counters()), parts.peers.runtimes().clone());
+        let (proposer, incoming) = Self::channel(Arc::clone(parts.peers.counters()));
         let task = Task {
             parts,
             incoming,
@@ -69,7 +68,7 @@ impl Proposer {
             hold_until: None,
             announced: 0,
             active_at: runtime::now(),
-            idle_timer: Box::pin(runtime::sleep(IDLE_AFTER)),
+            idle_timer: Box::pin(tokio::time::sleep(IDLE_AFTER)),
         };
         (proposer, task.run())
     }
@@ -134,6 +133,7 @@ impl Task {
                 reply,
                 state: Arc::default(),
                 is_droppable: false,
+                deadline: runtime::after(IDLE_AFTER),
                 _room: None,
             }]);
         }
@@ -185,16 +185,18 @@ impl Task {
         }
     }
 
-    /// Takes requests off the queue, and drops those that their callers gave up before they were sent.
+    /// Takes requests off the queue, and drops those that were given up or too late before they were sent.
     fn next_batch(&mut self) -> Vec<Waiting> {
         let mut requests = Vec::new();
         let mut bytes = 0;
+        let now = runtime::now();
         while requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX {
             let Some(waiting) = self.queue.pop_front() else { break };
-            let Submission { state, reply, is_droppable, .. } = &waiting.submission;
-            let is_abandoned = *is_droppable && !state.was_sent() && reply.is_closed();
-            if is_abandoned || !state.mark_sent() {
+            let Submission { state, reply, is_droppable, deadline, .. } = &waiting.submission;
+            let is_abandoned = now > *deadline || (*is_droppable && reply.is_closed());
+            if (is_abandoned && !state.was_sent()) || !state.mark_sent() {
                 self.outstanding.remove(&waiting.sequence);
+                let _ = waiting.submission.reply.send(Err(WriteError::NoLeader));
                 continue;
             }
             bytes += waiting.submission.request.bytes();

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
 use super::safety;
+use crate::base::host::Host;
 use crate::base::{runtime, system};
 use crate::engine::error::MembershipError;
 use crate::membership::roster::{details, leadership};
@@ -123,7 +124,8 @@ impl Node {
     ///
     /// As [`Node::shutdown`], once a signal has come.
     pub async fn run_until_signal(&self) -> std::io::Result<StopCause> {
-        runtime::unless(system::stop_signal()?, self.when_stopped()).await;
+        let host = Host::for_timers();
+        runtime::unless(host.enter(system::stop_signal)?, self.when_stopped()).await;
         self.shutdown().await;
         Ok(self.when_stopped().await)
     }

@@ -9,7 +9,6 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::contention::{Bypass, Contention};
 use super::queue::{Contents, Groups, Step};
-use crate::base::runtimes::Runtimes;
 use crate::base::{handover, runtime};
 use crate::engine::write::{LockAnswer, LockClient, LockId, RecordKey};
 
@@ -23,7 +22,6 @@ pub(crate) struct HotRecords {
     groups: Mutex<Groups<oneshot::Sender<Lease>>>,
     contention: Arc<Contention>,
     calls: mpsc::Sender<LockCall>,
-    runtimes: Runtimes,
 }
 
 /// A call to the leader.
@@ -45,13 +43,9 @@ pub(crate) struct Lease {
 
 impl HotRecords {
     /// The handle, and the task that its owner runs.
-    pub(crate) fn new(
-        client: LockClient,
-        runtimes: Runtimes,
-    ) -> (Arc<Self>, impl Future<Output = ()> + Send) {
+    pub(crate) fn new(client: LockClient) -> (Arc<Self>, impl Future<Output = ()> + Send) {
         let (calls, waiting) = mpsc::channel(REQUESTS_MAX);
-        let records =
-            Arc::new(Self { groups: Mutex::default(), contention: Arc::default(), calls, runtimes });
+        let records = Arc::new(Self { groups: Mutex::default(), contention: Arc::default(), calls });
         let closing = Closing(Arc::clone(&records));
         (records, run_calls(closing, client, waiting))
     }
@@ -75,7 +69,7 @@ impl HotRecords {
         let (wake, lease) = oneshot::channel();
         let step = self.groups.lock().join(keys, wake);
         if let Some(step) = step {
-            self.runtimes.run_here(|| self.run_steps(vec![step]));
+            self.run_steps(vec![step]);
         }
         runtime::until(deadline, lease).await?.ok()
     }
@@ -125,7 +119,7 @@ impl Lease {
     /// Ends the lease after its request was submitted. The next member runs on the records that this one leaves.
     pub(crate) fn pass_on(mut self, left: Contents) {
         let steps = self.end(Some(left));
-        self.records.runtimes.run_here(|| self.records.run_steps(steps));
+        self.records.run_steps(steps);
     }
 
     fn end(&mut self, left: Option<Contents>) -> Vec<Step<oneshot::Sender<Lease>>> {
