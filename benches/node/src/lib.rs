@@ -41,6 +41,12 @@ pub struct NodeArgs {
     /// The cluster's secret, which a node needs outside of loopback.
     #[arg(long)]
     secret_file: Option<PathBuf>,
+    /// Keeps nothing on disk.
+    #[arg(long)]
+    diskless: bool,
+    /// Runs the node on the runtime of its callers: `worker_threads(0)`.
+    #[arg(long)]
+    pub inline: bool,
 }
 
 /// Starts the node and serves commands.
@@ -50,6 +56,12 @@ pub async fn run(args: NodeArgs) -> Result<(), Failure> {
     let mut builder = Node::builder(args.name).data_dir(args.dir).listen(args.listen);
     if let Some(file) = args.secret_file {
         builder = builder.secret(Secret::load(file)?);
+    }
+    if args.diskless {
+        builder = builder.diskless();
+    }
+    if args.inline {
+        builder = builder.worker_threads(0);
     }
     let node = builder.start().await?;
     let address = node.listen_address().to_string();

@@ -103,7 +103,7 @@ async fn of_peer(peer: Peer, copy: &str, records: u64, settings: &Settings) -> R
 
 async fn start(peer: Peer, dir: &std::path::Path, number: usize) -> Result<Process, Failure> {
     match peer {
-        Peer::Tabularaft => tabularaft::start(dir, number).await,
+        Peer::Tabularaft => tabularaft::start(dir, number, None).await,
         _ => mnesia::start(dir, number).await,
     }
 }

@@ -61,8 +61,7 @@ struct Args {
 
 impl Args {
     fn settings(&self) -> Settings {
-        let wanted =
-            |peer: &Peer| *peer == Peer::Tabularaft || self.peers.is_empty() || self.peers.contains(peer);
+        let wanted = |peer: &Peer| peer.is_ours() || self.peers.is_empty() || self.peers.contains(peer);
         Settings {
             rounds: self.rounds.max(1),
             seconds: self.seconds.max(0.05),

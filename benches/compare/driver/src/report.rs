@@ -4,7 +4,6 @@ use std::fmt::Write;
 use std::path::Path;
 
 use crate::compare::{Outcome, SceneResult, WorkloadResult};
-use crate::peers::Peer;
 use crate::workload::Measure;
 use compare_lines::Failure;
 use compare_lines::Figures;
@@ -31,7 +30,7 @@ pub fn page(scenes: &[SceneResult]) -> String {
 
 fn rows(page: &mut String, result: &WorkloadResult) {
     let (ours, theirs): (Vec<_>, Vec<_>) =
-        result.outcomes.iter().partition(|(contender, _)| contender.peer == Peer::Tabularaft);
+        result.outcomes.iter().partition(|(contender, _)| contender.peer.is_ours());
     for (own, own_outcome) in ours {
         let title = if own.remark.is_empty() {
             result.workload.title.clone()

@@ -21,6 +21,10 @@ use compare_lines::process::Process;
 pub enum Peer {
     /// This project's.
     Tabularaft,
+    /// The same without a disk.
+    Diskless,
+    /// The same with `worker_threads(0)`, on a runtime with one thread.
+    Inline,
     /// Erlang's.
     Mnesia,
     /// The one beside Kubernetes.
@@ -32,10 +36,17 @@ pub enum Peer {
 }
 
 impl Peer {
+    /// Whether it is this project's store.
+    pub fn is_ours(self) -> bool {
+        matches!(self, Self::Tabularaft | Self::Diskless | Self::Inline)
+    }
+
     /// How it is called.
     pub fn name(self) -> &'static str {
         match self {
             Self::Tabularaft => "Tabularaft",
+            Self::Diskless => "Tabularaft, diskless",
+            Self::Inline => "Tabularaft with worker_threads(0)",
             Self::Mnesia => "Mnesia",
             Self::Etcd => "etcd",
             Self::Hiqlite => "hiqlite",
@@ -46,7 +57,7 @@ impl Peer {
     /// Its name and version. Erlang and etcd are the first ones on the path.
     pub async fn version(self) -> String {
         let version = match self {
-            Self::Tabularaft => locked_version("tabularaft"),
+            Self::Tabularaft | Self::Diskless | Self::Inline => locked_version("tabularaft"),
             Self::Hiqlite | Self::HiqliteInMemory => locked_version("hiqlite"),
             Self::Mnesia => {
                 first_line(Command::new("erl").args(["-noshell", "-eval", mnesia::PRINT_VERSION])).await
@@ -85,7 +96,9 @@ impl Cluster {
         let data = TempDir::with_prefix_in("tabularaft-compare-", dir)?;
         let mut servers = Vec::new();
         let nodes = match peer {
-            Peer::Tabularaft => tabularaft::form(data.path(), nodes).await?,
+            Peer::Tabularaft => tabularaft::form(data.path(), nodes, None).await?,
+            Peer::Diskless => tabularaft::form(data.path(), nodes, Some("--diskless")).await?,
+            Peer::Inline => tabularaft::form(data.path(), nodes, Some("--inline")).await?,
             Peer::Mnesia => mnesia::form(data.path(), nodes).await?,
             Peer::Etcd => etcd::form(data.path(), nodes, &mut servers).await?,
             Peer::Hiqlite => hiqlite::form(data.path(), nodes, synced.then_some("--synced")).await?,

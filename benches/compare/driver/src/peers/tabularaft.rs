@@ -11,10 +11,10 @@ use compare_lines::process::Process;
 /// # Errors
 ///
 /// When a node does not start or join.
-pub async fn form(dir: &Path, nodes: usize) -> Result<Vec<Process>, Failure> {
+pub async fn form(dir: &Path, nodes: usize, flag: Option<&str>) -> Result<Vec<Process>, Failure> {
     let mut formed: Vec<Process> = Vec::new();
     for number in 1..=nodes {
-        let mut node = start(dir, number).await?;
+        let mut node = start(dir, number, flag).await?;
         if let Some(first) = formed.first() {
             node.order(&Line::new("join").with("peer", &first.address)).await?;
         }
@@ -28,9 +28,9 @@ pub async fn form(dir: &Path, nodes: usize) -> Result<Vec<Process>, Failure> {
 /// # Errors
 ///
 /// When it does not start.
-pub async fn start(dir: &Path, number: usize) -> Result<Process, Failure> {
+pub async fn start(dir: &Path, number: usize, flag: Option<&str>) -> Result<Process, Failure> {
     let name = format!("n{number}@localhost");
     let mut program = super::program("tabularaft-node")?;
-    program.args(["--name", &name, "--dir"]).arg(dir.join(&name));
+    program.args(["--name", &name, "--dir"]).arg(dir.join(&name)).args(flag);
     Process::start(format!("Tabularaft {name}"), program).await
 }

@@ -1,8 +1,8 @@
 //! TPC-B and the telecom workload. Each scene has tables of its own, which are checked after the last round.
 
 use super::{ours, theirs, workload};
-use crate::peers::Peer::{Mnesia, Tabularaft};
-use crate::workload::{CallersOn, Group, Scene, Table};
+use crate::peers::Peer::{self, Inline, Mnesia, Tabularaft};
+use crate::workload::{CallersOn, Contender, Group, Promise, Scene, Table};
 
 /// Accounts of a branch where there is one, or ten.
 const FEW: &[(&str, u64)] = &[("branches", 1), ("accounts", 100_000)];
@@ -67,9 +67,14 @@ fn bank(
         group: Group::Tpcb,
         nodes,
         synced: copy == "disc",
-        tables: vec![Table { name: "tpcb", copy, records: 0, fields, peers: &[Tabularaft, Mnesia] }],
+        tables: vec![Table { name: "tpcb", copy, records: 0, fields, peers: peers(copy, nodes) }],
         callers_on: CallersOn::EveryNode,
-        workloads: vec![all.against(queued).against(others).against(theirs("tpcb", copy))],
+        workloads: vec![
+            all.against(queued)
+                .against(others)
+                .against(inline("tpcb", copy, nodes).map(|own| own.form("for-update")))
+                .against(theirs("tpcb", copy)),
+        ],
     }
 }
 
@@ -86,6 +91,7 @@ fn register(title: &'static str, copy: &'static str, nodes: usize) -> Scene {
     let generators = |callers| {
         workload(format!("transactions, {callers} generators per node"), "telecom", SUBSCRIBERS, callers)
             .against(ours("telecom", copy))
+            .against(inline("telecom", copy, nodes))
             .against(theirs("telecom", copy))
     };
     let records = SUBSCRIBERS;
@@ -94,8 +100,17 @@ fn register(title: &'static str, copy: &'static str, nodes: usize) -> Scene {
         group: Group::Telecom,
         nodes,
         synced: copy == "disc",
-        tables: vec![Table { name: "telecom", copy, records, fields: &[], peers: &[Tabularaft, Mnesia] }],
+        tables: vec![Table { name: "telecom", copy, records, fields: &[], peers: peers(copy, nodes) }],
         callers_on: CallersOn::EveryNode,
         workloads: vec![generators(2), generators(16)],
     }
+}
+
+fn peers(copy: &str, nodes: usize) -> &'static [Peer] {
+    if copy == "ram" && nodes == 1 { &[Tabularaft, Inline, Mnesia] } else { &[Tabularaft, Mnesia] }
+}
+
+fn inline(table: &'static str, copy: &str, nodes: usize) -> Option<Contender> {
+    let contender = Contender::new(Inline, table, Promise::Written).remark("worker_threads(0)");
+    peers(copy, nodes).contains(&Inline).then_some(contender)
 }

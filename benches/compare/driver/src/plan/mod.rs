@@ -1,6 +1,6 @@
 //! The comparison: every scene with its workloads and contenders.
 
-use crate::peers::Peer::{Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
+use crate::peers::Peer::{Diskless, Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
 use compare_lines::Line;
 use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, MANY_KEYS, RANGE_RECORDS};
 
@@ -142,8 +142,9 @@ fn theirs(table: &'static str, copy: &str) -> Vec<Contender> {
 fn ram_writes(sizes: Sizes) -> Scene {
     let hiqlite = [(Hiqlite, Promise::Written), (HiqliteInMemory, Promise::InMemory)]
         .map(|(peer, promise)| Contender::new(peer, "item", promise).remark("cache put"));
-    let writes = CALLERS.map(|callers| write(sizes, "ram", callers).against(hiqlite));
-    let peers = &[Tabularaft, Mnesia, Hiqlite, HiqliteInMemory];
+    let diskless = Contender::new(Diskless, "item", Promise::InMemory).remark("diskless");
+    let writes = CALLERS.map(|callers| write(sizes, "ram", callers).against([diskless]).against(hiqlite));
+    let peers = &[Tabularaft, Diskless, Mnesia, Hiqlite, HiqliteInMemory];
     Scene {
         title: "Writes, three nodes, ram",
         group: Group::Writes,
