@@ -10,7 +10,7 @@ use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
 use crate::base::example::example;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{NotReady, ReadError, TableError, WriteError};
 use crate::engine::write::{Committed, Op, Request};
 use crate::node::lifecycle::Lifecycle;
@@ -164,19 +164,21 @@ impl NodeShared {
     }
 
     /// As [`write`](Self::write), for a caller that may send the request once more.
-    pub(crate) async fn write_again(
-        &self,
-        request: &Request,
+    pub(crate) fn write_again<'a>(
+        &'a self,
+        request: &'a Request,
         deadline: Instant,
-    ) -> Result<Committed, WriteError> {
-        let may_pass =
-            |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_leader_preparing());
-        // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
-        let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
-        runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {
-            let replica = self.replica().ok_or(WriteError::Stopped)?;
-            replica.write(request.clone(), deadline).await
+    ) -> Boxed<'a, Result<Committed, WriteError>> {
+        Box::pin(async move {
+            let may_pass =
+                |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_leader_preparing());
+            // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
+            let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
+            runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {
+                let replica = self.replica().ok_or(WriteError::Stopped)?;
+                replica.write(request.clone(), deadline).await
+            })
+            .await
         })
-        .await
     }
 }

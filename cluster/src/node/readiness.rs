@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{IndexState, View};
 
@@ -28,24 +29,30 @@ pub(crate) struct VoterCount {
 }
 
 /// Waits until the tables are loaded here, and this node is current.
-pub(crate) async fn wait(node: &NodeShared, tables: &[&str], timeout: Duration) -> Result<(), NotReady> {
-    let deadline = runtime::after(timeout);
-    while !node.replica().is_some_and(|replica| is_ready(node, &replica, tables)) {
-        if runtime::now() >= deadline {
-            let (tables, why, presence) = match &node.replica() {
-                Some(replica) => (
-                    not_loaded(replica, tables),
-                    reason(&health::of(node), replica).await,
-                    presence(replica).await,
-                ),
-                None => (Vec::new(), node.why_no_replica(), VoterCount::default()),
-            };
-            let VoterCount { need, have, missing } = presence;
-            return Err(NotReady { waited: timeout, why, need, have, missing, tables });
+pub(crate) fn wait<'a>(
+    node: &'a NodeShared,
+    tables: &'a [&'a str],
+    timeout: Duration,
+) -> BoxFuture<'a, Result<(), NotReady>> {
+    Box::pin(async move {
+        let deadline = runtime::after(timeout);
+        while !node.replica().is_some_and(|replica| is_ready(node, &replica, tables)) {
+            if runtime::now() >= deadline {
+                let (tables, why, presence) = match &node.replica() {
+                    Some(replica) => (
+                        not_loaded(replica, tables),
+                        reason(&health::of(node), replica).await,
+                        presence(replica).await,
+                    ),
+                    None => (Vec::new(), node.why_no_replica(), VoterCount::default()),
+                };
+                let VoterCount { need, have, missing } = presence;
+                return Err(NotReady { waited: timeout, why, need, have, missing, tables });
+            }
+            runtime::sleep(runtime::ms(POLL_MS)).await;
         }
-        runtime::sleep(runtime::ms(POLL_MS)).await;
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 /// Waits for what a restarted node can do without its peers: the only voter applies its whole log, and the only member

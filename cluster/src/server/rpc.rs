@@ -66,9 +66,10 @@ impl Session for CallsSession {
             }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
+                let from = self.peer.identity.node_id;
                 self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
-                        reply.send_encoded(&answer(&node, cluster_id, call).await);
+                        reply.send_encoded(&answer(&node, cluster_id, from, call).await);
                     }
                 });
             }
@@ -96,7 +97,7 @@ async fn forward(
     }
 }
 
-async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) -> Answer {
+async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, call: Call) -> Answer {
     let Some(replica) = node.replica_for(cluster_id) else { return answer_without_replica(node, &call) };
     let as_leader = |outcome| answer_of(&replica, outcome);
     match call {
@@ -141,7 +142,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, call: Call) ->
         Call::MayRejoin { node, name, address, autoheal } => {
             may_rejoin(&replica, node, &name, &address, autoheal)
         }
-        Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, keys).await),
+        Call::Lock { group: GROUP, keys } => Answer::Lock(lock_local(&replica.work, from, keys).await),
         Call::Unlock { group: GROUP, lock } => {
             let _ = replica.work.send(Work::Unlock(lock)).await;
             Answer::Done

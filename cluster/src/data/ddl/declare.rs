@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{IndexDef, IndexFunction, IndexOn, Table};
 use tabularaft_store::View;
@@ -44,30 +45,35 @@ pub(super) fn is_refusal(error: &TableError) -> bool {
 }
 
 /// Brings the table to where the program can use it, and warns of what the declaration does not change.
-pub(crate) async fn ensure(node: &Arc<NodeShared>, wanted: &Wanted) -> Result<Attempt, TableError> {
-    let name = &wanted.def.name;
-    name.check_not_reserved()?;
-    // First, so that a table which is replaced meanwhile is brought up to date again.
-    let attempt = Attempt::at(&*view_of(node)?, name);
-    let has_layouts = view_of(node)?.system().feature_level() >= LAYOUTS;
-    let missing = wanted.missing(&*view_of(node)?);
-    match (missing, wanted.own.filter(|_| has_layouts)) {
-        (Ok(Missing::Nothing), _) | (Ok(Missing::Ranges), None) => {}
-        (_, Some(own)) => declare(node, wanted, own).await?,
-        (Err(why), None) if wanted.own.is_some() => return Err(refused(why).into()),
-        (_, None) => match node.create(wanted.def.clone()).await {
-            // Another node has created it meanwhile, with other options or indexes.
-            Err(TableError::Write(WriteError::Rejected(Rejection::Schema(_))))
-                if wanted.missing(&*view_of(node)?).is_ok_and(|missing| missing != Missing::Table) => {}
-            outcome => drop(outcome?),
-        },
-    }
-    let added = add_indexes(node, wanted, |_| true).await;
-    let view = view_of(node)?;
-    for why in wanted.warnings(&view, None) {
-        tracing::warn!(table = %name, why, "a table is not as its record type declares");
-    }
-    added.map(|()| attempt.or_created(&view, name))
+pub(crate) fn ensure<'a>(
+    node: &'a Arc<NodeShared>,
+    wanted: &'a Wanted,
+) -> BoxFuture<'a, Result<Attempt, TableError>> {
+    Box::pin(async move {
+        let name = &wanted.def.name;
+        name.check_not_reserved()?;
+        // First, so that a table which is replaced meanwhile is brought up to date again.
+        let attempt = Attempt::at(&*view_of(node)?, name);
+        let has_layouts = view_of(node)?.system().feature_level() >= LAYOUTS;
+        let missing = wanted.missing(&*view_of(node)?);
+        match (missing, wanted.own.filter(|_| has_layouts)) {
+            (Ok(Missing::Nothing), _) | (Ok(Missing::Ranges), None) => {}
+            (_, Some(own)) => declare(node, wanted, own).await?,
+            (Err(why), None) if wanted.own.is_some() => return Err(refused(why).into()),
+            (_, None) => match node.create(wanted.def.clone()).await {
+                // Another node has created it meanwhile, with other options or indexes.
+                Err(TableError::Write(WriteError::Rejected(Rejection::Schema(_))))
+                    if wanted.missing(&*view_of(node)?).is_ok_and(|missing| missing != Missing::Table) => {}
+                outcome => drop(outcome?),
+            },
+        }
+        let added = add_indexes(node, wanted, |_| true).await;
+        let view = view_of(node)?;
+        for why in wanted.warnings(&view, None) {
+            tracing::warn!(table = %name, why, "a table is not as its record type declares");
+        }
+        added.map(|()| attempt.or_created(&view, name))
+    })
 }
 
 /// Creates or expands the table.

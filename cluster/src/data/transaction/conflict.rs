@@ -10,6 +10,7 @@ use tabularaft_store::{TableView, View, key_of_storage_key};
 use crate::base::runtime;
 use crate::data::transaction::TransactionError;
 use crate::engine::replica::Replica;
+use crate::engine::write::hot::marks;
 use crate::engine::write::{RecordKey, Rejection};
 
 /// How long to wait for a change that was in flight. It may never arrive: another leader may have been elected.
@@ -43,7 +44,7 @@ impl Conflict {
     /// The conflict at a record for which no lease was granted before the deadline.
     pub(super) fn at(key: &RecordKey, view: &View) -> Self {
         let table = view.table(key.0).map_or_else(String::new, |copy| copy.def().name.to_string());
-        Self { table, key: Some(key.1.to_vec()), by_key: true, version: 0 }
+        Self { table, key: (!marks::is_mark(key)).then(|| key.1.to_vec()), by_key: true, version: 0 }
     }
 
     /// The record, if a lease on it would help.
@@ -51,6 +52,16 @@ impl Conflict {
         let key = self.key.clone().filter(|_| self.by_key)?;
         let copy = self.copy(view).filter(|copy| copy.def().kind != TableKind::Bag)?;
         Some((copy.id(), key.into()))
+    }
+
+    /// The record that was changed, however it was read.
+    pub(super) fn changed(&self, view: &View) -> Option<RecordKey> {
+        Some((self.copy(view)?.id(), self.key.clone()?.into()))
+    }
+
+    /// The lock for a turn at the table.
+    pub(super) fn turn(&self, view: &View) -> Option<RecordKey> {
+        self.copy(view).map(|copy| marks::turn(copy.id()))
     }
 
     fn copy<'v>(&self, view: &'v View) -> Option<&'v Arc<TableView>> {
@@ -61,8 +72,7 @@ impl Conflict {
     /// pauses for a random time, which grows with the number of failed attempts, so that conflicting transactions
     /// spread out.
     pub(super) async fn wait(&self, replica: &Replica, attempts: u32, deadline: Instant) {
-        let limit = deadline.saturating_duration_since(runtime::now()).min(WAIT_MAX);
-        replica.wait_until(limit, |view| view.last_version() >= self.version).await;
+        wait_for_version(replica, self.version, deadline).await;
         let pause_ms_max = 1_u64.checked_shl(attempts.saturating_sub(1)).map_or(PAUSE_MS_MAX, |ms| ms - 1);
         let pause_ms = runtime::random_u64() % (pause_ms_max.min(PAUSE_MS_MAX) + 1);
         if pause_ms > 0 {
@@ -76,6 +86,12 @@ impl Conflict {
         let (table, key) = (self.table.clone(), key.unwrap_or_else(|| "*".to_owned()));
         TransactionError::Conflict { table, key, attempts }
     }
+}
+
+/// Waits a moment until this node has applied what the leader has decided.
+pub(super) async fn wait_for_version(replica: &Replica, version: u64, deadline: Instant) {
+    let limit = deadline.saturating_duration_since(runtime::now()).min(WAIT_MAX);
+    replica.wait_until(limit, |view| view.last_version() >= version).await;
 }
 
 fn key_as_text(copy: &TableView, storage_key: &[u8]) -> String {

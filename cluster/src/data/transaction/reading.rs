@@ -163,7 +163,13 @@ impl<'t> Reading<'t> {
         }
         if let Some(state) = self.state {
             let (low, high) = (low.map(Bytes::from), high.map(Bytes::from));
-            state.borrow_mut().reads.range(Range { table: self.copy.id(), space, low, high });
+            state.borrow_mut().reads.range(Range {
+                table: self.copy.id(),
+                space,
+                low,
+                high,
+                reverse: span.reverse,
+            });
         }
         reached?;
         self.check_size()

@@ -1,12 +1,13 @@
 //! What a transaction has read: the guards of its request.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
 
-use crate::engine::write::{Guard, Space, bound_bytes};
+use crate::engine::write::hot::marks;
+use crate::engine::write::{Guard, RecordKey, Space, bound_bytes};
 
 /// The records and ranges that were read, each once.
 #[derive(Debug, Default)]
@@ -16,7 +17,7 @@ pub(super) struct Reads {
     /// Contents by storage key, of records that were read after the leader had decided them, but perhaps before
     /// their commit.
     contents: BTreeMap<(TableId, Bytes), Option<Bytes>>,
-    ranges: Vec<Range>,
+    pub(super) ranges: Vec<Range>,
     tokens: Vec<Guard>,
     bytes: usize,
 }
@@ -28,6 +29,19 @@ pub(super) struct Range {
     pub(super) space: Space,
     pub(super) low: Bound<Bytes>,
     pub(super) high: Bound<Bytes>,
+    pub(super) reverse: bool,
+}
+
+impl Range {
+    /// The lock for all scans that begin where this one does.
+    pub(super) fn mark(&self) -> RecordKey {
+        marks::scan(self.table, &self.space, if self.reverse { &self.high } else { &self.low })
+    }
+
+    pub(super) fn may_have_found(&self, (table, key): &RecordKey) -> bool {
+        let keys = (self.low.as_ref(), self.high.as_ref());
+        self.table == *table && (self.space != Space::Primary || RangeBounds::<Bytes>::contains(&keys, key))
+    }
 }
 
 impl Reads {
@@ -70,7 +84,7 @@ impl Reads {
         let records = records.map(|((table, key), version)| Guard::Unchanged { table, key, version });
         let contents = self.contents.into_iter();
         let contents = contents.map(|((table, key), record)| Guard::Content { table, key, record });
-        let range = |Range { table, space, low, high }| Guard::Range { table, space, low, high, at };
+        let range = |Range { table, space, low, high, .. }| Guard::Range { table, space, low, high, at };
         self.tokens
             .into_iter()
             .chain(records)

@@ -6,17 +6,18 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::{LogIndex, View};
+use tabularaft_store::LogIndex;
 
-use super::conflict::Conflict;
+use super::conflict::{Conflict, wait_for_version};
 use super::error::{TransactionError, TxError};
 use super::options::{Transacted, TransactionOptions};
+use super::reads::Range;
 use super::state::TxState;
 use super::tx::Tx;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::replica::Replica;
-use crate::engine::write::hot::{Bypass, Lease};
+use crate::engine::write::hot::{Bypass, Lease, marks};
 use crate::engine::write::{Op, RecordKey, Rejection, Request};
 use crate::node::handle::LAST_ATTEMPT;
 use crate::node::shared::NodeShared;
@@ -25,6 +26,8 @@ use crate::node::shared::NodeShared;
 const DISCOVERIES_MAX: u32 = 8;
 /// After this many conflicts a transaction asks for a lease on the record that caused the last one.
 const CONFLICTS_BEFORE_LEASE: u32 = 2;
+/// After this many it asks for a turn at the table.
+const CONFLICTS_BEFORE_TURN: u32 = 4;
 
 /// A transaction that has not been accepted yet.
 struct Run<'n> {
@@ -32,9 +35,26 @@ struct Run<'n> {
     deadline: Instant,
     attempts_max: u32,
     attempts: u32,
-    /// The records that it wants a lease on.
+    /// The records, scans and turns that it wants a lease on.
     keys: BTreeSet<RecordKey>,
     discoveries: u32,
+}
+
+/// One run of the closure.
+struct Attempt {
+    replica: Arc<Replica>,
+    lease: Option<Lease>,
+    outcome: Result<(), TxError>,
+    state: TxState,
+    /// What it leaves of the leased records.
+    left: Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError>,
+}
+
+/// The scans of an attempt, and the records that it meant to change.
+#[derive(Default)]
+struct Scanned {
+    ranges: Vec<Range>,
+    claimed: Vec<RecordKey>,
 }
 
 /// The outcome of an attempt.
@@ -61,81 +81,119 @@ pub(super) async fn run<T>(
         keys: BTreeSet::new(),
         discoveries: 0,
     };
+    // Only this loop is compiled again for each closure.
     loop {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
-        let lease = run.lease(&replica).await?;
-        let view = replica.store.view();
-        let (outcome, mut state) = run.attempt(&view, lease.as_ref(), &mut body);
-        let left = state.left(&view);
-        drop(view);
-        let bypass = run.needs_no_lease(&replica, &state);
-        if bypass.is_none() && run.wants_more(&mut state) {
-            continue;
-        }
-        let value = match outcome {
-            Ok(value) => Ok(value),
-            Err(TxError::Aborted(reason)) => {
-                // The decision to abort is based on what was read, so the leader has to check that as well.
-                state.writes.roll_back(0);
-                Err(reason)
-            }
-            Err(error) => {
-                drop(lease);
-                run.after_failure(error, &state).await?;
-                continue;
-            }
-        };
-        let left = if value.is_ok() { left.map_err(TxError::from)? } else { BTreeMap::new() };
-        match run.submit(&replica, lease.map(|lease| (lease, left)), state).await? {
-            Verdict::Accepted(index) => {
-                if let Some(bypass) = bypass {
-                    bypass.was_alone();
-                }
-                let value = value.map_err(TransactionError::Aborted)?;
-                return Ok(Transacted { value, index, attempts: run.attempts });
-            }
-            Verdict::Conflict(conflict) => {
-                run.keys.extend(bypass.map(Bypass::has_met).unwrap_or_default());
-                run.after(&replica, conflict).await?;
-            }
-            Verdict::TooEarly(_) if runtime::now() + LAST_ATTEMPT < run.deadline => {
-                runtime::sleep(runtime::ms(20)).await
-            }
-            Verdict::TooEarly(why) => return Err(WriteError::Rejected(why).into()),
+        let (replica, lease) = run.lease().await?;
+        let mut value = None;
+        let attempt = run.attempt(replica, lease, &mut |tx| body(tx).map(|returned| value = Some(returned)));
+        if let Some((index, value)) = run.conclude(attempt).await?.zip(value) {
+            return Ok(Transacted { value, index, attempts: run.attempts });
         }
     }
 }
 
+type Step<'r, T> = Boxed<'r, Result<T, TransactionError>>;
+
 impl Run<'_> {
     /// Waits for a lease on the wanted records. If none is available, only the check at the end protects the
     /// transaction.
-    async fn lease(&self, replica: &Replica) -> Result<Option<Lease>, TransactionError> {
-        let Some(first) = self.keys.first() else { return Ok(None) };
-        let lease = replica.hot_records.take(self.keys.clone(), self.deadline).await;
-        if lease.is_none() && runtime::now() >= self.deadline {
-            let view = replica.store.view();
-            return Err(Conflict::at(first, &view).error(&view, self.attempts));
-        }
-        Ok(lease)
+    fn lease(&self) -> Step<'_, (Arc<Replica>, Option<Lease>)> {
+        Box::pin(async move {
+            let replica = self.node.replica().ok_or(WriteError::Stopped)?;
+            let Some(first) = self.keys.first() else { return Ok((replica, None)) };
+            let lease = replica.hot_records.take(self.keys.clone(), self.deadline).await;
+            if lease.is_none() && runtime::now() >= self.deadline {
+                let view = replica.store.view();
+                return Err(Conflict::at(first, &view).error(&view, self.attempts));
+            }
+            if let Some(version) = lease.as_ref().and_then(|lease| lease.current_from) {
+                wait_for_version(&replica, version, self.deadline).await;
+            }
+            Ok((replica, lease))
+        })
     }
 
     /// Runs the closure once, against the newest view of this node.
-    fn attempt<T>(
+    fn attempt(
         &self,
-        view: &Arc<View>,
-        lease: Option<&Lease>,
-        body: &mut impl FnMut(&Tx) -> Result<T, TxError>,
-    ) -> (Result<T, TxError>, TxState) {
-        let contents = lease.map(|lease| lease.contents.clone()).unwrap_or_default();
-        let tx = Tx::new(Arc::clone(self.node), Arc::clone(view), contents);
-        (body(&tx), tx.into_state())
+        replica: Arc<Replica>,
+        lease: Option<Lease>,
+        body: &mut dyn FnMut(&Tx) -> Result<(), TxError>,
+    ) -> Attempt {
+        let view = replica.store.view();
+        let contents = lease.as_ref().map(|lease| lease.contents.clone()).unwrap_or_default();
+        let tx = Tx::new(Arc::clone(self.node), Arc::clone(&view), contents);
+        let outcome = body(&tx);
+        let state = tx.into_state();
+        Attempt { replica, lease, outcome, left: state.left(&view), state }
+    }
+
+    /// The index at which the attempt is accepted; `None` if the closure is to run again.
+    fn conclude(&mut self, attempt: Attempt) -> Step<'_, Option<LogIndex>> {
+        let Attempt { replica, lease, outcome, mut state, left } = attempt;
+        Box::pin(async move {
+            if self.queues_for_scans(&replica, &state) {
+                return Ok(None);
+            }
+            let scanned = Scanned::of(&state);
+            let bypass = self.needs_no_lease(&replica, &state);
+            if bypass.is_none() && self.wants_more(&mut state) {
+                return Ok(None);
+            }
+            let (left, abort) = match outcome {
+                Ok(()) => (left.map_err(TxError::from)?, None),
+                Err(TxError::Aborted(reason)) => {
+                    // The decision to abort is based on what was read, so the leader has to check that as well.
+                    state.writes.roll_back(0);
+                    (BTreeMap::new(), Some(TransactionError::Aborted(reason)))
+                }
+                Err(error) => {
+                    drop(lease);
+                    return self.after_failure(error, &state).await.map(|()| None);
+                }
+            };
+            match self.submit(&replica, lease.map(|lease| (lease, left)), state).await? {
+                Verdict::Accepted(index) => {
+                    if let Some(bypass) = bypass {
+                        bypass.was_alone();
+                    }
+                    return abort.map_or(Ok(Some(index)), Err);
+                }
+                Verdict::Conflict(conflict) => {
+                    self.keys.extend(bypass.map(Bypass::has_met).unwrap_or_default());
+                    self.after(&replica, conflict, &scanned).await?;
+                }
+                Verdict::TooEarly(_) if runtime::now() + LAST_ATTEMPT < self.deadline => {
+                    runtime::sleep(runtime::ms(20)).await
+                }
+                Verdict::TooEarly(why) => return Err(WriteError::Rejected(why).into()),
+            }
+            Ok(None)
+        })
+    }
+
+    fn is_first_of_several(&self) -> bool {
+        self.attempts == 1 && self.attempts_max > 1 && self.keys.is_empty()
+    }
+
+    fn has_marks(&self) -> bool {
+        self.keys.iter().any(marks::is_mark)
+    }
+
+    /// Whether the closure is to run again with leases on its scans, because other writers compete for what they find.
+    fn queues_for_scans(&mut self, replica: &Replica, state: &TxState) -> bool {
+        if !self.is_first_of_several() || state.reads.ranges.is_empty() || state.writes.count() == 0 {
+            return false;
+        }
+        self.keys
+            .extend(replica.hot_records.contention.hot_scans(state.reads.ranges.iter().map(Range::mark)));
+        self.has_marks()
     }
 
     /// Permission to continue without leases on the records that were read for update, at the first attempt of
     /// several.
     fn needs_no_lease(&self, replica: &Replica, state: &TxState) -> Option<Bypass> {
-        let is_first_of_several = self.attempts == 1 && self.attempts_max > 1 && self.keys.is_empty();
-        match is_first_of_several && !state.wanted.is_empty() {
+        match self.is_first_of_several() && !state.wanted.is_empty() {
             true => replica.hot_records.bypass(&state.wanted),
             false => None,
         }
@@ -143,6 +201,10 @@ impl Run<'_> {
 
     /// Whether the closure is to run again with leases on records that it has just asked for.
     fn wants_more(&mut self, state: &mut TxState) -> bool {
+        // It would lose its place in the queue, and find other records at its next run.
+        if self.has_marks() {
+            return false;
+        }
         let known = self.keys.len();
         self.keys.append(&mut state.wanted);
         if self.keys.len() == known {
@@ -156,10 +218,12 @@ impl Run<'_> {
     async fn submit(
         &self,
         replica: &Replica,
-        lease: Option<(Lease, BTreeMap<RecordKey, Option<Bytes>>)>,
+        mut lease: Option<(Lease, BTreeMap<RecordKey, Option<Bytes>>)>,
         state: TxState,
     ) -> Result<Verdict, TransactionError> {
         let TxState { reads, writes, leased, record_versions, last_version, index, durability, .. } = state;
+        // Scans read only the view, so the next holder on this node has to find these writes there.
+        let keeps_lease = self.has_marks() && !reads.ranges.is_empty();
         let (guards, ops) = (reads.into_guards(last_version), writes.into_ops());
         if guards.is_empty() && ops.is_empty() {
             return Ok(Verdict::Accepted(index));
@@ -173,11 +237,16 @@ impl Run<'_> {
             request = request.with_record_version(table, version);
         }
         let submitted = replica.submit(request, false, self.deadline).await?;
-        if let Some((lease, left)) = lease {
+        if let Some((lease, left)) = lease.take_if(|_| releases.is_some() || !keeps_lease) {
             lease.pass_on(left);
         }
         match submitted.outcome().await.map_err(|error| replica.explain(error)) {
-            Ok(committed) => Ok(Verdict::Accepted(committed.index.max(index))),
+            Ok(committed) => {
+                if let Some((lease, left)) = lease {
+                    lease.pass_on(left);
+                }
+                Ok(Verdict::Accepted(committed.index.max(index)))
+            }
             Err(WriteError::Rejected(
                 why @ (Rejection::TableLoading { .. } | Rejection::RecordVersion { .. }),
             )) => Ok(Verdict::TooEarly(why)),
@@ -211,15 +280,48 @@ impl Run<'_> {
     }
 
     /// Prepares the next attempt, if there may be one.
-    async fn after(&mut self, replica: &Replica, conflict: Conflict) -> Result<(), TransactionError> {
+    async fn after(
+        &mut self,
+        replica: &Replica,
+        conflict: Conflict,
+        scanned: &Scanned,
+    ) -> Result<(), TransactionError> {
         if self.attempts >= self.attempts_max || runtime::now() >= self.deadline {
             return Err(conflict.error(&replica.store.view(), self.attempts));
         }
-        if self.attempts >= CONFLICTS_BEFORE_LEASE {
-            self.keys.extend(conflict.record_key(&replica.store.view()));
+        let view = replica.store.view();
+        let lost_in_queue = self.has_marks();
+        let mut has_new_mark = false;
+        for scan in conflict.changed(&view).iter().flat_map(|changed| scanned.that_found(changed)) {
+            replica.hot_records.contention.heat_scan(&scan);
+            has_new_mark |= self.keys.insert(scan);
         }
-        conflict.wait(replica, self.attempts, self.deadline).await;
+        if lost_in_queue || self.attempts >= CONFLICTS_BEFORE_TURN {
+            has_new_mark |= conflict.turn(&view).is_some_and(|turn| self.keys.insert(turn));
+        }
+        if self.attempts >= CONFLICTS_BEFORE_LEASE {
+            self.keys.extend(conflict.record_key(&view));
+        }
+        drop(view);
+        // The queue at the leader takes the place of a random pause.
+        conflict.wait(replica, if has_new_mark { 1 } else { self.attempts }, self.deadline).await;
         self.attempts += 1;
         Ok(())
+    }
+}
+
+impl Scanned {
+    fn of(state: &TxState) -> Self {
+        if state.reads.ranges.is_empty() {
+            return Self::default();
+        }
+        let for_update = state.wanted.iter().chain(state.leased.keys()).cloned();
+        Self { ranges: state.reads.ranges.clone(), claimed: state.writes.keys().chain(for_update).collect() }
+    }
+
+    /// The locks of the scans that have found a record which another writer has taken first.
+    fn that_found(&self, taken: &RecordKey) -> impl Iterator<Item = RecordKey> {
+        let was_claimed = self.claimed.contains(taken);
+        self.ranges.iter().filter(move |range| was_claimed && range.may_have_found(taken)).map(Range::mark)
     }
 }

@@ -69,6 +69,11 @@ impl Writes {
         self.ops.get(number).map(|(op, _)| op)
     }
 
+    /// The records that are changed, by their storage keys.
+    pub(super) fn keys(&self) -> impl Iterator<Item = (TableId, Bytes)> {
+        self.shadows.iter().flat_map(|(table, shadow)| shadow.records.keys().map(|key| (*table, key.clone())))
+    }
+
     pub(super) fn shadow(&self, table: TableId) -> Option<&Shadow> {
         self.shadows.get(&table)
     }

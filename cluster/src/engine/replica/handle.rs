@@ -134,7 +134,8 @@ impl Replica {
             applied: applied.clone(),
         });
         let leader = LeaderClient { peers: Arc::clone(&peers), leadership: leadership.clone() };
-        let (hot_records, leasing) = HotRecords::new(LockClient { leader, sequencer: work.clone() });
+        let (hot_records, leasing) =
+            HotRecords::new(LockClient { node: incarnation.node, leader, sequencer: work.clone() });
         let tasks = Tasks::new(peers.runtimes());
         tasks.spawn("proposer", chained(proposing));
         tasks.spawn("row locks", chained(leasing));

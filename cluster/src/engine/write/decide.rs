@@ -43,7 +43,7 @@ impl Decider {
     }
 
     pub(super) fn state<'a>(&'a self, view: &'a View) -> DecidedState<'a> {
-        DecidedState { view, overlay: &self.overlay }
+        DecidedState { view, overlay: &self.overlay, next_version: self.next_version }
     }
 
     /// Decides one request. Appends its effects to `effects`, and adds them to the overlay as pending in `entry`,
@@ -56,7 +56,7 @@ impl Decider {
         request: &Request,
         effects: &mut Vec<Effect>,
     ) -> Result<Vec<OpResult>, Rejection> {
-        let state = DecidedState { view, overlay: &self.overlay };
+        let state = DecidedState { view, overlay: &self.overlay, next_version: self.next_version };
         self.bags.follow(view.schema().version());
         let mut pending =
             PendingEffects::new(state, &mut self.bags, self.rules, owner, self.next_version, request);

@@ -12,6 +12,7 @@ use super::rejection::{Rejection, not_applicable};
 pub(super) struct DecidedState<'a> {
     pub(super) view: &'a View,
     pub(super) overlay: &'a Overlay,
+    pub(super) next_version: u64,
 }
 
 impl DecidedState<'_> {

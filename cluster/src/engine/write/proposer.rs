@@ -15,8 +15,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Sleep;
 
 use super::request::{Committed, Op, Request};
-use super::sequencer::Work;
 use super::submission::{Proposer, Submission, WAITING_MAX, unknown};
+use super::work::Work;
 use crate::base::runtime;
 use crate::engine::error::WriteError;
 use crate::engine::raft::Leadership;

@@ -13,29 +13,19 @@ use super::copy_rules;
 use super::decide::Decider;
 use super::disk_space::SharedVoterSpace;
 use super::durability::Unsynced;
-use super::hot::row_lock_service::{LockAnswer, LockService};
-use super::hot::row_lock_table::{LockId, RecordKey};
+use super::hot::row_lock_service::LockService;
 use super::in_flight::{InFlight, Next};
 use super::pending_effects::Rules;
 use super::replies::{EntryIndex, PendingOutcome, PendingReply, Unconfirmed};
 use super::request::{Committed, Request};
 use super::send_attempts::Attempts;
 use super::size::ENTRY_BYTES;
+use super::work::Work;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation, NodeFault};
 use crate::engine::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
 use crate::engine::rpc::message::{RequestOutcome, Sending, WriteBatch};
-
-/// Work for the sequencer. A caller that gets no answer asks the leader again.
-pub(crate) enum Work {
-    /// Decide a batch of requests.
-    Batch { batch: WriteBatch, reply: oneshot::Sender<Vec<RequestOutcome>> },
-    /// Lock these records.
-    Lock { keys: Vec<RecordKey>, reply: oneshot::Sender<LockAnswer> },
-    /// Release a lock.
-    Unlock(LockId),
-}
 
 /// Entries proposed and not yet applied. More of them make batches smaller, not writes faster.
 const ENTRIES_IN_FLIGHT: usize = 8;
@@ -177,26 +167,38 @@ impl Sequencer {
                 let open = Open { needs_sync: true, ..state.open(self.store.view()) };
                 self.propose(state, open).await
             }
-            work = self.work.recv(), if room => self.sequence(state, work.ok_or(SessionOver)?).await,
+            () = async {}, if room && !state.locks.released.is_empty() => self.sequence(state, None).await,
+            work = self.work.recv(), if room => {
+                let first = state.locks.admit(work.ok_or(SessionOver)?);
+                self.sequence(state, first).await
+            }
         }
     }
 
     /// Decides the waiting work as far as it fits into one entry, and proposes it. A batch is always decided
     /// completely, if need be in several entries.
-    async fn sequence(&mut self, state: &mut Session<'_>, first: Work) -> Result<(), SessionOver> {
+    async fn sequence(&mut self, state: &mut Session<'_>, first: Option<Work>) -> Result<(), SessionOver> {
         self.runtimes.before_long_step().await;
         let mut open = state.open(self.store.view());
-        let (entry, mut next) = (open.entry, Some(first));
+        let entry = open.entry;
+        let mut next = first.or_else(|| self.waiting(state));
         while let Some(work) = next {
             match work {
                 Work::Batch { batch, reply } => self.take(state, &mut open, batch, reply).await?,
-                Work::Lock { keys, reply } => state.locks.ask(keys, reply, state.decider.state(&open.view)),
+                Work::Lock { node, keys, reply } => {
+                    state.locks.ask(node, keys, reply, state.decider.state(&open.view))
+                }
                 Work::Unlock(lock) => state.locks.release(lock, state.decider.state(&open.view)),
             }
             let has_room = open.entry == entry && open.bytes < ENTRY_BYTES;
-            next = if has_room { self.work.try_recv().ok() } else { None };
+            next = if has_room { self.waiting(state) } else { None };
         }
         self.propose(state, open).await
+    }
+
+    fn waiting(&mut self, state: &mut Session<'_>) -> Option<Work> {
+        let mut new = std::iter::from_fn(|| self.work.try_recv().ok());
+        state.locks.released.pop_front().or_else(|| new.find_map(|work| state.locks.admit(work)))
     }
 
     async fn take(

@@ -26,7 +26,7 @@ const WARM_MAX: usize = 4_096;
 /// The contention on the records of one node's transactions. Records are identified by a hash; a collision at
 /// worst causes leases that were not needed.
 #[derive(Debug, Default)]
-pub(super) struct Contention {
+pub(crate) struct Contention {
     records: Mutex<Records>,
 }
 
@@ -36,6 +36,8 @@ struct Records {
     bypassed: HashSet<u64>,
     /// Records with any heat.
     warm: HashMap<u64, Warm>,
+    /// Scans by which several transactions have found the same record to change, and until when they are hot.
+    scans: HashMap<u64, Instant>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -57,6 +59,25 @@ impl Contention {
         let hashes: Vec<u64> = keys.iter().map(hash).collect();
         let is_free = self.records.lock().bypass(&hashes, runtime::now());
         is_free.then(|| Bypass { contention: Arc::clone(self), keys, hashes })
+    }
+
+    /// One meeting is enough: the transaction closest to the leader hardly ever loses, and has to queue too.
+    pub(crate) fn heat_scan(&self, scan: &RecordKey) {
+        let now = runtime::now();
+        let scans = &mut self.records.lock().scans;
+        scans.retain(|_, until| now < *until);
+        if scans.len() < WARM_MAX {
+            scans.insert(hash(scan), now + HOT_FOR);
+        }
+    }
+
+    /// Those of the scans that are hot.
+    pub(crate) fn hot_scans(&self, scans: impl Iterator<Item = RecordKey>) -> Vec<RecordKey> {
+        let hot = &self.records.lock().scans;
+        if hot.is_empty() {
+            return Vec::new();
+        }
+        scans.filter(|scan| hot.get(&hash(scan)).is_some_and(|until| runtime::now() < *until)).collect()
     }
 }
 

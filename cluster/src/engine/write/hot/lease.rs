@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::contention::{Bypass, Contention};
+use super::marks;
 use super::queue::{Contents, Groups, Step};
 use crate::base::{handover, runtime};
 use crate::engine::write::{LockAnswer, LockClient, LockId, RecordKey};
@@ -20,7 +21,7 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The hot records of one node, and the transactions that wait to change them.
 pub(crate) struct HotRecords {
     groups: Mutex<Groups<oneshot::Sender<Lease>>>,
-    contention: Arc<Contention>,
+    pub(crate) contention: Arc<Contention>,
     calls: mpsc::Sender<LockCall>,
 }
 
@@ -38,6 +39,8 @@ pub(crate) struct Lease {
     is_last: bool,
     /// The records that the member asked for, as the members before it leave them.
     pub(crate) contents: Contents,
+    /// For a lease on a scan or a turn: a view with this version has all that was decided before the lock was granted.
+    pub(crate) current_from: Option<u64>,
     is_over: bool,
 }
 
@@ -88,7 +91,12 @@ impl HotRecords {
                 Step::Unlock(lock) => drop(self.calls.try_send(LockCall::Unlock(lock))),
                 Step::Run { group, wake, lock, contents, is_last } => {
                     let records = Arc::clone(self);
-                    let lease = Lease { records, group, lock, is_last, contents, is_over: false };
+                    let (marked, contents): (Contents, Contents) =
+                        contents.into_iter().partition(|(key, _)| marks::is_mark(key));
+                    let current_from =
+                        marked.into_values().flatten().find_map(|content| marks::last_version(&content));
+                    let lease =
+                        Lease { records, group, lock, is_last, contents, current_from, is_over: false };
                     if let Err(mut lease) = wake.send(lease) {
                         lease.is_over = true;
                         steps.extend(self.groups.lock().ended(group, None));

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use tabularaft_schema::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::row_lock_service::LockAnswer;
@@ -9,7 +10,7 @@ use super::row_lock_table::{LockId, RecordKey};
 use crate::base::runtime;
 use crate::engine::rpc::leader::LeaderClient;
 use crate::engine::rpc::message::{Answer, Call, GROUP};
-use crate::engine::write::sequencer::Work;
+use crate::engine::write::work::Work;
 
 /// How long to wait before a retry when there is no leader, or the node asked does not lead.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
@@ -17,15 +18,20 @@ const RETRY_AFTER: Duration = Duration::from_millis(10);
 /// The way to the leader's lock service.
 #[derive(Clone)]
 pub(crate) struct LockClient {
+    pub(crate) node: NodeId,
     pub(crate) leader: LeaderClient,
     /// This node's own sequencer, for when it leads.
     pub(crate) sequencer: mpsc::Sender<Work>,
 }
 
 /// Asks this node's own sequencer.
-pub(crate) async fn lock_local(sequencer: &mpsc::Sender<Work>, keys: Vec<RecordKey>) -> LockAnswer {
+pub(crate) async fn lock_local(
+    sequencer: &mpsc::Sender<Work>,
+    node: NodeId,
+    keys: Vec<RecordKey>,
+) -> LockAnswer {
     let (reply, answer) = oneshot::channel();
-    if sequencer.send(Work::Lock { keys, reply }).await.is_err() {
+    if sequencer.send(Work::Lock { node, keys, reply }).await.is_err() {
         return LockAnswer::Unavailable;
     }
     answer.await.unwrap_or(LockAnswer::Unavailable)
@@ -36,7 +42,7 @@ impl LockClient {
     pub(crate) async fn lock(&self, keys: Vec<RecordKey>, deadline: Instant) -> LockAnswer {
         let call = Call::Lock { group: GROUP, keys: keys.clone() };
         let ask = || async {
-            let here = async { Answer::Lock(lock_local(&self.sequencer, keys.clone()).await) };
+            let here = async { Answer::Lock(lock_local(&self.sequencer, self.node, keys.clone()).await) };
             match self.leader.ask(&call, here).await {
                 Some(Answer::Lock(LockAnswer::Unavailable)) => Err(()),
                 Some(Answer::Lock(answer)) => Ok(answer),

@@ -1,6 +1,6 @@
 //! Queues for hot records at the leader, so that transactions wait for each other once instead of retrying.
 //!
-//! Locks are advisory. They block no other writer and protect nothing: the leader validates what a transaction has
+//! Locks are advisory. Only a turn delays other writers, and none protects anything: the leader validates what a transaction has
 //! read when it decides it, locked or not. So a lock may expire, or be lost when leadership changes, at no risk. A
 //! request takes all its locks at once, and requests are served in their order, so there are no deadlocks.
 

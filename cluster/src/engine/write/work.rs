@@ -1,0 +1,27 @@
+//! What the sequencer is asked to do.
+
+use tabularaft_schema::{NodeId, TableId};
+use tokio::sync::oneshot;
+
+use super::hot::row_lock_service::LockAnswer;
+use super::hot::row_lock_table::{LockId, RecordKey};
+use super::request::Op;
+use crate::engine::rpc::message::{RequestOutcome, WriteBatch};
+
+/// Work for the sequencer. A caller that gets no answer asks the leader again.
+pub(crate) enum Work {
+    /// Decide a batch of requests.
+    Batch { batch: WriteBatch, reply: oneshot::Sender<Vec<RequestOutcome>> },
+    /// Lock these records for this node.
+    Lock { node: NodeId, keys: Vec<RecordKey>, reply: oneshot::Sender<LockAnswer> },
+    /// Release a lock.
+    Unlock(LockId),
+}
+
+impl Work {
+    pub(super) fn writes_to(&self, tables: &[TableId]) -> bool {
+        let Self::Batch { batch, .. } = self else { return false };
+        let ops = batch.requests.iter().flat_map(|sending| &sending.request.ops);
+        ops.filter_map(Op::table).any(|table| tables.contains(&table))
+    }
+}
