@@ -10,7 +10,7 @@ use crate::files::output_file;
 use crate::output;
 use crate::session::connect;
 
-use super::with_bar;
+use super::with_progress;
 
 /// Writes a backup of the connected node's tables to a local file.
 pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
@@ -23,9 +23,10 @@ pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
     }
     let client = connect(global).await?;
     let options = BackupOptions { tables: args.tables.clone(), read: args.read.into() };
-    let report = with_bar("backup", global, async |tell| client.backup(&args.file, &options, tell).await)
-        .await
-        .map_err(|failure| Failure::of(&failure))?;
+    let report =
+        with_progress("backup", global, async |tell| client.backup(&args.file, &options, tell).await)
+            .await
+            .map_err(|failure| Failure::of(&failure))?;
     if args.output.json {
         return output::print_json(&report);
     }

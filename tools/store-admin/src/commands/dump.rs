@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::scan::{Pages, whole_table};
-use super::with_bar;
+use super::with_progress;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::output_file::OutputFile;
@@ -33,7 +33,7 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
     let (_dir, backup) = text_dump::place_for_backup()?;
     let client = connect(global).await?;
     let options = BackupOptions { tables: Vec::new(), read: args.read.mode.into() };
-    let report = with_bar("dump", global, async |tell| client.backup(&backup, &options, tell).await)
+    let report = with_progress("dump", global, async |tell| client.backup(&backup, &options, tell).await)
         .await
         .map_err(|failure| Failure::of(&failure))?;
     // The thread is not dropped with this future, but it notices that the other end of the channel is.

@@ -37,6 +37,9 @@ use crate::args::{Cli, Command, GlobalArgs, SupportCommand};
 use crate::failure::{Failure, Outcome};
 use crate::output::{self, Bar};
 
+/// The status that a shell reports for a command which SIGINT has ended.
+const INTERRUPTED: i32 = 130;
+
 /// Runs the command that the command line names.
 pub(crate) async fn run(cli: Cli) -> Outcome {
     let global = cli.global;
@@ -93,10 +96,27 @@ async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
     }
 }
 
-/// Runs an operation of the node with a bar on stderr.
-///
-/// `start` gets the callback for progress reports.
+/// As [`with_progress`], for a change that the node completes by itself. Ctrl-C ends only this command, and it says so.
 async fn with_bar<T, E>(
+    title: &str,
+    global: &GlobalArgs,
+    operation: impl AsyncFnOnce(&mut (dyn FnMut(&OperationStatus) + Send)) -> Result<T, E>,
+) -> Result<T, E> {
+    let note = format!(
+        "interrupted; the node continues `{title}` if it has begun; see `store-admin cluster status`"
+    );
+    // It stays until the process ends, as the handler of the signal does.
+    tokio::spawn(async move {
+        if tokio::signal::ctrl_c().await.is_ok() {
+            output::warn(&note);
+            std::process::exit(INTERRUPTED);
+        }
+    });
+    with_progress(title, global, operation).await
+}
+
+/// Runs an operation with a bar on stderr. It gets the callback for progress reports.
+async fn with_progress<T, E>(
     title: &str,
     global: &GlobalArgs,
     operation: impl AsyncFnOnce(&mut (dyn FnMut(&OperationStatus) + Send)) -> Result<T, E>,

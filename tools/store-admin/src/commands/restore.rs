@@ -10,7 +10,7 @@ use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::{connect, read_secret};
 
-use super::with_bar;
+use super::with_progress;
 
 /// Restores tables of a backup into the cluster of the connected node.
 pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
@@ -62,7 +62,7 @@ pub(super) async fn from(
     json: bool,
 ) -> Outcome {
     let client = connect(global).await?;
-    let restored = with_bar(what, global, async |tell| client.restore(file, options, tell).await).await;
+    let restored = with_progress(what, global, async |tell| client.restore(file, options, tell).await).await;
     tell(&restored.map_err(|failure| Failure::of(&failure))?, json)
 }
 
@@ -75,7 +75,7 @@ pub(super) async fn import(global: &GlobalArgs, args: &ImportArgs) -> Outcome {
     let title = format!("import {}", args.table);
     let options = args.options();
     let imported =
-        with_bar(&title, global, async |tell| client.import(&source, &args.table, &options, tell).await);
+        with_progress(&title, global, async |tell| client.import(&source, &args.table, &options, tell).await);
     tell(&imported.await.map_err(|failure| Failure::of(&failure))?, args.output.json)
 }
 

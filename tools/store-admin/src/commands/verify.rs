@@ -8,12 +8,12 @@ use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
 
-use super::with_bar;
+use super::with_progress;
 
 /// Compares all copies. A copy that could not be read proves nothing, so it counts as a failure too.
 pub(super) async fn run(global: &GlobalArgs, args: &VerifyArgs) -> Outcome {
     let client = connect(global).await?;
-    let report = with_bar("verify", global, async |progress| match args.content {
+    let report = with_progress("verify", global, async |progress| match args.content {
         true => client.verify_content(progress).await,
         false => client.verify(progress).await,
     });

@@ -74,8 +74,9 @@ impl Bar {
 
 fn terminal_bar() -> ProgressBar {
     let bar = ProgressBar::with_draw_target(Some(1), ProgressDrawTarget::stderr_with_hz(10));
-    let style = ProgressStyle::with_template("[{bar:25}] {wide_msg}")
-        .unwrap_or_else(|_| ProgressStyle::default_bar());
+    // The text has lines of its own, so that a narrow terminal cuts off no number.
+    let style =
+        ProgressStyle::with_template("{msg}\n[{wide_bar}]").unwrap_or_else(|_| ProgressStyle::default_bar());
     bar.set_style(style.progress_chars("=> "));
     bar
 }

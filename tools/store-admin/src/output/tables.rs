@@ -58,6 +58,11 @@ pub(crate) fn info_text(document: &TableDocument<'_>) -> String {
     if let Some(field) = document.layout.expires() {
         head.row(["expires".into(), format!("each record at its {field}")]);
     }
+    let is_listed = |name: &str| document.layout.fields().iter().any(|field| field.name == name);
+    for index in def.indexes.iter().filter(|index| !index.on.field().is_some_and(is_listed)) {
+        let kind = if index.unique { "unique index" } else { "index" };
+        head.row([kind.into(), format!("{}, over {}", index.name, index.on)]);
+    }
     format!("{}\n{}\n{}", head.text(), fields(info, document.layout).text(), copies(&info.copies).text())
 }
 
