@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use serde::Serialize;
+use serde_json::Value as Json;
 
+use crate::logical::scalars::{AFTER_ALL_TIMES, BEFORE_ALL_TIMES};
 use crate::name::{NodeName, TableName};
 use crate::record::stored::Stored;
 use crate::record::value::Value;
@@ -27,7 +29,24 @@ pub struct Untyped;
 /// A value that no field can hold, such as NaN, becomes one that the query refuses.
 fn readable<T: Stored + Serialize>(value: &T) -> Value {
     let of = T::logical_type();
-    of.value_of(value).and_then(|value| of.readable(value)).unwrap_or(Value::List(vec![Value::F64(f64::NAN)]))
+    let readable = of.value_of(value).and_then(|value| of.readable(value)).ok();
+    readable
+        .or_else(|| of.is_time().then(|| beyond(serde_json::to_value(value).ok()))?)
+        .unwrap_or(Value::List(vec![Value::F64(f64::NAN)]))
+}
+
+/// On which side of all stored times one lies that cannot be stored, given what serde makes of it.
+fn beyond(time: Option<Json>) -> Option<Value> {
+    let is_early = match time {
+        // serde refuses a `SystemTime` before 1970.
+        None => true,
+        Some(Json::Object(_)) => false,
+        Some(Json::Array(parts)) => parts.first()?.as_i64()? <= 0,
+        Some(Json::String(text)) if text.starts_with('-') || text.starts_with("0000") => true,
+        Some(Json::String(text)) if text.starts_with('+') || text.starts_with("9999") => false,
+        Some(_) => return None,
+    };
+    Some(if is_early { BEFORE_ALL_TIMES } else { AFTER_ALL_TIMES }.into())
 }
 
 impl<T: Stored + Serialize> ValueFor<T> for T {

@@ -114,7 +114,11 @@ impl_key_field! {
     #[cfg(feature = "uuid")]
     uuid::Uuid: |value, key| put_bytes(key, value.as_bytes());
     #[cfg(feature = "chrono")]
-    chrono::DateTime<chrono::Utc>: |value, key| put_bytes(key, &time_bytes(value.timestamp(), value.timestamp_subsec_nanos()));
+    chrono::NaiveDate: |value, key| put_bytes(key, format!("{value:?}").as_bytes());
+    #[cfg(feature = "chrono")]
+    chrono::NaiveTime: |value, key| put_bytes(key, format!("{value:?}").as_bytes());
+    #[cfg(feature = "chrono")]
+    chrono::NaiveDateTime: |value, key| put_bytes(key, format!("{value:?}").as_bytes());
     #[cfg(feature = "jiff")]
     jiff::Timestamp: |value, key| put_time(key, value.as_nanosecond());
     #[cfg(feature = "time")]
@@ -131,6 +135,15 @@ fn put_system_time(key: &mut Vec<u8>, time: SystemTime) {
     match time.duration_since(SystemTime::UNIX_EPOCH) {
         Ok(since) => put_time(key, since.as_nanos().cast_signed()),
         Err(before) => put_time(key, -before.duration().as_nanos().cast_signed()),
+    }
+}
+
+#[cfg(feature = "chrono")]
+impl<Tz: chrono::TimeZone> KeyField for chrono::DateTime<Tz> {
+    const KEY_VERIFIED: bool = true;
+
+    fn append_to_key(&self, key: &mut Vec<u8>) {
+        put_bytes(key, &time_bytes(self.timestamp(), self.timestamp_subsec_nanos()));
     }
 }
 

@@ -5,6 +5,7 @@ use serde_json::{Map, Value as Json};
 use super::integer::Whole;
 use super::logical_type::{LogicalType, Named};
 use super::marks::Mark;
+use super::scalars::{AFTER_ALL_TIMES, BEFORE_ALL_TIMES, time_bytes};
 use crate::error::{RecordError, shortened};
 use crate::record::field_type::FieldType;
 use crate::record::json::describe;
@@ -227,6 +228,12 @@ impl LogicalType {
         match (self, given) {
             (Self::Optional(_), Value::Null) => Some(Value::Null),
             (Self::Optional(inner), _) => inner.operand(given),
+            (_, Value::String(text)) if self.is_time() && text == BEFORE_ALL_TIMES => {
+                Some(Value::Bytes(time_bytes(i64::MIN, 0)))
+            }
+            (_, Value::String(text)) if self.is_time() && text == AFTER_ALL_TIMES => {
+                Some(Value::Bytes(time_bytes(i64::MAX, 0)))
+            }
             (Self::F32, _) => match fitted {
                 Value::F64(number) => Some(Value::F64(f64::from(number as f32))),
                 _ => None,

@@ -13,6 +13,9 @@ use super::logical_type::LogicalType;
 const SECONDS_MAX: i64 = 253_402_300_799;
 const SECONDS_MIN: i64 = -62_167_219_200;
 const NANOS_PER_SECOND: u32 = 1_000_000_000;
+/// Times that a condition may name, and no record can hold.
+pub(crate) const BEFORE_ALL_TIMES: &str = "-infinity";
+pub(crate) const AFTER_ALL_TIMES: &str = "infinity";
 
 /// Seconds in eight bytes and nanoseconds in four, big-endian.
 pub(crate) fn duration_bytes(seconds: u64, nanos: u32) -> Vec<u8> {
@@ -96,6 +99,10 @@ impl LogicalType {
     /// Whether the values are stored as bytes of this module, and written as text.
     pub(crate) const fn is_scalar(&self) -> bool {
         matches!(self, Self::Uuid | Self::Timestamp | Self::SystemTime | Self::Duration) || self.is_address()
+    }
+
+    pub(crate) fn is_time(&self) -> bool {
+        matches!(self.required(), Self::Timestamp | Self::SystemTime)
     }
 
     pub(crate) const fn is_address(&self) -> bool {

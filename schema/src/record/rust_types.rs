@@ -61,7 +61,7 @@ use crate::record::stored::Stored;
     message = "`{Self}` cannot be a field of a record",
     label = "not a field type of a table",
     note = "write #[derive(FieldShape)] above a type of your own, or #[record(serde)] above the field to store any serde type as JSON",
-    note = "Uuid and the timestamps of chrono, jiff and time need the Cargo feature of that name"
+    note = "the Cargo features uuid, chrono, jiff and time add only these: Uuid; DateTime, NaiveDate, NaiveTime and NaiveDateTime; Timestamp; OffsetDateTime"
 )]
 pub trait FieldShape {
     /// Whether serde always writes the same value as the same bytes; false if a `HashMap` or a set is inside.
@@ -199,7 +199,13 @@ impl_shapes! {
     #[cfg(feature = "uuid")]
     [] uuid::Uuid => LogicalType::Uuid;
     #[cfg(feature = "chrono")]
-    [] chrono::DateTime<chrono::Utc> => LogicalType::Timestamp;
+    [Tz: chrono::TimeZone] chrono::DateTime<Tz> => LogicalType::Timestamp;
+    #[cfg(feature = "chrono")]
+    [] chrono::NaiveDate => LogicalType::String;
+    #[cfg(feature = "chrono")]
+    [] chrono::NaiveTime => LogicalType::String;
+    #[cfg(feature = "chrono")]
+    [] chrono::NaiveDateTime => LogicalType::String;
     #[cfg(feature = "jiff")]
     [] jiff::Timestamp => LogicalType::Timestamp;
     #[cfg(feature = "time")]
