@@ -9,6 +9,8 @@ use crate::peers::{Cluster, Peer, mnesia, tabularaft};
 use crate::workload::{Contender, Measure, Promise, Workload};
 use compare_lines::process::Process;
 
+/// The heading of its table.
+pub const TITLE: &str = "A table of many records: copy to a node that has none, restart, memory";
 const TABLE: &str = "item";
 const PEERS: [Peer; 2] = [Peer::Tabularaft, Peer::Mnesia];
 
@@ -24,8 +26,7 @@ struct Taken {
 
 /// Takes the figures for tables in ram and on disc.
 pub async fn run(records: u64, settings: &Settings) -> SceneResult {
-    let title = "A table of many records: copy to a node that has none, restart, memory";
-    step(title);
+    step(TITLE);
     let mut workloads = Vec::new();
     for copy in ["ram", "disc"] {
         let mut all = Vec::new();
@@ -51,7 +52,7 @@ pub async fn run(records: u64, settings: &Settings) -> SceneResult {
             add("bytes per record after a restart", Measure::Bytes, |taken| &taken.memory_after_restart);
         }
     }
-    SceneResult { title, workloads }
+    SceneResult { title: TITLE, workloads }
 }
 
 fn row(title: String, measure: Measure) -> WorkloadResult {

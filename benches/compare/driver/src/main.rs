@@ -39,6 +39,9 @@ struct Args {
     /// Takes these parts only; may be given several times.
     #[arg(long, value_enum)]
     only: Vec<Group>,
+    /// Takes only the workloads whose `SCENE: WORKLOAD` contains this text; may be given several times.
+    #[arg(long)]
+    matching: Vec<String>,
     /// Against these peers only; Tabularaft always takes part.
     #[arg(long, value_enum, value_delimiter = ',')]
     peers: Vec<Peer>,
@@ -70,6 +73,11 @@ impl Args {
         }
     }
 
+    fn takes(&self, group: Group, title: &str) -> bool {
+        let matches = self.matching.is_empty() || self.matching.iter().any(|text| title.contains(text));
+        matches && (self.only.is_empty() || self.only.contains(&group))
+    }
+
     fn sizes(&self) -> Sizes {
         let read = self.records.max(10_000);
         Sizes { read, written: (read / 10).max(10_000) }
@@ -95,12 +103,15 @@ async fn main() -> ExitCode {
 async fn measure(args: &Args) -> Result<(), Failure> {
     let settings = args.settings();
     let mut results = Vec::new();
-    for scene in plan::scenes(args.sizes()) {
-        if args.only.is_empty() || args.only.contains(&scene.group) {
+    for mut scene in plan::scenes(args.sizes()) {
+        scene
+            .workloads
+            .retain(|workload| args.takes(scene.group, &format!("{}: {}", scene.title, workload.title)));
+        if !scene.workloads.is_empty() {
             results.push(compare::run(scene, &settings).await);
         }
     }
-    if args.only.is_empty() || args.only.contains(&Group::Load) {
+    if args.takes(Group::Load, load::TITLE) {
         results.push(load::run(args.sizes().read, &settings).await);
     }
     let versions = futures::future::join_all(settings.peers.iter().map(|peer| peer.version())).await;
