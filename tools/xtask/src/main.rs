@@ -13,6 +13,7 @@ mod step;
 mod systems;
 mod tidy;
 mod trials;
+mod unlocked;
 
 use std::env;
 use std::process::ExitCode;
@@ -27,6 +28,7 @@ usage: cargo xtask COMMAND
   compat  [--short] [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   systems the crates compile for macOS and Windows; needs the standard library of both targets
+  unlocked a user's crate compiles without our lock file
   cost    instructions and task polls per write, alone and in batches; needs valgrind
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
@@ -52,6 +54,7 @@ fn main() -> ExitCode {
         ["compat", words @ ..] => releases::compat(words),
         ["upgrade", words @ ..] => releases::upgrade(words),
         ["systems"] => systems::run(),
+        ["unlocked"] => unlocked::run(),
         ["cost"] => cost::run(),
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::build::{Build, library_name, text};
 use super::history;
 use super::list::Release;
-use crate::step;
+use crate::{step, unlocked};
 
 /// How long one program may run, for the command `timeout`.
 const RUN_SECONDS: &str = "120";
@@ -75,6 +75,7 @@ fn programs(release: &Release, folder: &Path) -> Result<Vec<PathBuf>, String> {
     };
     let main = |example: PathBuf| if example.is_dir() { example.join("main.rs") } else { example };
     let mut programs: Vec<PathBuf> = files("cluster/examples")?.into_iter().map(main).collect();
+    programs.push(step::root().join(unlocked::PROGRAM));
     for page in files("docs/guide")?.into_iter().chain([source.join("README.md")]) {
         let text = fs::read_to_string(&page).map_err(|error| format!("{}: {error}", page.display()))?;
         let stem = page.strip_prefix(&source).unwrap_or(&page).with_extension("");
