@@ -3,6 +3,7 @@
 pub use tabularaft_store::{BackupError, IndexReadError};
 
 pub use crate::admin::AdminError;
+use crate::admin::AdminErrorKind;
 pub use crate::admin::backup::BackupFailure;
 pub use crate::coordination::calls::book::BookError;
 pub use crate::coordination::error::{CallError, LockError, RegisterError};
@@ -79,6 +80,48 @@ pub enum Error {
     /// Any other error of this crate; `downcast_ref` gives it back.
     #[error(transparent)]
     Other(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl Error {
+    /// Whether it is safe to repeat the operation, and that may succeed a little later: a web service answers 503 then. It is
+    /// false if the operation may have happened and must not happen twice, as after [`WriteError::Unknown`].
+    pub fn is_retryable(&self) -> bool {
+        match self {
+            Self::Write(error) | Self::Table(TableError::Write(error)) => error.is_retryable(),
+            Self::Read(error) | Self::Subscribe(SubscribeError::Read(error)) => error.is_retryable(),
+            Self::Transaction(error) => error.is_retryable(),
+            Self::Join(error) => error.is_retryable(),
+            Self::Start(StartError::Join { source, .. }) => source.is_retryable(),
+            Self::Lock(LockError::Rejected(rejection)) => rejection.is_retryable(),
+            Self::Lock(LockError::Held { .. } | LockError::NoQuorum | LockError::TimedOut { .. })
+            | Self::Membership(
+                MembershipError::NotDone(_) | MembershipError::Busy | MembershipError::NotSafeToStop(_),
+            )
+            | Self::Call(CallError::NotSent { .. } | CallError::NodeDown { .. })
+            | Self::Call(CallError::Overloaded(_) | CallError::NoSuchService { .. })
+            | Self::Register(RegisterError::NoQuorum)
+            | Self::NotReady(_)
+            | Self::Needs(_) => true,
+            Self::Other(error) => is_other_retryable(&**error),
+            _ => false,
+        }
+    }
+}
+
+fn is_other_retryable(error: &(dyn std::error::Error + 'static)) -> bool {
+    let of_admin =
+        |error: &AdminError| matches!(error.kind, AdminErrorKind::Unreachable | AdminErrorKind::NotReady);
+    let of_backup = |failure: &BackupFailure| match failure {
+        BackupFailure::Node(error) => of_admin(error),
+        other => matches!(other, BackupFailure::Differs { .. } | BackupFailure::Panicked),
+    };
+    // The steps that are done would be done again.
+    let of_bulk = |error: &BulkError| error.done == 0 && error.cause.is_retryable();
+    error.downcast_ref().is_some_and(of_admin)
+        || error.downcast_ref().is_some_and(of_backup)
+        || error.downcast_ref().is_some_and(of_bulk)
+        || error.downcast_ref().is_some_and(ConnectError::is_retryable)
+        || error.downcast_ref().is_some_and(IndexReadError::is_retryable)
 }
 
 macro_rules! impl_others {

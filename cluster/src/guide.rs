@@ -3,6 +3,7 @@
 // pages' links to files.
 
 //! [modules.md]: crate::guide::modules
+//! [web-service.md]: crate::guide::web_service
 //! [testing.md]: crate::guide::testing
 //! [tables.md]: crate::guide::tables
 //! [changing-records.md]: crate::guide::changing_records
@@ -186,3 +187,6 @@ pub mod modules {}
 #[cfg(not(doctest))]
 #[doc = include_str!("../guide/testing.md")]
 pub mod testing {}
+
+#[doc = include_str!("../guide/web-service.md")]
+pub mod web_service {}

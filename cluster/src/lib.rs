@@ -87,6 +87,7 @@
 //! | `chrono`, `jiff`, `time`, `uuid` | the types of these crates as fields and keys |
 //! | `metrics` | `Metrics::record`, for the recorder of the crate `metrics` |
 
+#![cfg_attr(not(any(test, feature = "test-hooks")), warn(missing_debug_implementations))]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 /// The README's program runs.

@@ -2,6 +2,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod counters;
+pub(crate) mod debug;
 pub(crate) mod example;
 pub(crate) mod executor;
 pub(crate) mod handover;

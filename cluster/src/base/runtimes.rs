@@ -19,9 +19,10 @@ use crate::base::host::Trust;
 use crate::base::{handover, runtime};
 
 /// By default a node has as many threads as the application's runtime, within these limits. With two, a long apply does not
-/// delay heartbeats.
+/// delay heartbeats, and with three neither does a long decision beside it. Each more would spread the tables over another arena of
+/// the allocator.
 const THREADS_MIN: usize = 2;
-const THREADS_MAX: usize = 8;
+const THREADS_MAX: usize = 3;
 /// How long the end of the application's runtime waits for the node's threads.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the tasks of single calls may take to find their node stopped.

@@ -9,6 +9,7 @@ use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
+use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{NotReady, ReadError, TableError, WriteError};
@@ -36,6 +37,8 @@ use crate::node::shared::NodeShared;
 pub struct Node {
     pub(crate) inner: Arc<NodeShared>,
 }
+
+impl_debug!(Node, inner.name);
 
 /// # State, readiness and shutdown
 impl Node {

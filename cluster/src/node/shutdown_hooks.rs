@@ -9,6 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use crate::base::debug::impl_debug;
 use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::base::text::duration_text;
@@ -51,6 +52,8 @@ pub struct ShutdownHook {
     timeout: Duration,
     run: Arc<dyn Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync>,
 }
+
+impl_debug!(ShutdownHook, name);
 
 /// A hook that returned an error or took too long.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

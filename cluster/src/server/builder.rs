@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::NodeName;
 
+use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
@@ -75,6 +76,8 @@ pub struct NodeBuilder {
     app_ready: Mutex<Option<AppReady>>,
     worker_threads: Option<usize>,
 }
+
+impl_debug!(NodeBuilder, name);
 
 impl NodeBuilder {
     pub(crate) fn new(name: String) -> Self {
@@ -232,7 +235,7 @@ impl NodeBuilder {
         self
     }
 
-    /// How many threads of its own the node runs on, at most 256. Default: as many as the application's runtime has, from 2 to 8.
+    /// How many threads of its own the node runs on, at most 256. Default: 2, or 3 if the application's runtime has more than 2.
     /// With 0 it runs on the application's runtime, where code that blocks can cost it its leadership and its locks.
     pub fn worker_threads(mut self, threads: usize) -> Self {
         self.worker_threads = Some(threads);

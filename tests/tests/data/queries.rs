@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tabularaft::query::{Access, Filter, Plan, by_index, field};
 use tabularaft::schema::register_index_function;
-use tabularaft::{ReadError, Record, Table};
+use tabularaft::{Page, Query, ReadError, Record, Table};
 use tabularaft_tests::TestCluster;
 
 macro_rules! person {
@@ -83,6 +83,33 @@ macro_rules! person {
                 }
             }
 
+            /// The transaction deletes a third of the records, and inserts some of them again.
+            pub(super) async fn check_own_writes(cluster: &TestCluster) {
+                let key = |person: &$name| (person.room.clone(), person.number);
+                let is_kept = |person: &$name| person.number % 6 != 3;
+                let node = &cluster.handles()[0];
+                let checking = node.transaction(|tx| {
+                    let table = tx.table::<$name>()?;
+                    for person in all().iter().filter(|person| person.number % 3 == 0) {
+                        table.delete_object(person)?;
+                        is_kept(person).then(|| table.insert(person)).transpose()?;
+                    }
+                    for (number, filter) in filters().into_iter().enumerate() {
+                        let mut expected: Vec<_> = all().into_iter().filter(is_kept).collect();
+                        expected.retain(|person| meets(person, number));
+                        expected.sort_by_key(key);
+                        let query = table.query().filter(filter);
+                        let mut found = query.records()?;
+                        found.sort_by_key(key);
+                        assert!(found == expected, "{}", query.explain()?);
+                        let oldest = query.order_by("age").reverse().first()?.map(|person| person.age);
+                        assert_eq!(oldest, expected.iter().map(|person| person.age).max());
+                    }
+                    Ok(())
+                });
+                checking.await.unwrap();
+            }
+
             pub(super) fn check(table: &Table<$name>) {
                 let key = |person: &$name| (person.room.clone(), person.number);
                 for (number, filter) in filters().into_iter().enumerate() {
@@ -102,6 +129,17 @@ macro_rules! person {
                     assert_eq!(threads, expected.iter().map(key).collect::<Vec<_>>(), "{way}");
 
                     for reverse in [false, true] {
+                        for order in ["", "age", "city", "room", "score"] {
+                            let mut sorted = expected.clone();
+                            match order {
+                                "age" => sorted.sort_by_key(|person| person.age),
+                                "city" => sorted.sort_by_key(|person| person.city.clone()),
+                                "score" => sorted.sort_by(|a, b| a.score.total_cmp(&b.score)),
+                                _ => {}
+                            }
+                            let paged = in_pages(table.query().filter(filter.clone()), order, reverse);
+                            assert!(paged == sorted, "{filter} by {order}, reverse: {reverse}");
+                        }
                         let ordered = table.query().filter(filter.clone()).order_by("age").limit(7);
                         let ordered = if reverse { ordered.reverse() } else { ordered };
                         let ages: Vec<_> = ordered.records().unwrap().iter().map(|person| person.age).collect();
@@ -126,6 +164,19 @@ person!(Set, "set", "set", "ram", "set_letters", set);
 person!(Ordered, "ordered", "ordered-set", "disc", "ordered_letters", ordered);
 person!(OnDisc, "on_disc", "set", "disc-only", "on_disc_letters", on_disc);
 person!(Bag, "bag", "bag", "ram", "bag_letters", bag);
+
+/// All pages, in ascending order.
+fn in_pages<R: Record>(query: Query<'_, R>, order: &str, reverse: bool) -> Vec<R> {
+    let query = if order.is_empty() { query } else { query.order_by(order) };
+    let query = if reverse { query.reverse() } else { query };
+    let next = |page: &Page<R>| Some(query.page(Some(page.next.as_ref()?), 37).unwrap());
+    let pages = std::iter::successors(Some(query.page(None, 3).unwrap()), next);
+    let mut records: Vec<R> = pages.take(20).flat_map(|page| page.records).collect();
+    if reverse {
+        records.reverse();
+    }
+    records
+}
 
 fn filters() -> Vec<Filter> {
     vec![
@@ -158,6 +209,10 @@ async fn every_filter_finds_what_looking_at_all_records_finds() {
     ordered::check(&ordered::filled(&cluster).await);
     on_disc::check(&on_disc::filled(&cluster).await);
     bag::check(&bag::filled(&cluster).await);
+    set::check_own_writes(&cluster).await;
+    ordered::check_own_writes(&cluster).await;
+    on_disc::check_own_writes(&cluster).await;
+    bag::check_own_writes(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

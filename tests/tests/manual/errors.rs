@@ -6,7 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use tabularaft::error::{JoinError, ReadError, Rejection, TransactionError, TxError, WriteError};
+use tabularaft::error::{
+    CallError, Error, JoinError, LockError, MembershipError, ReadError, RegisterError, Rejection,
+    TransactionError, TxError, WriteError,
+};
 
 /// Users meet these only inside another error, whose row covers them.
 const NESTED: &[&str] = &["ConnectError", "TransportError"];
@@ -157,5 +160,34 @@ fn the_retry_column_agrees_with_is_retryable() {
     for (is_retryable, inner) in reads.chain(refusals) {
         let error = TransactionError::from(inner);
         assert_eq!(error.is_retryable(), is_retryable, "{error:?}");
+        assert_eq!(Error::from(error).is_retryable(), is_retryable);
     }
+}
+
+/// The variants of those samples that are retryable once they are wrapped.
+fn retried_as_any<E: Debug + Into<Error>>(samples: impl IntoIterator<Item = E>) -> BTreeSet<String> {
+    let named = samples.into_iter().map(|error| (identifier(&format!("{error:?}")), error.into()));
+    named.filter(|(_, error): &(String, Error)| error.is_retryable()).map(|(name, _)| name).collect()
+}
+
+#[test]
+fn the_retry_column_agrees_with_the_wrapping_error() {
+    let text = String::new;
+    assert_eq!(retried_as_any(rejections()), retried_on_page("Rejection"));
+    let changes = [
+        MembershipError::NotDone(text()),
+        MembershipError::Busy,
+        MembershipError::NotSafeToStop(text()),
+        MembershipError::Refused(text()),
+    ];
+    assert_eq!(retried_as_any(changes), retried_on_page("MembershipError"));
+    assert_eq!(
+        retried_as_any([RegisterError::NoQuorum, RegisterError::Stopped]),
+        retried_on_page("RegisterError")
+    );
+    assert!(
+        Error::from(LockError::NoQuorum).is_retryable() && !Error::from(LockError::Stopped).is_retryable()
+    );
+    assert!(Error::Call(CallError::Overloaded(text())).is_retryable());
+    assert!(!Error::from(WriteError::Unknown { why: text() }).is_retryable());
 }

@@ -3,6 +3,7 @@
 //! | a block | is run by |
 //! |---|---|
 //! | `rust` | `cargo test --doc`, for which the page is included in `cluster/src` |
+//! | `rs` | the example `web_service`, from which its paragraphs are taken |
 //! | `sh` | this test: all blocks of a page, from top to bottom, in one shell in an empty directory |
 //! | a line of `sh` that begins with `cargo` | `.ci/run`, which has the same line |
 //!
@@ -101,6 +102,16 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
                     let url = text.split('"').nth(1).unwrap();
                     let repository = format!("repository = \"{url}\"");
                     assert!(manifest.contains(&repository), "{page}: Cargo.toml lacks `{repository}`");
+                }
+                "rs" => {
+                    let plain =
+                        |text: &str| text.replace("pub(crate)", "").split_whitespace().collect::<String>();
+                    let files = fs::read_dir(root().join("tools/http/examples/web_service")).unwrap();
+                    let example: String =
+                        files.map(|file| fs::read_to_string(file.unwrap().path()).unwrap()).collect();
+                    for part in text.split("\n\n") {
+                        assert!(plain(&example).contains(&plain(part)), "{page}: the example lacks:\n{part}");
+                    }
                 }
                 // A diagram.
                 "text" => {}

@@ -9,7 +9,7 @@
 //! use tabularaft_http::Access;
 //!
 //! let node = tabularaft::Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
-//! let app = axum::Router::new().nest("/store", tabularaft_http::router(&node, Access::Tokens));
+//! let app = axum::Router::new().nest_service("/store", tabularaft_http::router(&node, Access::Tokens));
 //! let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
 //! // With the callers' addresses, audit events say where a change came from.
 //! tokio::spawn(axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).into_future());

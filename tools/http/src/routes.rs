@@ -15,8 +15,9 @@ use crate::{api, console};
 
 const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// The routes of a node, to be served as they are or nested under a path. They bound bodies, queries and streams. TLS, and
-/// limits on connections, are up to the server.
+/// The routes of a node, to be served as they are or mounted with [`Router::nest_service`], which fits a router of any state.
+/// They bound bodies, queries and streams. TLS, and limits on connections, are up to the server. An open watch ends when the node
+/// stops, so a graceful shutdown must not wait for it without a limit.
 ///
 /// # Panics
 /// Outside of a tokio runtime: it starts a task that samples the node for the console's plots, until the router is dropped.

@@ -12,6 +12,7 @@ use crate::admin::client::admin_client::AdminClient;
 use crate::admin::client::link::Link;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest};
+use crate::base::debug::impl_debug;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -24,6 +25,8 @@ pub struct Session {
     pub(super) node: Arc<NodeShared>,
     pub(super) caller: Caller,
 }
+
+impl_debug!(Session);
 
 impl Session {
     /// A caller without a token. It can only read.

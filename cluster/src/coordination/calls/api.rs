@@ -11,6 +11,7 @@ use super::book::AddressBook;
 use super::connections::{PeerInfo, ServiceConnections};
 use super::proxy::Proxy;
 use super::route::{Origin, Target};
+use crate::base::debug::impl_debug;
 use crate::coordination::error::CallError;
 use crate::coordination::services::method::Method;
 use crate::data::member_view::snapshot::MemberInfo;
@@ -32,6 +33,8 @@ use crate::transport::{Secret, TransportConfig};
 /// ```
 #[derive(Clone)]
 pub struct Client(Origin);
+
+impl_debug!(Client);
 
 impl Client {
     /// A client with an empty book. Without a secret it reaches only loopback addresses.

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use super::info::LockInfo;
 use super::lock_guard::LockGuard;
 use super::session::LockSession;
+use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::coordination::error::LockError;
 use crate::coordination::registry::access::store_view;
@@ -48,6 +49,8 @@ pub struct Lock {
     name: Arc<str>,
     delay: Duration,
 }
+
+impl_debug!(Lock, name);
 
 /// # Taking a lock
 impl Node {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::component::Component;
 use super::report::{ComponentStatus, NeedStatus, NeedsReport};
+use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::store_view;
@@ -27,6 +28,8 @@ pub struct Declaration {
     component: ComponentRecord,
     record: OwnedRecord,
 }
+
+impl_debug!(Declaration);
 
 /// The needs of a component were not satisfied in time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -56,6 +59,8 @@ pub struct NeedEvents {
     component: ComponentRecord,
     satisfied: BTreeSet<String>,
 }
+
+impl_debug!(NeedEvents);
 
 /// # Declaring offers and needs
 impl Node {

@@ -4,6 +4,8 @@ use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::debug::impl_debug;
+
 /// A method with the types of its request, its reply and its error. [`interface!`](crate::interface) declares several, with a client.
 ///
 /// Between programs the types are encoded by postcard, which has no field names. So raise the version when a type
@@ -21,6 +23,8 @@ pub struct Method<Q, R, E = String> {
     pub(crate) is_idempotent: bool,
     types: PhantomData<fn(Q) -> Result<R, E>>,
 }
+
+impl_debug!(Method<Q, R, E>, name);
 
 impl<Q, R, E> Method<Q, R, E> {
     /// A method of version 1, with a name of 1 to 255 bytes.

@@ -15,6 +15,7 @@ use super::mailbox::{Mailbox, MailboxLimits};
 use super::method::{Method, MethodInfo};
 use super::shape::shape_of;
 use super::wire::{BODY_BYTES_MAX, Encoding, RawError};
+use crate::base::debug::impl_debug;
 use crate::base::text::in_range;
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
@@ -34,6 +35,8 @@ pub struct Service {
     pub(super) mailbox: Arc<Mailbox>,
 }
 
+impl_debug!(Service);
+
 /// Describes a [`Service`]. [`Node::serve`](crate::Node::serve) checks the settings.
 #[must_use]
 pub struct ServiceBuilder {
@@ -42,6 +45,8 @@ pub struct ServiceBuilder {
     pub(super) message_bytes_max: usize,
     pub(super) timeout_max: Duration,
 }
+
+impl_debug!(ServiceBuilder);
 
 struct Served {
     name: &'static str,

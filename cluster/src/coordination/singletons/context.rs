@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+use crate::base::debug::impl_debug;
 use crate::coordination::error::RegisterError;
 use crate::coordination::services::registration::{Offer, Registration};
 use crate::coordination::services::running_calls::RunningCalls;
@@ -22,6 +23,8 @@ pub struct SingletonContext {
     pub(super) run: Arc<tokio::sync::Mutex<()>>,
     pub(super) stopping: watch::Receiver<bool>,
 }
+
+impl_debug!(SingletonContext, name);
 
 impl SingletonContext {
     /// The node on which it runs.

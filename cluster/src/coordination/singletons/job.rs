@@ -11,6 +11,7 @@ use super::api::{Singleton, SingletonHandle};
 use super::clock;
 use super::context::SingletonContext;
 use super::instance::contained;
+use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::create_system_table;
@@ -58,6 +59,8 @@ pub struct JobRun {
     /// The node, and the token for the run's writes.
     pub context: SingletonContext,
 }
+
+impl_debug!(JobRun);
 
 impl Schedule {
     /// A run is due at each multiple of `period` since 1970, from the job's first start on. 1 ms to 366 days.

@@ -7,6 +7,7 @@ use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView, key_of_storage_key};
 
 use super::declared::{Entries, entries};
+use crate::base::debug::impl_debug;
 use crate::base::text::joined;
 use crate::data::table::{Cursor, Page, Table};
 use crate::data::transaction::{Reading, Span};
@@ -48,6 +49,8 @@ pub struct IndexScan<'t, R> {
     reverse: bool,
     limit: usize,
 }
+
+impl_debug!(IndexScan<'t, R>);
 
 /// Where the records come from.
 enum Source<'t, R> {

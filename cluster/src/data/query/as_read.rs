@@ -45,6 +45,11 @@ impl QueriedField {
         self.read_as.as_ref().unwrap_or(self.path.of())
     }
 
+    pub(super) fn value_in(&self, copy: &TableView, record: &[u8]) -> Result<Value, RecordError> {
+        let mut fields = copy.def().shape.decode_first(record, self.path.first_field() + 1)?;
+        Ok(self.value(&fields.pop().unwrap_or(Value::Null))?.into_owned())
+    }
+
     /// Its value, given that of the field with which its path begins.
     pub(super) fn value<'v>(&self, first: &'v Value) -> Result<Cow<'v, Value>, RecordError> {
         let stored = self.path.value(first)?;

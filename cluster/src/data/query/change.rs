@@ -11,10 +11,9 @@ use super::builder::Query;
 use super::compiled::Compiled;
 use crate::base::progress::Progress;
 use crate::data::table::BulkError;
-use crate::data::transaction::{TransactionError, TransactionOptions, Tx, TxError, TxTable};
+use crate::data::transaction::{Reading, TransactionError, TransactionOptions, Tx, TxError, TxTable};
 use crate::engine::error::{ReadError, TableError};
 use crate::engine::replica::readable::decode;
-use crate::engine::write::not_applicable;
 use crate::node::handle::Node;
 
 /// The most records of one step. A step that is too large for a transaction, or loses to other writers, is halved.
@@ -73,9 +72,7 @@ impl<R: Record> Query<'_, R> {
         self.in_steps(Some(&|table, key, stored| {
             let mut record = decode(table.copy(), &stored)?;
             change(&mut record);
-            if record.key().as_bytes() != &key[..] {
-                return Err(not_applicable(table.copy().def(), "an update must not change the key").into());
-            }
+            table.check_key(&key, &record)?;
             table.replace_stored(&stored, &record)
         }))
         .await
@@ -122,7 +119,7 @@ impl<R: Record> Query<'_, R> {
         }
         let (mut keys, limit) = (Vec::new(), self.wanted.limit.unwrap_or(usize::MAX));
         let found = self.wanted.prepare(&copy).and_then(|prepared| {
-            prepared.visit(&copy, &mut |record| {
+            prepared.visit(Reading::of(&copy), &mut |record| {
                 if keys.len() < limit && self.passes_tests(&copy, record)? {
                     let key = copy.def().key_of_record(record)?;
                     let is_bag = copy.def().kind == TableKind::Bag;

@@ -12,20 +12,24 @@
 //! | `plan.rs` | the chosen access path, for `explain` |
 //! | `run.rs` | running the query along it |
 //! | `key_order.rs` | the same plans for the scans of `store-admin`, which come in key order |
-//! | `builder.rs`, `parallel.rs` | what a typed table offers |
+//! | `builder.rs`, `methods.rs`, `page.rs`, `parallel.rs` | what a typed table offers |
 //! | `change.rs` | deleting and updating what a query finds |
+
+// The API pages list methods in this order. The empty line keeps rustfmt from sorting.
+mod methods;
 
 mod as_read;
 mod builder;
 mod change;
 pub(crate) mod compiled;
 pub(crate) mod key_order;
+mod page;
 mod parallel;
 mod plan;
 mod planner;
 mod ranges;
 mod run;
 
-pub use builder::Query;
+pub use builder::{Query, ReadQuery};
 pub use plan::{Access, Plan};
 pub use tabularaft_schema::{Condition, Filter, by_index, field};

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{Filter, Value};
+use tabularaft_schema::{Filter, TableKind, Value};
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
 
 use super::as_read::QueriedField;
 use super::compiled::Compiled;
 use super::plan::{Chosen, Path, Plan};
 use super::planner;
+use crate::data::transaction::{Reading, Span};
 use crate::engine::error::ReadError;
 
 /// What a query asks of a table, without the caller's closures.
@@ -38,8 +39,21 @@ pub(super) struct Prepared {
 
 /// Whether the visitor wants more records.
 type Next = Result<ControlFlow<()>, ReadError>;
+/// It gets a storage key and its record.
+type Visit<'v> = &'v mut dyn FnMut(&[u8], &[u8]) -> Next;
 
 impl Wanted {
+    pub(super) fn all(own: &'static Declaration) -> Self {
+        Self {
+            own,
+            filter: Filter::All(Vec::new()),
+            keys: IndexBounds::ALL,
+            order: None,
+            reverse: false,
+            limit: None,
+        }
+    }
+
     pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
         let filter = Compiled::new(copy, self.own, &self.filter)?;
         let order = self.order.as_ref().map(|field| order_path(copy, self.own, field)).transpose()?;
@@ -74,7 +88,11 @@ impl Wanted {
     }
 }
 
-fn order_path(copy: &TableView, own: &Declaration, field: &str) -> Result<QueriedField, ReadError> {
+pub(super) fn order_path(
+    copy: &TableView,
+    own: &Declaration,
+    field: &str,
+) -> Result<QueriedField, ReadError> {
     let table = &copy.def().name;
     match QueriedField::new(copy, own, field, None) {
         Ok(path) if path.of().has_order() => Ok(path),
@@ -90,26 +108,15 @@ impl Prepared {
     /// Gives the records that meet the filter to `visit`, in the wanted order, until it has enough.
     pub(super) fn visit(
         &self,
-        copy: &TableView,
+        reading: Reading<'_>,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
         let Some(field) = &self.sort else {
-            return self.walk(copy, self.reverse, &mut |record| match self.rest.passes(copy, record) {
-                true => visit(record),
-                false => Ok(ControlFlow::Continue(())),
-            });
+            return self.visit_unsorted(reading, &mut |_, record| visit(record));
         };
         let mut found: Vec<(Value, Vec<u8>)> = Vec::new();
-        self.walk(copy, self.reverse, &mut |record| {
-            if self.rest.passes(copy, record) {
-                let value = copy
-                    .def()
-                    .shape
-                    .decode_first(record, field.path.first_field() + 1)?
-                    .pop()
-                    .unwrap_or(Value::Null);
-                found.push((field.value(&value)?.into_owned(), record.to_vec()));
-            }
+        self.visit_unsorted(reading, &mut |_, record| {
+            found.push((field.value_in(reading.copy, record)?, record.to_vec()));
             Ok(ControlFlow::Continue(()))
         })?;
         found.sort_by(|(a, _), (b, _)| if self.reverse { b.cmp(a) } else { a.cmp(b) });
@@ -121,6 +128,26 @@ impl Prepared {
         Ok(())
     }
 
+    /// As [`visit`](Self::visit), in the order of the access path, and with the storage keys.
+    pub(super) fn visit_unsorted(&self, reading: Reading<'_>, visit: Visit<'_>) -> Result<(), ReadError> {
+        let mut filtered = |key: &[u8], record: &[u8]| match self.rest.passes(reading.copy, record) {
+            true => visit(key, record),
+            false => Ok(ControlFlow::Continue(())),
+        };
+        match reading.is_in_transaction() {
+            true => self.walk_in_transaction(reading, &mut filtered),
+            false => self.walk(reading.copy, self.reverse, &mut filtered),
+        }
+    }
+
+    pub(super) fn needs_sort(&self) -> bool {
+        self.sort.is_some()
+    }
+
+    pub(super) fn is_in_key_order(&self, copy: &TableView) -> bool {
+        copy.is_ordered() && matches!(self.chosen.path, Path::Scan | Path::KeyRanges(_))
+    }
+
     /// As [`visit`](Self::visit), in no particular order, and only this thread's share of the records.
     pub(super) fn visit_share(
         &self,
@@ -129,7 +156,7 @@ impl Prepared {
         visit: &mut dyn FnMut(&[u8]) -> Result<(), ReadError>,
     ) -> Result<(), ReadError> {
         let mut number = 0;
-        self.walk(copy, false, &mut |record| {
+        self.walk(copy, false, &mut |_, record| {
             let is_mine = share.has(number);
             number += 1;
             if is_mine && self.rest.passes(copy, record) {
@@ -139,18 +166,52 @@ impl Prepared {
         })
     }
 
-    fn walk(
-        &self,
-        copy: &TableView,
-        reverse: bool,
-        visit: &mut dyn FnMut(&[u8]) -> Next,
-    ) -> Result<(), ReadError> {
+    /// Merges the transaction's own writes, and notes what is read.
+    fn walk_in_transaction(&self, reading: Reading<'_>, visit: Visit<'_>) -> Result<(), ReadError> {
+        let (ranges, index) = match &self.chosen.path {
+            Path::Keys(keys) if reading.copy.def().kind != TableKind::Bag => {
+                for key in directed(keys, self.reverse).filter(|key| self.keys.contain(key)) {
+                    let Some(record) = reading.record(&key.clone().into(), <[u8]>::to_vec)? else { continue };
+                    if visit(key, &record)?.is_break() {
+                        break;
+                    }
+                }
+                return reading.check_size();
+            }
+            Path::Keys(keys) => (keys.iter().map(|key| IndexBounds::prefix(key)).collect(), None),
+            Path::Scan => (vec![self.keys.clone()], None),
+            Path::KeyRanges(ranges) => (ranges.clone(), None),
+            Path::Index { index, ranges, .. } => (ranges.clone(), Some(reading.copy.index(index)?)),
+        };
+        let mut seen = BTreeSet::new();
+        for bounds in directed(&ranges, self.reverse) {
+            let mut next = ControlFlow::Continue(());
+            let mut once = |key: &[u8], record: &[u8]| {
+                if self.keys.contain(key) && (index.is_none() || seen.insert(key.to_vec())) {
+                    next = visit(key, record)?;
+                }
+                Ok(next)
+            };
+            let span = Span { bounds: bounds.clone(), reverse: self.reverse };
+            match index {
+                Some(index) => reading
+                    .scan_index(index, &span, &mut |entry, record| once(entry.storage_key(), record))?,
+                None => reading.scan(&span, &mut once)?,
+            }
+            if next.is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn walk(&self, copy: &TableView, reverse: bool, visit: Visit<'_>) -> Result<(), ReadError> {
         let mut give = |stored: Result<StoredRecord<'_>, StoreError>| {
             let stored = stored?;
             if !self.keys.contain(stored.key()) {
                 return Ok(ControlFlow::Continue(()));
             }
-            visit(&copy.record_bytes(&stored)?)
+            visit(stored.key(), &copy.record_bytes(&stored)?)
         };
         match &self.chosen.path {
             Path::Scan => until_enough(copy.range(tabularaft_store::ALL_KEYS, reverse, None), &mut give),
@@ -179,7 +240,7 @@ impl Prepared {
                     }
                     let next = copy.get_with(key, |row| {
                         let record = copy.record_of(row)?;
-                        visit(&record)
+                        visit(key, &record)
                     });
                     let Some(next) = next?.transpose()? else { continue };
                     if next.is_break() {

@@ -121,7 +121,7 @@ impl<'de> Deserialize<'de> for Cursor {
 }
 
 /// Some records, and the cursor to continue from.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page<R> {
     /// The records, in the order of the scan.
     pub records: Vec<R>,

@@ -8,6 +8,7 @@ use tabularaft_schema::{Record, TableName};
 use tabularaft_store::{TableView, View};
 
 use super::table_id_cache::TableIdCache;
+use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::data::ddl::record_types::InUse;
 use crate::engine::error::ReadError;
@@ -69,6 +70,8 @@ pub struct Table<R> {
     pub(crate) durability: Durability,
     record: PhantomData<fn() -> R>,
 }
+
+impl_debug!(Table<R>, name);
 
 impl<R> Clone for Table<R> {
     fn clone(&self) -> Self {

@@ -6,6 +6,7 @@ use std::ops::RangeBounds;
 use tabularaft_schema::{IndexHandle, Record, Value, ValueFor};
 
 use super::Table;
+use crate::base::debug::impl_debug;
 use crate::data::indexes::IndexScan;
 use crate::data::indexes::declared::entries;
 use crate::engine::error::ReadError;
@@ -38,6 +39,8 @@ pub struct Index<'t, R> {
     table: &'t Table<R>,
     name: String,
 }
+
+impl_debug!(Index<'t, R>, name);
 
 /// # Secondary indexes
 impl<R: Record> Table<R> {
@@ -137,6 +140,8 @@ pub struct TypedIndex<'t, R, V> {
     scan: IndexScan<'t, R>,
     values: PhantomData<fn(V)>,
 }
+
+impl_debug!(TypedIndex<'t, R, V>);
 
 impl<'t, R: Record, V> TypedIndex<'t, R, V> {
     pub(crate) fn new(scan: IndexScan<'t, R>) -> Self {

@@ -21,6 +21,7 @@ mod handle;
 mod no_wait;
 mod open;
 pub(crate) mod record_iter;
+mod sum;
 mod table_id_cache;
 
 pub(crate) use bounds::key_bounds;
@@ -29,4 +30,4 @@ pub use cursor::{Cursor, InvalidCursor, Page};
 pub use handle::{Table, Versioned};
 pub use index::{Index, TypedIndex};
 pub use no_wait::NoWait;
-pub use write::Sum;
+pub use sum::Sum;

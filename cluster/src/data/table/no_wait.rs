@@ -9,6 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::Table;
 use super::write::{bytes, parts};
+use crate::base::debug::impl_debug;
 use crate::engine::error::{FailedWrite, FlushError, WriteError};
 use crate::engine::write::{Op, Rejection, Request};
 
@@ -30,6 +31,8 @@ pub struct NoWait<R> {
     queue: mpsc::Sender<Item>,
     failures: Arc<Mutex<FlushError>>,
 }
+
+impl_debug!(NoWait<R>);
 
 struct Item {
     op: Op,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use tabularaft_schema::{Record, RecordRef, TableId};
 use tabularaft_store::{IndexBounds, KeyBounds, TableRange, TableView, View};
 
+use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::data::table::{Cursor, Page};
 use crate::engine::error::ReadError;
@@ -66,6 +67,8 @@ pub struct Records<R> {
     /// There is nothing between the bounds any more.
     done: bool,
 }
+
+impl_debug!(Records<R>);
 
 impl<R: Record> Records<R> {
     pub(crate) fn new(view: Arc<View>, copy: &TableView, bounds: IndexBounds) -> Self {

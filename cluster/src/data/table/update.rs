@@ -11,7 +11,9 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::Table;
 use super::changes::{Checker, append, call, checker, combine, typed};
-use super::write::{Sum, bytes, parts, sum, write_error};
+use super::sum::{Sum, sum};
+use super::write::{bytes, parts, write_error};
+use crate::base::example::example;
 use crate::data::transaction::{TransactionError, TransactionOptions, TxError};
 use crate::engine::error::WriteError;
 use crate::engine::write::functions::Function;
@@ -20,6 +22,41 @@ use crate::node::handle::Node;
 
 /// # Changing a record in place
 impl<R: Record> Table<R> {
+    /// Changes one record with a closure, in a transaction that queues with the others for it. Returns the changed record, or
+    /// `None` if there is none. `change` may run several times, and must leave the key as it is.
+    ///
+    #[doc = example!(
+        "let changed = users.modify(1, |user| user.name.push('a')).await?;"
+        r#"assert_eq!(changed.unwrap().name, "anna");"#
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::transaction`]. A bag, and a table with local content, are refused.
+    ///
+    /// # Cancel safety
+    ///
+    /// A write whose future is dropped may or may not happen, but never twice.
+    pub async fn modify(
+        &self,
+        key: impl KeyFor<R::Key>,
+        mut change: impl FnMut(&mut R),
+    ) -> Result<Option<R>, TransactionError> {
+        let key = bytes(key.to_key());
+        let options = TransactionOptions { timeout: Some(self.timeout), attempts_max: None };
+        let node = Node { inner: Arc::clone(&self.node) };
+        let changed = node.transaction_with(options, |tx| {
+            tx.set_durability(self.durability);
+            let table = tx.open(self)?;
+            let Some(mut record) = table.stored_for_update(&key)? else { return Ok(None) };
+            change(&mut record);
+            table.check_key(&key, &record)?;
+            table.insert(&record)?;
+            Ok(Some(record))
+        });
+        Ok(changed.await?.value)
+    }
+
     /// Changes one field at the leader, so that concurrent changes never conflict. Without a record under the key,
     /// `otherwise` is inserted first. Returns the field's new value, or the new length of a list.
     ///

@@ -219,24 +219,3 @@ pub(super) fn count(committed: Committed) -> u64 {
         _ => 0,
     }
 }
-
-/// The new value of a numeric field.
-pub(super) fn sum(result: Option<OpResult>) -> Sum {
-    match result {
-        Some(OpResult::Unsigned(value) | OpResult::Count(value)) => Sum::Unsigned(value),
-        Some(OpResult::Integer(value)) => Sum::Integer(value),
-        Some(OpResult::Float(value)) => Sum::Float(value),
-        _ => Sum::Unsigned(0),
-    }
-}
-
-/// The new value of a numeric field.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub enum Sum {
-    /// Of an unsigned field.
-    Unsigned(u64),
-    /// Of a signed field.
-    Integer(i64),
-    /// Of a floating-point field.
-    Float(f64),
-}

@@ -5,6 +5,7 @@ use super::options::{Transacted, TransactionOptions};
 use super::run;
 use super::tx::Tx;
 use super::view::ReadView;
+use crate::base::example::example;
 use crate::engine::error::ReadError;
 use crate::node::handle::Node;
 
@@ -87,6 +88,43 @@ impl Node {
         body: impl FnMut(&Tx) -> Result<T, TxError>,
     ) -> Result<Transacted<T>, TransactionError> {
         run::run(&self.inner, options, body).await
+    }
+
+    /// As [`Node::transaction`], for a closure that returns the application's own error. Any error aborts the transaction, and
+    /// is returned once the leader has confirmed the reads on which it is based.
+    ///
+    #[doc = example!(
+        "enum AppError { NoSuchUser, Store(tabularaft::Error) }"
+        "impl<E: Into<tabularaft::Error>> From<E> for AppError {"
+        "    fn from(error: E) -> Self { Self::Store(error.into()) }"
+        "}"
+        "let found = node.try_transaction(|tx| tx.open(&users)?.get(7)?.ok_or(AppError::NoSuchUser)).await;"
+        "assert!(matches!(found, Err(AppError::NoSuchUser)));"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// That of the closure's last run, or a converted [`TransactionError`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Node::transaction`].
+    pub async fn try_transaction<T, E: From<TransactionError>>(
+        &self,
+        mut body: impl FnMut(&Tx) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let mut own = None;
+        let outcome = self.transaction(|tx| {
+            own = None;
+            body(tx).map_err(|error| {
+                own = Some(error);
+                tx.failure()
+            })
+        });
+        outcome.await.map_err(|error| match (error, own) {
+            (TransactionError::Aborted(_) | TransactionError::Closure(_), Some(own)) => own,
+            (error, _) => error.into(),
+        })
     }
 
     /// All tables of this node at this moment, to be read without any network.

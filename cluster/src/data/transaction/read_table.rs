@@ -8,6 +8,7 @@ use tabularaft_schema::{IndexHandle, KeyFor, Record, TableKind};
 
 use super::reading::Reading;
 use super::scan::Scan;
+use crate::base::debug::impl_debug;
 use crate::data::indexes::IndexScan;
 use crate::data::table::TypedIndex;
 use crate::engine::error::ReadError;
@@ -16,9 +17,11 @@ use crate::engine::replica::readable::{all_decoded, decode};
 /// The records of one table, as a transaction or a view sees them: all at one moment, in a transaction with its own
 /// writes.
 pub struct ReadTable<'t, R> {
-    pub(super) reading: Reading<'t>,
+    pub(crate) reading: Reading<'t>,
     record: PhantomData<fn() -> R>,
 }
+
+impl_debug!(ReadTable<'t, R>);
 
 impl<'t, R: Record> ReadTable<'t, R> {
     pub(super) fn new(reading: Reading<'t>) -> Self {

@@ -47,8 +47,12 @@ impl<'t> Reading<'t> {
         Self { copy, state: None }
     }
 
+    pub(crate) fn is_in_transaction(&self) -> bool {
+        self.state.is_some()
+    }
+
     /// The record under the key of a table that is no bag.
-    pub(super) fn record<T>(
+    pub(crate) fn record<T>(
         &self,
         key: &Bytes,
         read: impl FnOnce(&[u8]) -> T,
@@ -104,13 +108,13 @@ impl<'t> Reading<'t> {
         self.copy.get_with(key, read).and_then(Option::transpose).map_err(ReadError::from)
     }
 
-    pub(super) fn check_size(&self) -> Result<(), ReadError> {
+    pub(crate) fn check_size(&self) -> Result<(), ReadError> {
         self.state.map_or(Ok(()), |state| state.borrow().check_size().map_err(ReadError::TooLarge))
     }
 
     /// Passes the records of the span to `visit` in key order, until it returns `Break`. Records that `visit`
     /// writes are not among them.
-    pub(super) fn scan(
+    pub(crate) fn scan(
         &self,
         span: &Span,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,

@@ -7,6 +7,7 @@ use tabularaft_schema::{CompoundKey, FieldType, Key, KeyFor, KeyPrefix, Record, 
 use tabularaft_store::IndexBounds;
 
 use super::reading::{Reading, Span};
+use crate::base::debug::impl_debug;
 use crate::data::table::key_bounds;
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::decode;
@@ -43,6 +44,8 @@ pub struct Scan<'t, R> {
     problem: Option<ReadError>,
     record: PhantomData<fn() -> R>,
 }
+
+impl_debug!(Scan<'t, R>);
 
 impl<'t, R: Record> Scan<'t, R> {
     pub(super) fn new(reading: Reading<'t>) -> Self {

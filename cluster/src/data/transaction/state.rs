@@ -28,6 +28,8 @@ pub(super) struct TxState {
     pub(super) last_version: u64,
     pub(super) index: LogIndex,
     pub(super) durability: Durability,
+    /// A table that could not be written, because it is not yet expanded for the record type.
+    pub(super) unexpanded: Option<String>,
     /// How much one transaction may read and write: it is sent as one request, and becomes part of one entry of the
     /// log.
     records_max: usize,
@@ -46,6 +48,7 @@ impl TxState {
             last_version: view.last_version(),
             index: view.applied_index(),
             durability: Durability::default(),
+            unexpanded: None,
             records_max: config.transaction_records_max as usize,
             bytes_max: config.transaction_bytes_max as usize,
         }

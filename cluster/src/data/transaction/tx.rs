@@ -11,6 +11,7 @@ use tabularaft_store::{LogIndex, TableView, View};
 use super::error::TxError;
 use super::state::TxState;
 use super::write_table::TxTable;
+use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::data::table::Table;
 use crate::engine::system::lock_token::FencingToken;
@@ -24,6 +25,8 @@ pub struct Tx {
     view: Arc<View>,
     state: RefCell<TxState>,
 }
+
+impl_debug!(Tx);
 
 impl Tx {
     pub(super) fn new(
@@ -171,6 +174,16 @@ impl Tx {
             self.state.borrow_mut().writes.roll_back(before);
         }
         outcome
+    }
+
+    /// Stands for an error of the application's type, which may hide one that is no reason to ask the leader.
+    pub(super) fn failure(&self) -> TxError {
+        let state = self.state.borrow();
+        match (&state.unexpanded, state.check_size()) {
+            (Some(table), _) => Rejection::NotExpanded { table: table.clone() }.into(),
+            (None, Err(limit)) => limit.into(),
+            (None, Ok(())) => TxError::abort("the closure has failed"),
+        }
     }
 
     /// What the closure has collected.

@@ -7,6 +7,7 @@ use tabularaft_store::{LogIndex, View};
 
 use super::read_table::ReadTable;
 use super::reading::Reading;
+use crate::base::debug::impl_debug;
 use crate::data::table::Table;
 use crate::engine::error::ReadError;
 use crate::node::shared::NodeShared;
@@ -20,6 +21,8 @@ pub struct ReadView {
     node: Arc<NodeShared>,
     view: Arc<View>,
 }
+
+impl_debug!(ReadView);
 
 impl ReadView {
     pub(crate) fn at(node: &Arc<NodeShared>, view: Arc<View>) -> Self {

@@ -12,8 +12,9 @@ use super::error::TxError;
 use super::read_table::ReadTable;
 use super::reading::Reading;
 use super::state::TxState;
+use crate::base::debug::impl_debug;
 use crate::engine::error::ReadError;
-use crate::engine::write::{Op, Rejection};
+use crate::engine::write::{Op, Rejection, not_applicable};
 
 /// A typed table in a transaction. What is read is checked at the end. Writes happen at the end too, but the
 /// transaction's own reads see them before.
@@ -21,6 +22,8 @@ pub struct TxTable<'t, R> {
     pub(super) read: ReadTable<'t, R>,
     state: &'t RefCell<TxState>,
 }
+
+impl_debug!(TxTable<'t, R>);
 
 /// # Writing
 impl<'t, R: Record> TxTable<'t, R> {
@@ -60,7 +63,10 @@ impl<'t, R: Record> TxTable<'t, R> {
     /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
     /// ```
     pub fn get_for_update(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TxError> {
-        let key: Bytes = key.to_key().into_bytes().into();
+        self.stored_for_update(&key.to_key().into_bytes().into())
+    }
+
+    pub(crate) fn stored_for_update(&self, key: &Bytes) -> Result<Option<R>, TxError> {
         if self.is_bag() {
             let table = self.read.reading.copy.def().name.to_string();
             let why = "the records of a bag cannot be read for update; read them with get_all: the transaction runs \
@@ -68,8 +74,16 @@ impl<'t, R: Record> TxTable<'t, R> {
                 .to_owned();
             return Err(TxError::Refused(Rejection::NotApplicable { table, why }));
         }
-        self.want(&key);
-        Ok(self.stored(&key)?)
+        self.want(key);
+        Ok(self.stored(key)?)
+    }
+
+    /// Refuses a record whose key a closure has changed.
+    pub(crate) fn check_key(&self, key: &[u8], changed: &R) -> Result<(), TxError> {
+        match changed.key().as_bytes() == key {
+            true => Ok(()),
+            false => Err(not_applicable(self.copy().def(), "an update must not change the key").into()),
+        }
     }
 
     /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.
@@ -141,7 +155,11 @@ impl<'t, R: Record> TxTable<'t, R> {
         match R::declaration().fit(self.copy().layout()) {
             Ok(Fit::Exact) => Ok(false),
             Ok(Fit::Converted) => Ok(true),
-            _ => Err(Rejection::NotExpanded { table: self.copy().def().name.to_string() }.into()),
+            _ => {
+                let table = self.copy().def().name.to_string();
+                self.state.borrow_mut().unexpanded = Some(table.clone());
+                Err(Rejection::NotExpanded { table }.into())
+            }
         }
     }
 

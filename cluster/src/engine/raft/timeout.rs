@@ -56,8 +56,10 @@ pub(super) async fn exempt<F: Future>(future: F) -> F::Output {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::base::runtime::{ms, sleep};
+    use tokio::time::sleep;
+
+use super::*;
+use crate::base::runtime::ms;
 
     #[tokio::test(start_paused = true)]
     async fn only_an_exempt_future_outlasts_its_timeout() {

@@ -8,6 +8,8 @@ use serde::de::DeserializeOwned;
 use tabularaft_schema::__private::{Fit, unless_it_panics};
 use tabularaft_schema::{Layout, Record, RecordError, TableDef};
 
+use crate::base::debug::impl_debug;
+
 /// A function of one record and an argument, which the leader runs, so that callers never conflict. The log
 /// contains its outcome: the other nodes do not run it.
 ///
@@ -49,6 +51,8 @@ pub struct Function<R, A, V> {
     name: &'static str,
     body: Body<R, A, V>,
 }
+
+impl_debug!(Function<R, A, V>, name);
 
 /// The body of a function: it receives the record, if there is one, and the argument.
 type Body<R, A, V> = fn(Option<R>, A) -> Result<Update<R, V>, String>;
@@ -183,6 +187,8 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> Function<R, A, V> {
 /// An entry in the program's list of functions; made by [`register_function!`](crate::register_function).
 #[doc(hidden)]
 pub struct Registered(&'static dyn AnyFunction);
+
+impl_debug!(Registered);
 
 impl Registered {
     /// Wraps a function for the list.

@@ -328,7 +328,8 @@ const VOLUMES: &str = "the volumes ";
 impl Rejection {
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
-        self.is_leader_preparing() || matches!(self, Rejection::LockQueueFull { .. })
+        self.is_leader_preparing()
+            || matches!(self, Rejection::Conflict { .. } | Rejection::LockQueueFull { .. })
     }
 
     /// Whether the leader is still at work on the table. A write waits for that by itself.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tabularaft_schema::__private::unless_it_panics;
 use tabularaft_store::feature_level;
 
+use crate::base::debug::impl_debug;
 use crate::base::text::hex;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::Mismatch;
@@ -41,6 +42,8 @@ pub struct JoinCheck {
     /// `None`: the values must be equal.
     checker: Option<Checker>,
 }
+
+impl_debug!(JoinCheck);
 
 impl JoinCheck {
     /// The other node must have the same value.

@@ -6,6 +6,7 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::{DataDir, Identity, Retired};
 
 use super::RecoverError;
+use crate::base::debug::impl_debug;
 
 /// The data directory of a stopped node whose data cannot be used any more.
 pub struct DamagedNode {
@@ -13,6 +14,8 @@ pub struct DamagedNode {
     name: NodeName,
     identity: Option<Identity>,
 }
+
+impl_debug!(DamagedNode, name);
 
 impl DamagedNode {
     /// Opens and locks the directory. The identity file names the node, unless it is damaged itself.
@@ -66,6 +69,8 @@ pub struct RetiredData {
     data_dir: PathBuf,
     retired: Retired,
 }
+
+impl_debug!(RetiredData);
 
 impl RetiredData {
     /// Where it is.

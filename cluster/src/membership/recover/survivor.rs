@@ -10,6 +10,7 @@ use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
 
 use super::plan::Known;
 use super::{Plan, RecoverError};
+use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::raft::{self, Peer};
@@ -25,6 +26,8 @@ pub struct Survivor {
     /// The voters of every membership that may be in force.
     voters: BTreeSet<NodeId>,
 }
+
+impl_debug!(Survivor);
 
 impl Survivor {
     /// Opens the data of a stopped node, and applies what it knows to be committed.

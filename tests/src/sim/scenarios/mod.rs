@@ -6,6 +6,7 @@ pub(crate) mod cut_changes;
 pub(crate) mod deaths_in_changes;
 pub(crate) mod dropped_calls;
 pub(crate) mod elections;
+pub(crate) mod fairness;
 pub(crate) mod founding;
 pub(crate) mod health;
 pub(crate) mod last_copies;

@@ -12,7 +12,7 @@ mod reference;
 mod restored;
 mod rolling;
 mod stored;
-mod support;
+pub(crate) mod support;
 mod tagged;
 mod tagged_samples;
 mod versions;

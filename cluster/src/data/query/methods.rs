@@ -1,0 +1,205 @@
+//! Narrowing a query and reading its records.
+
+use std::ops::{ControlFlow, RangeBounds};
+
+use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, ValueFor, by_index};
+use tabularaft_store::IndexBounds;
+
+use super::builder::{Query, ReadQuery};
+use super::plan::Plan;
+use super::run::Wanted;
+use crate::data::table::{Cursor, Page, key_bounds};
+use crate::engine::error::ReadError;
+use crate::engine::replica::readable::decode;
+
+/// There are two types, because a `Query` can be sent to other threads and a transaction cannot.
+macro_rules! query_methods {
+    () => {
+        /// Only records that meet this filter and those set before.
+        pub fn filter(mut self, filter: Filter) -> Self {
+            let before = std::mem::replace(&mut self.wanted.filter, Filter::All(Vec::new()));
+            self.wanted.filter = before.and(filter);
+            self
+        }
+
+        /// Only records whose keys lie in the range.
+        pub fn range<K: KeyFor<R::Key>>(mut self, range: impl RangeBounds<K>) -> Self {
+            self.wanted.keys = self.wanted.keys.and(key_bounds::<R::Key, K>(&range));
+            self
+        }
+
+        /// Only records whose first key fields are exactly these, such as `("kitchen",)` of the key `(room, number)`.
+        pub fn under(mut self, fields: impl KeyPrefix<R::Key>) -> Self {
+            self.wanted.keys = self.wanted.keys.and(IndexBounds::prefix(&fields.to_prefix()));
+            self
+        }
+
+        /// Only records that have this value in an index.
+        pub fn by<V>(self, index: IndexHandle<R, V>, value: impl ValueFor<V>) -> Self {
+            self.filter(by_index(index.name()).eq(value.into_value()))
+        }
+
+        /// Only records for which the closure holds. It is called last, for records that meet all other conditions,
+        /// and does not affect the access path.
+        pub fn filter_fn(mut self, test: impl Fn(&R) -> bool + Send + Sync + 't) -> Self {
+            self.tests.push(Box::new(test));
+            self
+        }
+
+        /// In the order of this field. Without it the order depends on the access path.
+        pub fn order_by(mut self, field: impl Into<String>) -> Self {
+            self.wanted.order = Some(field.into());
+            self
+        }
+
+        /// In reverse order.
+        pub fn reverse(mut self) -> Self {
+            self.wanted.reverse = true;
+            self
+        }
+
+        /// At most this many records.
+        pub fn limit(mut self, records: usize) -> Self {
+            self.wanted.limit = Some(records);
+            self
+        }
+
+        /// The plan of the query, without running it.
+        ///
+        /// # Errors
+        ///
+        /// As [`Query::records`].
+        pub fn explain(&self) -> Result<Plan, ReadError> {
+            self.read(|reading| self.wanted.plan(reading.copy))
+        }
+
+        /// The records.
+        ///
+        /// # Errors
+        ///
+        /// [`ReadError::Query`] if a field does not exist or a value is of another type; else as [`Table::get`](crate::Table::get).
+        pub fn records(&self) -> Result<Vec<R>, ReadError> {
+            self.fold(Vec::new(), |mut records, record| {
+                records.push(record);
+                records
+            })
+        }
+
+        /// The first record.
+        ///
+        /// # Errors
+        ///
+        /// As [`Query::records`].
+        pub fn first(&self) -> Result<Option<R>, ReadError> {
+            let mut first = None;
+            let only_first =
+                Wanted { limit: Some(self.wanted.limit.unwrap_or(1).min(1)), ..self.wanted.clone() };
+            self.visit(&only_first, &mut |record| {
+                first = Some(record);
+                ControlFlow::Break(())
+            })?;
+            Ok(first)
+        }
+
+        /// Up to `limit` records after `cursor`, and the cursor of the next page. They come in the order of
+        /// [`order_by`](Self::order_by), and then of their keys. The query's own limit is ignored.
+        ///
+        /// # Errors
+        ///
+        /// As [`Query::records`]; [`ReadError::Cursor`] for a cursor of another table or another order.
+        pub fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
+            self.read(|reading| {
+                let passes =
+                    |record: &[u8]| Ok(self.tests.is_empty() || self.passes(&decode(reading.copy, record)?));
+                let Page { records, next } = self.wanted.page(reading, cursor, limit, &passes)?;
+                let records = records.iter().map(|record| decode(reading.copy, record));
+                Ok(Page { records: records.collect::<Result<_, _>>()?, next })
+            })
+        }
+
+        /// How many records there are.
+        ///
+        /// # Errors
+        ///
+        /// As [`Query::records`].
+        pub fn count(&self) -> Result<u64, ReadError> {
+            if self.tests.is_empty() {
+                return self.count_encoded();
+            }
+            self.fold(0, |count, _| count + 1)
+        }
+
+        /// Calls `each` with every record.
+        ///
+        /// # Errors
+        ///
+        /// As [`Query::records`].
+        pub fn for_each(&self, mut each: impl FnMut(R)) -> Result<(), ReadError> {
+            self.visit(&self.wanted, &mut |record| {
+                each(record);
+                ControlFlow::Continue(())
+            })
+        }
+
+        /// Folds all records into one value.
+        ///
+        /// # Errors
+        ///
+        /// As [`Query::records`].
+        pub fn fold<A>(&self, start: A, mut fold: impl FnMut(A, R) -> A) -> Result<A, ReadError> {
+            let mut folded = Some(start);
+            self.for_each(|record| folded = folded.take().map(|folded| fold(folded, record)))?;
+            Ok(folded.expect("it is put back after each record"))
+        }
+
+        pub(super) fn passes(&self, record: &R) -> bool {
+            self.tests.iter().all(|test| test(record))
+        }
+
+        /// Counts the records without decoding them as `R`.
+        fn count_encoded(&self) -> Result<u64, ReadError> {
+            let limit = self.wanted.limit.unwrap_or(usize::MAX) as u64;
+            self.read(|reading| {
+                let mut count = 0;
+                let prepared = self.wanted.prepare(reading.copy)?;
+                if limit > 0 {
+                    prepared.visit(reading, &mut |_| {
+                        count += 1;
+                        Ok(if count == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+                    })?;
+                }
+                Ok(count)
+            })
+        }
+
+        fn visit(
+            &self,
+            wanted: &Wanted,
+            visit: &mut dyn FnMut(R) -> ControlFlow<()>,
+        ) -> Result<(), ReadError> {
+            let mut left = wanted.limit.unwrap_or(usize::MAX);
+            if left == 0 {
+                return Ok(());
+            }
+            self.read(|reading| {
+                wanted.prepare(reading.copy)?.visit(reading, &mut |record| {
+                    let record = decode(reading.copy, record)?;
+                    if !self.passes(&record) {
+                        return Ok(ControlFlow::Continue(()));
+                    }
+                    left -= 1;
+                    let next = visit(record);
+                    Ok(if left == 0 { ControlFlow::Break(()) } else { next })
+                })
+            })
+        }
+    };
+}
+
+impl<'t, R: Record> Query<'t, R> {
+    query_methods!();
+}
+
+impl<'t, R: Record> ReadQuery<'t, R> {
+    query_methods!();
+}
