@@ -18,7 +18,7 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
-        Box::pin(status::cluster(&self.inner)).await.map(|(status, _)| status)
+        status::cluster(&self.inner).await.map(|(status, _)| status)
     }
 
     /// All tables by name, with the size of this node's copies. It needs no network.

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use futures::future::BoxFuture;
 use tabularaft_store::{BackupFile, BackupReader};
 use tokio::sync::mpsc;
 
@@ -222,32 +223,36 @@ async fn to_file(
 
 /// The unsafe order is to load records while the file is being read: damage at its end is then found only after
 /// much work. So the whole file is checked first.
-async fn from_file(
-    endpoint: Endpoint<'_>,
-    path: &Path,
-    options: &RestoreOptions,
+fn from_file<'a>(
+    endpoint: Endpoint<'a>,
+    path: &'a Path,
+    options: &'a RestoreOptions,
     dry_run: bool,
-    on_progress: OnProgress<'_>,
-) -> Result<RestoreReport, BackupFailure> {
-    let checked: PathBuf = path.to_owned();
-    let report = blocking(move || BackupReport::of_file(&checked)).await??;
-    let (items, taken) = mpsc::channel(WAITING_MAX);
-    let feeding = feed::from_file(path.to_owned(), items);
-    let restoring = restore::restore(endpoint, taken, options, dry_run, report.records, on_progress);
-    futures::join!(feeding, restoring).1
+    on_progress: OnProgress<'a>,
+) -> BoxFuture<'a, Result<RestoreReport, BackupFailure>> {
+    Box::pin(async move {
+        let checked: PathBuf = path.to_owned();
+        let report = blocking(move || BackupReport::of_file(&checked)).await??;
+        let (items, taken) = mpsc::channel(WAITING_MAX);
+        let feeding = feed::from_file(path.to_owned(), items);
+        let restoring = restore::restore(endpoint, taken, options, dry_run, report.records, on_progress);
+        futures::join!(feeding, restoring).1
+    })
 }
 
-async fn import(
-    endpoint: Endpoint<'_>,
-    source: &AdminClient,
-    table: &TableName,
-    options: &RestoreOptions,
-    on_progress: OnProgress<'_>,
-) -> Result<RestoreReport, BackupFailure> {
-    let pull = Pull::begin(Endpoint::Remote(source), vec![table.clone()], ReadMode::Linearizable).await?;
-    let (records_total, name) = (pull.records_total, format!("what {} sent", source.address()));
-    let (items, taken) = mpsc::channel(WAITING_MAX);
-    let feeding = feed::from_node(pull, name, items);
-    let restoring = restore::restore(endpoint, taken, options, false, records_total, on_progress);
-    futures::join!(feeding, restoring).1
+fn import<'a>(
+    endpoint: Endpoint<'a>,
+    source: &'a AdminClient,
+    table: &'a TableName,
+    options: &'a RestoreOptions,
+    on_progress: OnProgress<'a>,
+) -> BoxFuture<'a, Result<RestoreReport, BackupFailure>> {
+    Box::pin(async move {
+        let pull = Pull::begin(Endpoint::Remote(source), vec![table.clone()], ReadMode::Linearizable).await?;
+        let (records_total, name) = (pull.records_total, format!("what {} sent", source.address()));
+        let (items, taken) = mpsc::channel(WAITING_MAX);
+        let feeding = feed::from_node(pull, name, items);
+        let restoring = restore::restore(endpoint, taken, options, false, records_total, on_progress);
+        futures::join!(feeding, restoring).1
+    })
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
 
@@ -47,33 +48,37 @@ enum MemberReport {
 
 type Descriptions = BTreeMap<NodeId, MemberReport>;
 
-pub(crate) async fn cluster(node: &Arc<NodeShared>) -> Result<(ClusterStatus, StatusDetails), AdminError> {
-    if node.is_unformed() {
-        return Ok((without_cluster(node), StatusDetails::default()));
-    }
-    let replica = replica(node)?;
-    let (descriptions, reports, presence, needs) = futures::join!(
-        describe_all(&replica),
-        details::of_all(node, &replica, DESCRIBE_MS),
-        readiness::presence(&replica),
-        missing_needs(node)
-    );
-    let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
-    let view = replica.store.view();
-    let on_few_disks = placement::on_few_disks(&view, &reports);
-    status.warnings = [
-        warnings(node),
-        table_warnings(&reports, &on_few_disks),
-        settings_drift::warnings(node, &reports),
-        needs,
-    ]
-    .concat();
-    let details = StatusDetails {
-        feature_level: Some(view.system().feature_level().into()),
-        nodes: reports.into_iter().map(|member| member.details).collect(),
-        on_few_disks,
-    };
-    Ok((status, details))
+pub(crate) fn cluster(
+    node: &Arc<NodeShared>,
+) -> BoxFuture<'_, Result<(ClusterStatus, StatusDetails), AdminError>> {
+    Box::pin(async move {
+        if node.is_unformed() {
+            return Ok((without_cluster(node), StatusDetails::default()));
+        }
+        let replica = replica(node)?;
+        let (descriptions, reports, presence, needs) = futures::join!(
+            describe_all(&replica),
+            details::of_all(node, &replica, DESCRIBE_MS),
+            readiness::presence(&replica),
+            missing_needs(node)
+        );
+        let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
+        let view = replica.store.view();
+        let on_few_disks = placement::on_few_disks(&view, &reports);
+        status.warnings = [
+            warnings(node),
+            table_warnings(&reports, &on_few_disks),
+            settings_drift::warnings(node, &reports),
+            needs,
+        ]
+        .concat();
+        let details = StatusDetails {
+            feature_level: Some(view.system().feature_level().into()),
+            nodes: reports.into_iter().map(|member| member.details).collect(),
+            on_few_disks,
+        };
+        Ok((status, details))
+    })
 }
 
 /// The tables that wait for a member or are not as declared, and the first of those that are on few disks.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::__private::{Declaration, LayoutChange};
 use tabularaft_schema::{Layout, Record, TableName};
 use tabularaft_store::Effect;
@@ -98,22 +99,24 @@ pub(crate) enum Target {
     Version(Option<u32>),
 }
 
-pub(crate) async fn contract(
-    node: &Arc<NodeShared>,
-    table: &TableName,
+pub(crate) fn contract<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
     target: Target,
     on_progress: Arc<OnProgress<'static>>,
-) -> Result<(), TableError> {
-    let members = versions::of_members(node, table).await?;
-    let change = contraction(node, table, target, &members)?;
-    let own = match target {
-        Target::Type(own) => Some(own),
-        Target::Version(_) => own_type(node, table, change.layout()),
-    };
-    if own.is_none() {
-        try_elsewhere(node, &members, &change).await?;
-    }
-    reshape(node, table, Effect::Layout(change), own, on_progress).await
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let members = versions::of_members(node, table).await?;
+        let change = contraction(node, table, target, &members)?;
+        let own = match target {
+            Target::Type(own) => Some(own),
+            Target::Version(_) => own_type(node, table, change.layout()),
+        };
+        if own.is_none() {
+            try_elsewhere(node, &members, &change).await?;
+        }
+        reshape(node, table, Effect::Layout(change), own, on_progress).await
+    })
 }
 
 /// What a contraction would destroy or change, in words.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::TableDigest;
 
@@ -32,87 +33,96 @@ pub(crate) struct Copied {
 
 /// Makes the node `to` hold the table in this mode. Returns when the copy is made, on disk if the mode requires
 /// that, and equal to the others at one log index.
-pub(crate) async fn copy_table(
-    node: &Arc<NodeShared>,
-    table: &TableName,
-    to: &NodeName,
-    from: Option<&NodeName>,
+pub(crate) fn copy_table<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
+    to: &'a NodeName,
+    from: Option<&'a NodeName>,
     mode: CopyMode,
-    on_progress: &OnProgress<'_>,
-) -> Result<Copied, TableError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    let view = replica.store.view();
-    let id = replica.table_id(table)?;
-    let target = member(&replica, to)?;
-    refuse_waiting(&replica, table)?;
-    let held_before = view.schema().mode_on(table.as_str(), to).is_some();
-    drop(view);
-    if let Some(from) = from {
-        let source = member(&replica, from)?;
-        holds(&replica, &source, id).await?;
-        call(&replica, &target, &Call::PreferSource { table: id, from: from.clone() }).await?;
-    }
-    node.change_schema(SchemaChange::SetCopy { table: table.clone(), node: to.clone(), mode }).await?;
-    let copied = loaded(&replica, &target, id, mode, on_progress).await?;
-    if mode != CopyMode::Ram {
-        call(&replica, &target, &Call::Checkpoint).await?;
-    }
-    let digest = equal_digest(node, id, to, table).await?;
-    on_progress(progress(&copied));
-    let from = if held_before { None } else { from.cloned() };
-    Ok(Copied { records: copied.records, bytes: copied.bytes, digest, from })
+    on_progress: &'a OnProgress<'a>,
+) -> BoxFuture<'a, Result<Copied, TableError>> {
+    Box::pin(async move {
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let view = replica.store.view();
+        let id = replica.table_id(table)?;
+        let target = member(&replica, to)?;
+        refuse_waiting(&replica, table)?;
+        let held_before = view.schema().mode_on(table.as_str(), to).is_some();
+        drop(view);
+        if let Some(from) = from {
+            let source = member(&replica, from)?;
+            holds(&replica, &source, id).await?;
+            call(&replica, &target, &Call::PreferSource { table: id, from: from.clone() }).await?;
+        }
+        node.change_schema(SchemaChange::SetCopy { table: table.clone(), node: to.clone(), mode }).await?;
+        let copied = loaded(&replica, &target, id, mode, on_progress).await?;
+        if mode != CopyMode::Ram {
+            call(&replica, &target, &Call::Checkpoint).await?;
+        }
+        let digest = equal_digest(node, id, to, table).await?;
+        on_progress(progress(&copied));
+        let from = if held_before { None } else { from.cloned() };
+        Ok(Copied { records: copied.records, bytes: copied.bytes, digest, from })
+    })
 }
 
 /// Deletes the node's copy.
-pub(crate) async fn delete_copy(
-    node: &Arc<NodeShared>,
-    table: &TableName,
-    on: &NodeName,
-) -> Result<(), TableError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    replica.table_id(table)?;
-    let target = member(&replica, on)?;
-    may_be_without(&replica, &target, table)?;
-    node.change_schema(SchemaChange::DeleteCopy { table: table.clone(), node: on.clone() }).await?;
-    Ok(())
+pub(crate) fn delete_copy<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
+    on: &'a NodeName,
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        replica.table_id(table)?;
+        let target = member(&replica, on)?;
+        may_be_without(&replica, &target, table)?;
+        node.change_schema(SchemaChange::DeleteCopy { table: table.clone(), node: on.clone() }).await?;
+        Ok(())
+    })
 }
 
 /// Makes the node `to` hold the table instead of `from`, in the same mode. The new copy is made and compared with
 /// the others before the old one is deleted, so that there is never one copy less.
-pub(crate) async fn move_copy(
-    node: &Arc<NodeShared>,
-    table: &TableName,
-    from: &NodeName,
-    to: &NodeName,
-    on_progress: &OnProgress<'_>,
-) -> Result<Copied, TableError> {
-    if from == to {
-        return Err(TableError::Copy(format!(
-            "{from} is both the source and the destination for the copy of {table}"
-        )));
-    }
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    may_be_without(&replica, &member(&replica, from)?, table)?;
-    let mode = replica.store.view().schema().mode_on(table.as_str(), from);
-    let mode = mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {table} to move")))?;
-    drop(replica);
-    let copied = copy_table(node, table, to, Some(from), mode, on_progress).await?;
-    delete_copy(node, table, from).await?;
-    Ok(copied)
+pub(crate) fn move_copy<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
+    from: &'a NodeName,
+    to: &'a NodeName,
+    on_progress: &'a OnProgress<'a>,
+) -> BoxFuture<'a, Result<Copied, TableError>> {
+    Box::pin(async move {
+        if from == to {
+            return Err(TableError::Copy(format!(
+                "{from} is both the source and the destination for the copy of {table}"
+            )));
+        }
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        may_be_without(&replica, &member(&replica, from)?, table)?;
+        let mode = replica.store.view().schema().mode_on(table.as_str(), from);
+        let mode =
+            mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {table} to move")))?;
+        drop(replica);
+        let copied = copy_table(node, table, to, Some(from), mode, on_progress).await?;
+        delete_copy(node, table, from).await?;
+        Ok(copied)
+    })
 }
 
 /// Sets the copy mode on all nodes, including those with a mode of their own. Returns when all reachable nodes
 /// hold the table in it; the others follow when they are reachable again.
-pub(crate) async fn set_default_copy(
-    node: &Arc<NodeShared>,
-    table: &TableName,
+pub(crate) fn set_default_copy<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
     mode: CopyMode,
-    on_progress: &OnProgress<'_>,
-) -> Result<(), TableError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    refuse_waiting(&replica, table)?;
-    node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
-    await_holders(&replica, table, mode, |_| true, on_progress).await
+    on_progress: &'a OnProgress<'a>,
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        refuse_waiting(&replica, table)?;
+        node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
+        await_holders(&replica, table, mode, |_| true, on_progress).await
+    })
 }
 
 /// Waits until the members whose modes are `chosen` hold the table in this mode, on their disks too.

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
+use futures::future::BoxFuture;
+
 use super::declare::{ensure, is_refusal, view_of};
 use super::transform::transform;
 use super::wanted::{Attempt, Wanted};
@@ -56,36 +58,38 @@ pub(crate) async fn renew(node: &Arc<NodeShared>) -> bool {
 ///
 /// `was_usable` says that the program could use the table that this one replaces. Its migrations have run on that, so they run
 /// on this one too.
-pub(super) async fn update(
-    node: &Arc<NodeShared>,
-    wanted: &Wanted,
+pub(super) fn update<'a>(
+    node: &'a Arc<NodeShared>,
+    wanted: &'a Wanted,
     was_usable: bool,
-) -> Result<(), TableError> {
-    let table = &wanted.def.name;
-    let began = Attempt::at(&*view_of(node)?, table);
-    let migrates = was_usable && wanted.awaits_migration(&*view_of(node)?);
-    let updating = async {
-        if let Some(own) = wanted.own.filter(|_| migrates) {
-            let transformed =
-                transform(node, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await;
-            // Otherwise another member has been faster.
-            if wanted.awaits_migration(&*view_of(node)?) {
-                transformed?;
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let table = &wanted.def.name;
+        let began = Attempt::at(&*view_of(node)?, table);
+        let migrates = was_usable && wanted.awaits_migration(&*view_of(node)?);
+        let updating = async {
+            if let Some(own) = wanted.own.filter(|_| migrates) {
+                let transformed =
+                    transform(node, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await;
+                // Otherwise another member has been faster.
+                if wanted.awaits_migration(&*view_of(node)?) {
+                    transformed?;
+                }
             }
+            ensure(node, wanted).await
+        };
+        let outcome = updating.await;
+        let attempt = match &outcome {
+            Ok(attempt) => attempt.clone(),
+            Err(error) if is_refusal(error) => {
+                tracing::error!(%table, %error, "a table is not as its program declares");
+                began.refused(error.to_string())
+            }
+            Err(_) => return outcome.map(drop),
+        };
+        if let Some(own) = wanted.own.filter(|own| node.record_types.is_declared(table, own)) {
+            node.record_types.note(table, own, attempt);
         }
-        ensure(node, wanted).await
-    };
-    let outcome = updating.await;
-    let attempt = match &outcome {
-        Ok(attempt) => attempt.clone(),
-        Err(error) if is_refusal(error) => {
-            tracing::error!(%table, %error, "a table is not as its program declares");
-            began.refused(error.to_string())
-        }
-        Err(_) => return outcome.map(drop),
-    };
-    if let Some(own) = wanted.own.filter(|own| node.record_types.is_declared(table, own)) {
-        node.record_types.note(table, own, attempt);
-    }
-    outcome.map(drop)
+        outcome.map(drop)
+    })
 }

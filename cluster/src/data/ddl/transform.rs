@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::__private::{Declaration, LayoutChange};
 use tabularaft_schema::{FieldType, Layout, RecordShape, SchemaChange, TableName};
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
@@ -38,36 +39,39 @@ pub(crate) async fn transform_shape(
 }
 
 /// Transforms a table to a layout. One of the version to which the table is expanded contracts it.
-pub(crate) async fn transform(
-    node: &Arc<NodeShared>,
-    table: &TableName,
+pub(crate) fn transform<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
     layout: Arc<Layout>,
-    own: Option<&Declaration>,
+    own: Option<&'a Declaration>,
     on_progress: Arc<OnProgress<'static>>,
-) -> Result<(), TableError> {
-    let view = node.replica().ok_or(WriteError::Stopped)?.store.view();
-    let found = view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-    let present = view.schema().layout(found);
-    let allowed = view.system().require_level(LAYOUTS, "a record with these types or renamed fields");
-    check_level(&view, table, &layout).map_err(refused)?;
-    let layout =
-        if layout.version() > present.version() { migrated_to(&view, table, layout)? } else { layout };
-    let layout = if has_details(&view) { layout } else { Arc::new(layout.without_details()) };
-    drop(view);
-    if let Err(too_low) = allowed {
-        let loses_values = present.is_renamed_in(&layout) && !present.awaits_migration(&layout);
-        if loses_values || !layout.fits_its_shape() {
-            return Err(refused(too_low).into());
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let view = node.replica().ok_or(WriteError::Stopped)?.store.view();
+        let found =
+            view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+        let present = view.schema().layout(found);
+        let allowed = view.system().require_level(LAYOUTS, "a record with these types or renamed fields");
+        check_level(&view, table, &layout).map_err(refused)?;
+        let layout =
+            if layout.version() > present.version() { migrated_to(&view, table, layout)? } else { layout };
+        let layout = if has_details(&view) { layout } else { Arc::new(layout.without_details()) };
+        drop(view);
+        if let Err(too_low) = allowed {
+            let loses_values = present.is_renamed_in(&layout) && !present.awaits_migration(&layout);
+            if loses_values || !layout.fits_its_shape() {
+                return Err(refused(too_low).into());
+            }
+            return transform_shape(node, table, &layout.shape(layout.version()), on_progress).await;
         }
-        return transform_shape(node, table, &layout.shape(layout.version()), on_progress).await;
-    }
-    let is_expanded = present.oldest_version() < present.version();
-    let change = match layout.version() == present.version() {
-        true if is_expanded => LayoutChange::Contract(table.clone(), layout),
-        true if present.encodes_as(&layout) => return Ok(()),
-        _ => LayoutChange::Transform(table.clone(), layout),
-    };
-    reshape(node, table, Effect::Layout(change), own, on_progress).await
+        let is_expanded = present.oldest_version() < present.version();
+        let change = match layout.version() == present.version() {
+            true if is_expanded => LayoutChange::Contract(table.clone(), layout),
+            true if present.encodes_as(&layout) => return Ok(()),
+            _ => LayoutChange::Transform(table.clone(), layout),
+        };
+        reshape(node, table, Effect::Layout(change), own, on_progress).await
+    })
 }
 
 /// The layout with the migrations by which this program reaches it.
@@ -132,23 +136,25 @@ pub(super) async fn reshape(
     follow_copy_mode(node, &before).await
 }
 
-pub(crate) async fn transformed(
-    node: &NodeShared,
-    table: &TableName,
-    on_progress: &OnProgress<'_>,
-) -> Result<(), TableError> {
-    loop {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
-        let view = replica.store.view();
-        let found =
-            view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-        if found.former.is_empty() || found.def.options.local_content {
-            return Ok(());
+pub(crate) fn transformed<'a>(
+    node: &'a NodeShared,
+    table: &'a TableName,
+    on_progress: &'a OnProgress<'a>,
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        loop {
+            let replica = node.replica().ok_or(WriteError::Stopped)?;
+            let view = replica.store.view();
+            let found =
+                view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+            if found.former.is_empty() || found.def.options.local_content {
+                return Ok(());
+            }
+            if let (Some(copy), Some(done)) = (view.table(found.id), replica.rewriting.done(found.id)) {
+                on_progress(Progress::of_records(done, copy.len()));
+            }
+            drop((view, replica));
+            runtime::sleep(runtime::ms(POLL_MS)).await;
         }
-        if let (Some(copy), Some(done)) = (view.table(found.id), replica.rewriting.done(found.id)) {
-            on_progress(Progress::of_records(done, copy.len()));
-        }
-        drop((view, replica));
-        runtime::sleep(runtime::ms(POLL_MS)).await;
-    }
+    })
 }

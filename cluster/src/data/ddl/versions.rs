@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, NodeName, TableName};
 use tabularaft_store::MemberStatus;
@@ -47,51 +47,53 @@ impl MemberVersions {
 }
 
 /// Asks every member. Those that are known not to run are left out, and so are types that cannot use the table.
-pub(crate) async fn of_members(
-    node: &NodeShared,
-    table: &TableName,
-) -> Result<Vec<MemberVersions>, WriteError> {
-    let replica = &node.replica().ok_or(WriteError::Stopped)?;
-    let schema = Arc::clone(replica.store.view().schema());
-    let present =
-        &schema.layout(schema.table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?);
-    let ask = |KnownMember { id, name, address }| async move {
-        let answer = match id == replica.node() {
-            true => Ok(answer(node, replica, table)),
-            false => {
+pub(crate) fn of_members<'a>(
+    node: &'a NodeShared,
+    table: &'a TableName,
+) -> BoxFuture<'a, Result<Vec<MemberVersions>, WriteError>> {
+    Box::pin(async move {
+        let replica = &node.replica().ok_or(WriteError::Stopped)?;
+        let schema = Arc::clone(replica.store.view().schema());
+        let present = &schema
+            .layout(schema.table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?);
+        let ask = |KnownMember { id, name, address }| async move {
+            let answer = match id == replica.node() {
+                true => Ok(answer(node, replica, table)),
+                false => {
+                    replica
+                        .peers
+                        .call_within(
+                            &address,
+                            &Call::RecordTypes { table: table.clone() },
+                            replica.config.patience_ms(ANSWER_MS),
+                        )
+                        .await
+                }
+            };
+            let is_down = || {
                 replica
-                    .peers
-                    .call_within(
-                        &address,
-                        &Call::RecordTypes { table: table.clone() },
-                        replica.config.patience_ms(ANSWER_MS),
-                    )
-                    .await
-            }
+                    .store
+                    .view()
+                    .system()
+                    .members
+                    .get(&id)
+                    .is_none_or(|member| member.status == MemberStatus::Down)
+            };
+            let layouts = match answer {
+                Ok(Answer::RecordTypes(all)) => {
+                    Some(all.into_iter().filter(|layout| present.fit(layout).is_ok()).collect())
+                }
+                Err(PeerError::Connect(error)) if error.says_process_is_gone() => return None,
+                Err(_) if is_down() => return None,
+                _ => None,
+            };
+            Some(MemberVersions { node: name, layouts })
         };
-        let is_down = || {
-            replica
-                .store
-                .view()
-                .system()
-                .members
-                .get(&id)
-                .is_none_or(|member| member.status == MemberStatus::Down)
-        };
-        let layouts = match answer {
-            Ok(Answer::RecordTypes(all)) => {
-                Some(all.into_iter().filter(|layout| present.fit(layout).is_ok()).collect())
-            }
-            Err(PeerError::Connect(error)) if error.says_process_is_gone() => return None,
-            Err(_) if is_down() => return None,
-            _ => None,
-        };
-        Some(MemberVersions { node: name, layouts })
-    };
-    let mut members: Vec<_> =
-        join_all(replica.peers.members().into_iter().map(ask)).await.into_iter().flatten().collect();
-    members.sort_by(|a, b| a.node.cmp(&b.node));
-    Ok(members)
+        let mut members: Vec<_> =
+            join_all(replica.peers.members().into_iter().map(ask)).await.into_iter().flatten().collect();
+        members.sort_by(|a, b| a.node.cmp(&b.node));
+        Ok(members)
+    })
 }
 
 pub(crate) fn answer(node: &NodeShared, replica: &Replica, table: &TableName) -> Answer {

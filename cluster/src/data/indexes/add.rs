@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tabularaft_schema::{IndexDef, SchemaChange, TableId, TableName};
 use tabularaft_store::LogIndex;
 
@@ -112,26 +113,28 @@ impl Node {
 }
 
 /// Adds an index, waits until all live nodes have built it, and activates it.
-pub(crate) async fn add(
-    node: &Arc<NodeShared>,
-    table: &TableName,
+pub(crate) fn add<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
     index: IndexDef,
-    on_progress: &OnProgress<'_>,
-) -> Result<(), TableError> {
-    let name = index.name.clone();
-    let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
-    node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
-    loop {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
-        if is_active(&replica, table, id, &name)? {
-            return Ok(());
+    on_progress: &'a OnProgress<'a>,
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let name = index.name.clone();
+        let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
+        node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
+        loop {
+            let replica = node.replica().ok_or(WriteError::Stopped)?;
+            if is_active(&replica, table, id, &name)? {
+                return Ok(());
+            }
+            if all_have_built(node, &replica, table, id, &name, on_progress).await? {
+                activate(node, table, &name).await?;
+            } else {
+                runtime::sleep(runtime::ms(POLL_MS)).await;
+            }
         }
-        if all_have_built(node, &replica, table, id, &name, on_progress).await? {
-            activate(node, table, &name).await?;
-        } else {
-            runtime::sleep(runtime::ms(POLL_MS)).await;
-        }
-    }
+    })
 }
 
 /// `false` while the index is being built. Fails if the index or its table was dropped.

@@ -58,8 +58,8 @@ pub(super) async fn exempt<F: Future>(future: F) -> F::Output {
 mod tests {
     use tokio::time::sleep;
 
-use super::*;
-use crate::base::runtime::ms;
+    use super::*;
+    use crate::base::runtime::ms;
 
     #[tokio::test(start_paused = true)]
     async fn only_an_exempt_future_outlasts_its_timeout() {

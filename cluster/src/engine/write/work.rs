@@ -3,8 +3,7 @@
 use tabularaft_schema::{NodeId, TableId};
 use tokio::sync::oneshot;
 
-use super::hot::row_lock_service::LockAnswer;
-use super::hot::row_lock_table::{LockId, RecordKey};
+use super::hot::row_lock_table::{LockAnswer, LockId, RecordKey};
 use super::request::Op;
 use crate::engine::rpc::message::{RequestOutcome, WriteBatch};
 

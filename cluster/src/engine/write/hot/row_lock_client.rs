@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 use tabularaft_schema::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
-use super::row_lock_service::LockAnswer;
-use super::row_lock_table::{LockId, RecordKey};
+use super::row_lock_table::{LockAnswer, LockId, RecordKey};
 use crate::base::runtime;
 use crate::engine::rpc::leader::LeaderClient;
 use crate::engine::rpc::message::{Answer, Call, GROUP};

@@ -4,12 +4,11 @@ use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, TableId};
 use tokio::sync::oneshot;
 
 use super::marks;
-use super::row_lock_table::{LockId, LockTable, RecordKey};
+use super::row_lock_table::{LockAnswer, LockId, LockTable, RecordKey};
 use super::turns::Turns;
 use crate::base::{runtime, simulation};
 use crate::engine::write::decided_state::DecidedState;
@@ -21,19 +20,6 @@ use crate::engine::write::work::Work;
 const LEASE: Duration = Duration::from_secs(1);
 /// How many requests may wait for locks; beyond that transactions go without.
 const WAITING_MAX: usize = 4_096;
-
-/// The answer to a request for locks.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum LockAnswer {
-    /// All are granted. `records` holds them in the order of the request (`None`: there is none), as everything
-    /// decided so far leaves them. These changes may never be committed, so a transaction that is based on them
-    /// must guard their content, not their versions: a new leader may use those again.
-    Granted { lock: LockId, records: Vec<Option<Bytes>> },
-    /// This node does not lead, or too many requests wait.
-    Unavailable,
-    /// A record cannot be locked.
-    Refused(Rejection),
-}
 
 /// The records to lock. Fails if they are too large for one request to change: one answer holds all of them.
 fn records_at(keys: &[RecordKey], state: DecidedState<'_>) -> Result<Vec<Option<Bytes>>, Rejection> {

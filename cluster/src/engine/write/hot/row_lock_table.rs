@@ -11,6 +11,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableId;
 
+use crate::engine::write::rejection::Rejection;
+
 /// Names a record: its table, and its storage key.
 pub(crate) type RecordKey = (TableId, Bytes);
 
@@ -19,6 +21,19 @@ pub(crate) type RecordKey = (TableId, Bytes);
 pub(crate) struct LockId {
     pub(crate) term: u64,
     pub(crate) number: u64,
+}
+
+/// The answer to a request for locks.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) enum LockAnswer {
+    /// All are granted. `records` holds them in the order of the request (`None`: there is none), as everything
+    /// decided so far leaves them. These changes may never be committed, so a transaction that is based on them
+    /// must guard their content, not their versions: a new leader may use those again.
+    Granted { lock: LockId, records: Vec<Option<Bytes>> },
+    /// This node does not lead, or too many requests wait.
+    Unavailable,
+    /// A record cannot be locked.
+    Refused(Rejection),
 }
 
 /// The locks of one term, as a core: requests, releases and expiry go in, grants come out.
