@@ -29,7 +29,7 @@ thread_local! {
 pub(crate) struct Host(Option<Arc<Handle>>);
 
 impl Host {
-    /// For tasks and blocking work, which each tokio runtime can run.
+    /// For tasks and blocking work, which each tokio runtime can run, and for the sockets of a client.
     pub(crate) fn for_tasks() -> Self {
         Self(Handle::try_current().is_err().then(spare))
     }

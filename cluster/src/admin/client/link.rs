@@ -1,5 +1,7 @@
 //! How the requests of a client reach its node.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -8,6 +10,7 @@ use tokio::sync::Mutex;
 
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::{AdminReply, AdminRequest};
+use crate::base::host::Host;
 use crate::base::runtime;
 use crate::base::text::duration_text;
 use crate::engine::rpc::message::{Answer, Call};
@@ -148,7 +151,11 @@ fn open<'a>(address: &'a str, config: &'a TransportConfig) -> BoxFuture<'a, Resu
             lane: Lane::Calls,
             wants: None,
         };
-        Connection::open(address, hello, config).await.map_err(|error| unreachable(&error))
+        let host = Host::for_tasks();
+        let mut opening = pin!(Connection::open(address, hello, config));
+        poll_fn(|context| host.enter(|| opening.as_mut().poll(context)))
+            .await
+            .map_err(|error| unreachable(&error))
     })
 }
 

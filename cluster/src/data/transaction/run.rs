@@ -38,6 +38,8 @@ struct Run<'n> {
     /// The records, scans and turns that it wants a lease on.
     keys: BTreeSet<RecordKey>,
     discoveries: u32,
+    /// What it had scanned when it began to queue for that.
+    scanned_before: Vec<Range>,
 }
 
 /// One run of the closure.
@@ -80,6 +82,7 @@ pub(super) async fn run<T>(
         attempts: 1,
         keys: BTreeSet::new(),
         discoveries: 0,
+        scanned_before: Vec::new(),
     };
     // Only this loop is compiled again for each closure.
     loop {
@@ -182,12 +185,21 @@ impl Run<'_> {
 
     /// Whether the closure is to run again with leases on its scans, because other writers compete for what they find.
     fn queues_for_scans(&mut self, replica: &Replica, state: &TxState) -> bool {
+        let contention = &replica.hot_records.contention;
+        // Transactions in a queue do not conflict. So a scan stays hot while others take what it has found.
+        for overtaken in self.scanned_before.drain(..).filter(|before| !state.reads.ranges.contains(before)) {
+            contention.heat_scan(&overtaken.mark());
+        }
         if !self.is_first_of_several() || state.reads.ranges.is_empty() || state.writes.count() == 0 {
             return false;
         }
-        self.keys
-            .extend(replica.hot_records.contention.hot_scans(state.reads.ranges.iter().map(Range::mark)));
-        self.has_marks()
+        self.keys.extend(contention.hot_scans(state.reads.ranges.iter().map(Range::mark)));
+        if self.keys.is_empty() {
+            return false;
+        }
+        self.scanned_before
+            .extend(state.reads.ranges.iter().filter(|range| self.keys.contains(&range.mark())).cloned());
+        true
     }
 
     /// Permission to continue without leases on the records that were read for update, at the first attempt of
