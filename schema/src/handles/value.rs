@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::Value as Json;
 
+use crate::logical::logical_type::LogicalType;
 use crate::logical::scalars::{AFTER_ALL_TIMES, BEFORE_ALL_TIMES};
 use crate::name::{NodeName, TableName};
 use crate::record::stored::Stored;
@@ -30,8 +31,9 @@ pub struct Untyped;
 fn readable<T: Stored + Serialize>(value: &T) -> Value {
     let of = T::logical_type();
     let readable = of.value_of(value).and_then(|value| of.readable(value)).ok();
+    let is_time = || of.is_time() || *of.required() == LogicalType::Date;
     readable
-        .or_else(|| of.is_time().then(|| beyond(serde_json::to_value(value).ok()))?)
+        .or_else(|| is_time().then(|| beyond(serde_json::to_value(value).ok()))?)
         .unwrap_or(Value::List(vec![Value::F64(f64::NAN)]))
 }
 

@@ -114,11 +114,8 @@ impl_key_field! {
     #[cfg(feature = "uuid")]
     uuid::Uuid: |value, key| put_bytes(key, value.as_bytes());
     #[cfg(feature = "chrono")]
-    chrono::NaiveDate: |value, key| put_bytes(key, format!("{value:?}").as_bytes());
-    #[cfg(feature = "chrono")]
-    chrono::NaiveTime: |value, key| put_bytes(key, format!("{value:?}").as_bytes());
-    #[cfg(feature = "chrono")]
-    chrono::NaiveDateTime: |value, key| put_bytes(key, format!("{value:?}").as_bytes());
+    // A bound after the year 9999 has the sign `+`, which would sort before the digits.
+    chrono::NaiveDate: |value, key| put_bytes(key, value.to_string().replace('+', "~").as_bytes());
     #[cfg(feature = "jiff")]
     jiff::Timestamp: |value, key| put_time(key, value.as_nanosecond());
     #[cfg(feature = "time")]

@@ -4,6 +4,7 @@
 
 use super::items::{Form as _, Types};
 use super::logical_type::{LogicalType, Named};
+use super::scalars::is_date;
 use super::tagged_versions::read_json;
 use crate::error::RecordError;
 use crate::name::{NodeName, TableName};
@@ -138,6 +139,7 @@ impl LogicalType {
             (Self::NodeName, Value::String(text)) => text.parse::<NodeName>().is_ok(),
             (Self::TableName, Value::String(text)) => TableName::new(text.as_str()).is_ok(),
             (Self::Position, Value::String(text)) => is_position(text),
+            (Self::Date, Value::String(text)) => is_date(text),
             (Self::Json | Self::Tagged(_), Value::String(text)) => {
                 let json = serde_json::from_str(text).map_err(|error| self.mistyped(error.to_string()))?;
                 return Ok(Value::String(json_text(json)));

@@ -169,9 +169,15 @@ impl LogicalType {
                 self.with_entries(pairs.iter().map(entry).collect::<Result<_, _>>()?)
             }
             (Self::Bool | Self::F64 | Self::String | Self::Bytes, _) => self.stored().from_json(json),
-            (Self::Char | Self::NodeName | Self::TableName | Self::Position | Self::ByteArray(_), _) => {
-                self.checked(self.stored().from_json(json).map_err(|_| wrong())?)
-            }
+            (
+                Self::Char
+                | Self::NodeName
+                | Self::TableName
+                | Self::Position
+                | Self::Date
+                | Self::ByteArray(_),
+                _,
+            ) => self.checked(self.stored().from_json(json).map_err(|_| wrong())?),
             _ => Err(wrong()),
         }
     }

@@ -49,6 +49,8 @@ pub enum LogicalType {
     Enum(Vec<Named>),
     /// JSON whose structure is known. Since feature level 3.
     Tagged(Box<Tagged>),
+    /// A day of the years 0 to 9999, as the text `2026-03-01`. Since feature level 3.
+    Date,
 }
 
 /// A field of a record or of a struct, or a variant of an enum with the type of its data.
@@ -190,6 +192,7 @@ impl LogicalType {
             | Self::NodeName
             | Self::TableName
             | Self::Position
+            | Self::Date
             | Self::Json
             | Self::Tagged(_) => FieldType::String,
             Self::Optional(inner) => FieldType::optional(inner.stored()),
@@ -233,7 +236,7 @@ impl LogicalType {
         match self {
             Self::Integer(integer) => Self::Integer(integer.widest()),
             Self::F32 => Self::F64,
-            Self::Char | Self::NodeName | Self::TableName | Self::Position => Self::String,
+            Self::Char | Self::NodeName | Self::TableName | Self::Position | Self::Date => Self::String,
             Self::ByteArray(_) => Self::Bytes,
             Self::SystemTime => Self::Timestamp,
             Self::Ipv4 | Self::Ipv6 => Self::Ip,
@@ -299,10 +302,21 @@ impl LogicalType {
         let mut bare = self.clone();
         bare.change_all(&|of| match of {
             Self::Tagged(_) => *of = Self::Json,
+            Self::Date => *of = Self::String,
             Self::Struct(all) | Self::Enum(all) => all.iter_mut().for_each(|named| named.marks.clear()),
             _ => {}
         });
         bare
+    }
+
+    /// Whether it has a date outside of JSON.
+    #[must_use]
+    pub fn has_date(&self) -> bool {
+        match self {
+            Self::Date => true,
+            Self::Tagged(_) => false,
+            other => other.children().into_iter().any(Self::has_date),
+        }
     }
 
     /// Whether stored values are in the order of what they mean.
@@ -335,7 +349,7 @@ impl LogicalType {
         match self {
             Self::Integer(integer) => (16..=64).contains(&integer.bits),
             Self::Bool | Self::F64 | Self::Bytes | Self::Uuid => true,
-            Self::String | Self::NodeName | Self::TableName | Self::Position => true,
+            Self::String | Self::NodeName | Self::TableName | Self::Position | Self::Date => true,
             Self::Optional(inner) | Self::List(inner) | Self::Set(inner) => inner.is_postcard(),
             Self::Map(key, item) => key.is_stored_as_text() && key.is_postcard() && item.is_postcard(),
             other => other.is_unit_enum(),

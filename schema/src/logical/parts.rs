@@ -164,6 +164,7 @@ impl LogicalType {
             Self::Char => text("\0"),
             Self::String | Self::Bytes => text(""),
             Self::NodeName => text("none@none"),
+            Self::Date => text("1970-01-01"),
             Self::TableName => text("none"),
             Self::Position => text(&format!("0-{0:04}-{0:016}-{0:016}-{0:032}", 0)),
             Self::Json => text("null"),

@@ -5,7 +5,7 @@
 use core::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, Utc};
+use chrono::{DateTime, NaiveDate, SecondsFormat, Utc};
 
 use super::logical_type::LogicalType;
 
@@ -13,7 +13,7 @@ use super::logical_type::LogicalType;
 const SECONDS_MAX: i64 = 253_402_300_799;
 const SECONDS_MIN: i64 = -62_167_219_200;
 const NANOS_PER_SECOND: u32 = 1_000_000_000;
-/// Times that a condition may name, and no record can hold.
+/// Times that a condition may name, and no record can hold. As text they sort before and after each date too.
 pub(crate) const BEFORE_ALL_TIMES: &str = "-infinity";
 pub(crate) const AFTER_ALL_TIMES: &str = "infinity";
 
@@ -38,6 +38,11 @@ pub(crate) fn time(bytes: &[u8]) -> Option<DateTime<Utc>> {
     let seconds = stored.as_secs().cast_signed() ^ i64::MIN;
     DateTime::from_timestamp(seconds, stored.subsec_nanos())
         .filter(|_| (SECONDS_MIN..=SECONDS_MAX).contains(&seconds))
+}
+
+/// Whether it is the one text of a day. Other years have a sign, and would not sort as text.
+pub(crate) fn is_date(text: &str) -> bool {
+    text.len() == "2026-03-01".len() && text.parse::<NaiveDate>().is_ok_and(|date| date.to_string() == text)
 }
 
 /// The byte 4 or 6, and the octets.

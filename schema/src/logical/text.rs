@@ -12,7 +12,7 @@ use super::logical_type::{LogicalType, Named};
 use crate::error::{InvalidFieldType, RecordError};
 
 /// Persistent: add names, never change or reuse them.
-static NAMES: [(&str, LogicalType); 19] = [
+static NAMES: [(&str, LogicalType); 20] = [
     ("bool", LogicalType::Bool),
     ("f32", LogicalType::F32),
     ("f64", LogicalType::F64),
@@ -21,6 +21,7 @@ static NAMES: [(&str, LogicalType); 19] = [
     ("node-name", LogicalType::NodeName),
     ("table-name", LogicalType::TableName),
     ("position", LogicalType::Position),
+    ("date", LogicalType::Date),
     ("bytes", LogicalType::Bytes),
     ("uuid", LogicalType::Uuid),
     ("timestamp", LogicalType::Timestamp),
@@ -136,6 +137,7 @@ impl LogicalType {
             Self::NodeName => example("name@host"),
             Self::ByteArray(_) => example("a base64 string"),
             Self::Uuid => example("such as 67e55044-10b1-426f-9247-bb680e5fe0c8"),
+            Self::Date => example("a day of the years 0 to 9999, such as 2026-03-01"),
             Self::Timestamp => example("RFC 3339 from the year 0 to 9999, such as 2026-03-01T12:00:00Z"),
             Self::SystemTime => example("RFC 3339 from the year 1970 to 9999, such as 2026-03-01T12:00:00Z"),
             Self::Duration => example("such as 1.5s, 250ms or 2h"),

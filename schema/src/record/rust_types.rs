@@ -61,7 +61,7 @@ use crate::record::stored::Stored;
     message = "`{Self}` cannot be a field of a record",
     label = "not a field type of a table",
     note = "write #[derive(FieldShape)] above a type of your own, or #[record(serde)] above the field to store any serde type as JSON",
-    note = "the Cargo features uuid, chrono, jiff and time add only these: Uuid; DateTime, NaiveDate, NaiveTime and NaiveDateTime; Timestamp; OffsetDateTime"
+    note = "the Cargo features uuid, chrono, jiff and time add only these: Uuid; DateTime and NaiveDate; Timestamp; OffsetDateTime"
 )]
 pub trait FieldShape {
     /// Whether serde always writes the same value as the same bytes; false if a `HashMap` or a set is inside.
@@ -201,11 +201,7 @@ impl_shapes! {
     #[cfg(feature = "chrono")]
     [Tz: chrono::TimeZone] chrono::DateTime<Tz> => LogicalType::Timestamp;
     #[cfg(feature = "chrono")]
-    [] chrono::NaiveDate => LogicalType::String;
-    #[cfg(feature = "chrono")]
-    [] chrono::NaiveTime => LogicalType::String;
-    #[cfg(feature = "chrono")]
-    [] chrono::NaiveDateTime => LogicalType::String;
+    [] chrono::NaiveDate => LogicalType::Date;
     #[cfg(feature = "jiff")]
     [] jiff::Timestamp => LogicalType::Timestamp;
     #[cfg(feature = "time")]

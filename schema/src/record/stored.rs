@@ -14,7 +14,7 @@ use crate::record::field_type::FieldType;
     message = "`{Self}` cannot be a field of a record",
     label = "not a field type of a table",
     note = "write #[derive(FieldShape)] above a type of your own, or #[record(serde)] above the field to store any serde type as JSON",
-    note = "the Cargo features uuid, chrono, jiff and time add only these: Uuid; DateTime, NaiveDate, NaiveTime and NaiveDateTime; Timestamp; OffsetDateTime"
+    note = "the Cargo features uuid, chrono, jiff and time add only these: Uuid; DateTime and NaiveDate; Timestamp; OffsetDateTime"
 )]
 #[expect(missing_docs, reason = "`FieldShape` describes them")]
 pub trait Stored {

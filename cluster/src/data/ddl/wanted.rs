@@ -147,8 +147,11 @@ pub(super) fn layout_at(view: &View, own: &Declaration) -> Arc<Layout> {
 
 /// Refuses a layout that would mean something else without its details.
 pub(crate) fn check_level(view: &View, table: &TableName, layout: &Layout) -> Result<(), String> {
-    let Some(field) = layout.expires() else { return Ok(()) };
-    let what = format!("table {table}, whose records expire by the field {field},");
+    let what = match (layout.expires(), layout.fields().iter().find(|field| field.of.has_date())) {
+        (Some(field), _) => format!("table {table}, whose records expire by the field {field},"),
+        (None, Some(field)) => format!("table {table}, with a date in the field {},", field.name),
+        (None, None) => return Ok(()),
+    };
     view.system().require_level(DECLARATIONS, &what).map_err(|error| error.to_string())
 }
 

@@ -105,6 +105,7 @@ fn each_type_has_the_forms_and_the_bytes_of_its_row() {
         Duration = Duration::from_millis(1_500) => Duration::from_secs(256);
         SystemTime = SystemTime::UNIX_EPOCH + since_1970 => SystemTime::UNIX_EPOCH + 2 * since_1970;
         chrono::DateTime<chrono::Utc> = parsed(noon) => parsed(later);
+        chrono::NaiveDate = parsed("2026-03-01") => parsed("2026-10-01");
         jiff::Timestamp = parsed(noon) => parsed(later);
         time::OffsetDateTime = time::OffsetDateTime::UNIX_EPOCH + since_1970 => time::OffsetDateTime::UNIX_EPOCH + 2 * since_1970;
         IpAddr = parsed("10.0.0.2") => parsed("::1");
