@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
+use super::marks;
 use crate::engine::write::{LockId, RecordKey};
 
 /// How many leases one lock serves at most, so that other nodes get theirs.
@@ -51,6 +52,14 @@ pub(super) enum Step<W> {
     Unlock(LockId),
 }
 
+impl<W> Group<W> {
+    fn takes(&self, member: &Member<W>) -> bool {
+        // The holders of a scan or a turn each wait for a commit, so late members would keep other nodes waiting for long.
+        let is_too_late = self.at_last || (self.lock.is_some() && self.keys.iter().any(marks::is_mark));
+        self.room > 0 && !is_too_late && self.keys.is_superset(&member.keys)
+    }
+}
+
 impl<W> Default for Groups<W> {
     fn default() -> Self {
         Self { groups: BTreeMap::new(), next: 0 }
@@ -63,7 +72,7 @@ impl<W> Groups<W> {
         let member = Member { keys, wake };
         let met = self.groups.values_mut().find(|group| !group.keys.is_disjoint(&member.keys));
         match met {
-            Some(group) if group.room > 0 && !group.at_last && group.keys.is_superset(&member.keys) => {
+            Some(group) if group.takes(&member) => {
                 group.room -= 1;
                 group.members.push_back(member);
                 None

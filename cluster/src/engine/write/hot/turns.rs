@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use tabularaft_schema::{NodeId, TableId};
 
 /// How long writes are held back at most. A turn needs about two round trips and one commit.
-const TURN_MAX: Duration = Duration::from_millis(250);
+const TURN_MS_MAX: u64 = 250;
 /// After a turn that has run out, its node gets none for this long. So a slow node cannot stall a table.
 const REST: Duration = Duration::from_secs(1);
 
@@ -35,7 +35,13 @@ impl<W> Turns<W> {
     pub(super) fn begin(&mut self, lock: u64, node: NodeId, tables: Vec<TableId>, now: Instant) {
         self.resting.retain(|(_, until)| now < *until);
         if self.resting.iter().all(|(resting, _)| *resting != node) {
-            self.open.push(Turn { lock, node, tables, until: now + TURN_MAX, held: Vec::new() });
+            self.open.push(Turn {
+                lock,
+                node,
+                tables,
+                until: now + Duration::from_millis(TURN_MS_MAX),
+                held: Vec::new(),
+            });
         }
     }
 
