@@ -153,6 +153,8 @@ impl NodeShared {
     pub(crate) fn why_no_replica(&self) -> String {
         if self.is_unformed() {
             self.membership.formation.why_no_cluster()
+        } else if self.is_stopping() {
+            "this node has stopped".to_owned()
         } else {
             "this node is restarting; try again".to_owned()
         }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft::admin::AdminClient;
 use tabularaft::schema::register_index_function;
 use tabularaft::services::{Method, Service};
-use tabularaft::{BackupOptions, Error, Node, Record, WriteError};
+use tabularaft::{BackupOptions, Error, Node, ReadError, Record, WriteError};
 use tabularaft_tests::PATIENCE;
 
 use crate::records::support::{builder, node, record, says};
@@ -143,5 +143,22 @@ async fn a_time_that_no_record_can_hold_is_before_or_after_all_others() {
     let [first, last] = [DateTime::<Utc>::MIN_UTC, DateTime::<Utc>::MAX_UTC];
     assert_eq!([field.at.gt(event.at - far), field.utc.lt(last), field.utc.gt(first)].map(count), [1; 3]);
     assert_eq!([field.at.le(event.at - far), field.utc.eq(last), field.utc.le(first)].map(count), [0; 3]);
+    assert_eq!(count(field.day.between(NaiveDate::MIN, NaiveDate::MAX)), 1);
+    assert_eq!(events.query().range(NaiveDate::MIN..NaiveDate::MAX).count(), Ok(1));
+    says(events.insert(&Event { day: NaiveDate::MAX, ..event.clone() }).await.unwrap_err(), &["9999"]);
     assert_eq!(events.get(event.day).unwrap(), Some(event));
+}
+
+#[tokio::test]
+async fn a_cursor_ends_when_the_type_of_its_order_changes() {
+    record!(Narrow(table = "score") { #[key] id: u16, points: u16 });
+    record!(Wide(table = "score", version = 2) { #[key] id: u16, points: i64 });
+    let node = node().await;
+    node.create_table::<Narrow>().await.unwrap();
+    let scores = node.table::<Narrow>().unwrap();
+    scores.insert_many((0..4).map(|id| Narrow { id, points: id })).await.unwrap();
+    let query = scores.query().order_by("points");
+    let next = query.page(None, 2).unwrap().next;
+    node.create_table::<Wide>().await.unwrap();
+    assert_eq!(query.page(next.as_ref(), 2), Err(ReadError::Cursor));
 }

@@ -24,7 +24,9 @@ impl Wanted {
         let copy = reading.copy;
         let limit = limit.max(1);
         let order = self.order.as_ref().map(|name| order_path(copy, self.own, name)).transpose()?;
-        let index = self.order.as_ref().map(|name| format!("by {:x}", crc32c::crc32c(name.as_bytes())));
+        // A field of another type has other places.
+        let typed_name = order.as_ref().map(|order| format!("{}:{}", order.name, order.of()));
+        let index = typed_name.map(|name| format!("by {:x}", crc32c::crc32c(name.as_bytes())));
         let mut rest = Self { limit: Some(limit), ..self.clone() };
         let mut places = IndexBounds::ALL;
         if let Some(cursor) = cursor {
