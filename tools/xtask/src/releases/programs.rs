@@ -1,5 +1,6 @@
 //! The programs of a release, unchanged, against today's libraries.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,7 +22,8 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
     let folder = history::folder(release).join("programs");
     fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
     let (today, package) = (today.completed_by(old), old.package("tabularaft")?);
-    let programs = programs(release, &folder)?;
+    let mut programs = programs(release, &folder)?;
+    programs.retain(|file| release.needs_migration || is_new(file));
     let one = |file: &PathBuf| match release.needs_migration {
         true => {
             step::run(compiler(&today, package, file).arg("--emit=metadata").arg("--out-dir").arg(&folder))
@@ -33,8 +35,15 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
     if !failures.is_empty() {
         return Err(failures.join("\n"));
     }
-    eprintln!("{} programs of {} work", programs.len(), release.name());
+    eprintln!("{} further programs of {} work", programs.len(), release.name());
     if release.needs_migration { Ok(()) } else { check_tools(old, today, &folder) }
+}
+
+/// False for a program of one file that an earlier release has too, with the same text.
+fn is_new(file: &Path) -> bool {
+    static SEEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let text = fs::read_to_string(file).ok().filter(|_| !file.ends_with("main.rs"));
+    text.zip(SEEN.lock().ok()).is_none_or(|(text, mut seen)| seen.insert(text))
 }
 
 /// The release's broker is built on the release's `store-admin`, whose `toolkit` is no stable interface.
