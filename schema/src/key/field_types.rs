@@ -114,6 +114,12 @@ impl_key_field! {
     #[cfg(feature = "uuid")]
     uuid::Uuid: |value, key| put_bytes(key, value.as_bytes());
     #[cfg(feature = "chrono")]
+    chrono::DateTime<chrono::Utc>: |value, key| put_date_time(key, value);
+    #[cfg(feature = "chrono")]
+    chrono::DateTime<chrono::FixedOffset>: |value, key| put_date_time(key, value);
+    #[cfg(feature = "chrono")]
+    chrono::DateTime<chrono::Local>: |value, key| put_date_time(key, value);
+    #[cfg(feature = "chrono")]
     // A bound after the year 9999 has the sign `+`, which would sort before the digits.
     chrono::NaiveDate: |value, key| put_bytes(key, value.to_string().replace('+', "~").as_bytes());
     #[cfg(feature = "jiff")]
@@ -136,12 +142,8 @@ fn put_system_time(key: &mut Vec<u8>, time: SystemTime) {
 }
 
 #[cfg(feature = "chrono")]
-impl<Tz: chrono::TimeZone> KeyField for chrono::DateTime<Tz> {
-    const KEY_VERIFIED: bool = true;
-
-    fn append_to_key(&self, key: &mut Vec<u8>) {
-        put_bytes(key, &time_bytes(self.timestamp(), self.timestamp_subsec_nanos()));
-    }
+fn put_date_time(key: &mut Vec<u8>, time: &chrono::DateTime<impl chrono::TimeZone>) {
+    put_bytes(key, &time_bytes(time.timestamp(), time.timestamp_subsec_nanos()));
 }
 
 impl<const N: usize> KeyField for [u8; N] {

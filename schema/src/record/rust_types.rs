@@ -199,7 +199,11 @@ impl_shapes! {
     #[cfg(feature = "uuid")]
     [] uuid::Uuid => LogicalType::Uuid;
     #[cfg(feature = "chrono")]
-    [Tz: chrono::TimeZone] chrono::DateTime<Tz> => LogicalType::Timestamp;
+    [] chrono::DateTime<chrono::Utc> => LogicalType::Timestamp;
+    #[cfg(feature = "chrono")]
+    [] chrono::DateTime<chrono::FixedOffset> => LogicalType::Timestamp;
+    #[cfg(feature = "chrono")]
+    [] chrono::DateTime<chrono::Local> => LogicalType::Timestamp;
     #[cfg(feature = "chrono")]
     [] chrono::NaiveDate => LogicalType::Date;
     #[cfg(feature = "jiff")]
