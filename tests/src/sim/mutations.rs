@@ -27,7 +27,7 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::CopiesTrusted, None),
     (Mutation::FoundingGivenUp, Some(0)),
     (Mutation::EntriesClosedByRequests, Some(0)),
-    (Mutation::MemoryDropped, Some(7)),
+    (Mutation::MemoryDropped, Some(30)),
 ];
 
 /// The bugs that only runs with an operator find.

@@ -6,12 +6,12 @@ use chrono::{DateTime, FixedOffset, NaiveDate, Utc};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft::admin::AdminClient;
-use tabularaft::schema::register_index_function;
+use tabularaft::schema::{IndexDef, IndexOn, register_index_function};
 use tabularaft::services::{Method, Service};
 use tabularaft::{BackupOptions, Error, Node, ReadError, Record, WriteError};
 use tabularaft_tests::PATIENCE;
 
-use crate::records::support::{builder, node, record, says};
+use crate::records::support::{Admin, builder, node, record, says};
 
 record!(Count(table = "count", copy = "ram") { #[key] id: u64, value: u64 });
 
@@ -161,4 +161,16 @@ async fn a_cursor_ends_when_the_type_of_its_order_changes() {
     let next = query.page(None, 2).unwrap().next;
     node.create_table::<Wide>().await.unwrap();
     assert_eq!(query.page(next.as_ref(), 2), Err(ReadError::Cursor));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_checks_dates_and_lists_a_compound_index() {
+    let node = node().await;
+    let admin = Admin::of(&node);
+    admin.line("table create visit --field id:u8 --field day:date --key id");
+    admin.line(r#"put visit {"id":1,"day":"2026-03-01"}"#);
+    says(admin.refused(&["put", "visit", r#"{"id":1,"day":"2026-3-1"}"#]), &["2026-03-01"]);
+    let both = IndexDef::new("both", IndexOn::Fields(vec!["day".into(), "id".into()]));
+    node.add_index(&"visit".parse().unwrap(), both).await.unwrap();
+    says(admin.line("table info visit"), &["both, over fields day, id"]);
 }

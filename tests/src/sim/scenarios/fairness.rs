@@ -55,6 +55,7 @@ async fn work(node: Node, find: Find) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "`cargo xtask trials` runs it"]
 fn each_job_is_taken_once_and_each_node_gets_a_fifth() {
     for (seed, find) in (0..8).zip(WAYS.into_iter().cycle()) {
         let mut world = with_jobs(seed);
