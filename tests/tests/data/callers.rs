@@ -167,7 +167,7 @@ async fn a_cursor_ends_when_the_type_of_its_order_changes() {
 async fn the_command_checks_dates_and_lists_a_compound_index() {
     let node = node().await;
     let admin = Admin::of(&node);
-    admin.line("table create visit --field id:u8 --field day:date --key id");
+    admin.line("table create visit --kind set --copy ram --field id:u8 --field day:date --key id");
     admin.line(r#"put visit {"id":1,"day":"2026-03-01"}"#);
     says(admin.refused(&["put", "visit", r#"{"id":1,"day":"2026-3-1"}"#]), &["2026-03-01"]);
     let both = IndexDef::new("both", IndexOn::Fields(vec!["day".into(), "id".into()]));
