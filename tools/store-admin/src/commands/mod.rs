@@ -37,9 +37,6 @@ use crate::args::{Cli, Command, GlobalArgs, SupportCommand};
 use crate::failure::{Failure, Outcome};
 use crate::output::{self, Bar};
 
-/// The status that a shell reports for a command which SIGINT has ended.
-const INTERRUPTED: i32 = 130;
-
 /// Runs the command that the command line names.
 pub(crate) async fn run(cli: Cli) -> Outcome {
     let global = cli.global;
@@ -109,7 +106,8 @@ async fn with_bar<T, E>(
     tokio::spawn(async move {
         if tokio::signal::ctrl_c().await.is_ok() {
             output::warn(&note);
-            std::process::exit(INTERRUPTED);
+            // A shell ends its script only if the signal itself has ended the command.
+            let _ = signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT);
         }
     });
     with_progress(title, global, operation).await
