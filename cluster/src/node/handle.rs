@@ -162,26 +162,28 @@ impl NodeShared {
     }
 
     /// Writes, and retries while the leader is still loading the table, or building an index that the write needs.
-    pub(crate) async fn write(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
-        self.write_again(&request, deadline).await
+    pub(crate) fn write(
+        &self,
+        request: Request,
+        deadline: Instant,
+    ) -> Boxed<'_, Result<Committed, WriteError>> {
+        Box::pin(async move { self.write_again(&request, deadline).await })
     }
 
     /// As [`write`](Self::write), for a caller that may send the request once more.
-    pub(crate) fn write_again<'a>(
-        &'a self,
-        request: &'a Request,
+    pub(crate) async fn write_again(
+        &self,
+        request: &Request,
         deadline: Instant,
-    ) -> Boxed<'a, Result<Committed, WriteError>> {
-        Box::pin(async move {
-            let may_pass =
-                |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_leader_preparing());
-            // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
-            let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
-            runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {
-                let replica = self.replica().ok_or(WriteError::Stopped)?;
-                replica.write(request.clone(), deadline).await
-            })
-            .await
+    ) -> Result<Committed, WriteError> {
+        let may_pass =
+            |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_leader_preparing());
+        // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
+        let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
+        runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {
+            let replica = self.replica().ok_or(WriteError::Stopped)?;
+            replica.write(request.clone(), deadline).await
         })
+        .await
     }
 }

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{IndexState, View};
 
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::engine::error::NotReady;
 use crate::engine::raft::Hearing;
 use crate::engine::replica::Replica;
@@ -33,7 +32,7 @@ pub(crate) fn wait<'a>(
     node: &'a NodeShared,
     tables: &'a [&'a str],
     timeout: Duration,
-) -> BoxFuture<'a, Result<(), NotReady>> {
+) -> Boxed<'a, Result<(), NotReady>> {
     Box::pin(async move {
         let deadline = runtime::after(timeout);
         while !node.replica().is_some_and(|replica| is_ready(node, &replica, tables)) {

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
 
@@ -16,6 +15,7 @@ use crate::admin::protocol::document::{
     TableInfo, TableSummary,
 };
 use crate::admin::protocol::{AdminReply, AdminResult};
+use crate::base::runtime::Boxed;
 use crate::base::text::duration_text;
 use crate::data::events::ClusterPosition;
 use crate::engine::replica::Replica;
@@ -50,7 +50,7 @@ type Descriptions = BTreeMap<NodeId, MemberReport>;
 
 pub(crate) fn cluster(
     node: &Arc<NodeShared>,
-) -> BoxFuture<'_, Result<(ClusterStatus, StatusDetails), AdminError>> {
+) -> Boxed<'_, Result<(ClusterStatus, StatusDetails), AdminError>> {
     Box::pin(async move {
         if node.is_unformed() {
             return Ok((without_cluster(node), StatusDetails::default()));

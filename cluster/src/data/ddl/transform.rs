@@ -18,7 +18,7 @@ use super::trial::{reshaping, try_here};
 use super::versions;
 use super::wanted::{check_level, has_details};
 use crate::base::progress::{OnProgress, Progress};
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::base::text::joined;
 use crate::engine::error::{TableError, WriteError};
 use crate::engine::write::Op;
@@ -140,7 +140,7 @@ pub(crate) fn transformed<'a>(
     node: &'a NodeShared,
     table: &'a TableName,
     on_progress: &'a OnProgress<'a>,
-) -> BoxFuture<'a, Result<(), TableError>> {
+) -> Boxed<'a, Result<(), TableError>> {
     Box::pin(async move {
         loop {
             let replica = node.replica().ok_or(WriteError::Stopped)?;

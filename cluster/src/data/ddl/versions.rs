@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, NodeName, TableName};
 use tabularaft_store::MemberStatus;
 
 use super::wanted::layout_at;
+use crate::base::runtime::Boxed;
 use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
@@ -50,7 +51,7 @@ impl MemberVersions {
 pub(crate) fn of_members<'a>(
     node: &'a NodeShared,
     table: &'a TableName,
-) -> BoxFuture<'a, Result<Vec<MemberVersions>, WriteError>> {
+) -> Boxed<'a, Result<Vec<MemberVersions>, WriteError>> {
     Box::pin(async move {
         let replica = &node.replica().ok_or(WriteError::Stopped)?;
         let schema = Arc::clone(replica.store.view().schema());

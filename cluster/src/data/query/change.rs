@@ -11,7 +11,7 @@ use super::builder::Query;
 use super::compiled::Compiled;
 use crate::base::progress::Progress;
 use crate::data::table::BulkError;
-use crate::data::transaction::{Reading, TransactionError, TransactionOptions, Tx, TxError, TxTable};
+use crate::data::transaction::{Reading, TransactionError, TxError, TxTable};
 use crate::engine::error::{ReadError, TableError};
 use crate::engine::replica::readable::decode;
 use crate::node::handle::Node;
@@ -81,14 +81,12 @@ impl<R: Record> Query<'_, R> {
     async fn in_steps(&self, change: Option<&Change<'_, R>>) -> Result<u64, BulkError> {
         let node = Node { inner: Arc::clone(self.table.node()) };
         let keys = self.storage_keys(&node).await.map_err(|cause| BulkError { done: 0, cause })?;
-        let options = TransactionOptions { timeout: Some(self.table.timeout()), attempts_max: None };
+
         let (mut left, mut step, mut done) = (keys.as_slice(), STEP_RECORDS, 0);
         while !left.is_empty() {
             let (now, later) = left.split_at(step.min(left.len()));
-            match node.transaction_with(options, |tx| self.step(tx, now, change)).await {
-                Ok(stepped) => {
-                    (left, step, done) = (later, (step * 2).min(STEP_RECORDS), done + stepped.value)
-                }
+            match self.table.transact(None, |table| self.step(table, now, change)).await {
+                Ok(stepped) => (left, step, done) = (later, (step * 2).min(STEP_RECORDS), done + stepped),
                 Err(TransactionError::Closure(TxError::TooLarge(_)) | TransactionError::Conflict { .. })
                     if now.len() > 1 =>
                 {
@@ -137,9 +135,12 @@ impl<R: Record> Query<'_, R> {
 
     /// Without a change the records are deleted. The storage key of a bag's record depends on its content, and one may
     /// become equal to another, so all of a step are deleted before the first is written.
-    fn step(&self, tx: &Tx, keys: &[Bytes], change: Option<&Change<'_, R>>) -> Result<u64, TxError> {
-        tx.set_durability(self.table.durability);
-        let table = tx.open(self.table)?;
+    fn step(
+        &self,
+        table: &TxTable<'_, R>,
+        keys: &[Bytes],
+        change: Option<&Change<'_, R>>,
+    ) -> Result<u64, TxError> {
         let (copy, mut found) = (table.copy(), Vec::new());
         let filter = Compiled::new(copy, self.wanted.own, &self.wanted.filter)?;
         for key in keys {
@@ -155,7 +156,7 @@ impl<R: Record> Query<'_, R> {
         }
         let count = found.len() as u64;
         if let Some(change) = change {
-            found.into_iter().try_for_each(|(key, stored)| change(&table, key, stored))?;
+            found.into_iter().try_for_each(|(key, stored)| change(table, key, stored))?;
         }
         Ok(count)
     }

@@ -105,10 +105,6 @@ impl<R: Record> Table<R> {
         &self.name
     }
 
-    pub(crate) fn timeout(&self) -> Duration {
-        self.timeout
-    }
-
     pub(crate) fn node(&self) -> &Arc<NodeShared> {
         &self.node
     }

@@ -10,6 +10,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use super::Table;
 use super::write::{bytes, parts};
 use crate::base::debug::impl_debug;
+use crate::base::runtime;
 use crate::engine::error::{FailedWrite, FlushError, WriteError};
 use crate::engine::write::{Op, Rejection, Request};
 
@@ -163,12 +164,12 @@ impl<R: Record> Writer<R> {
         let mut gathered = Vec::new();
         let mut stopped = self.table.node.stopped.subscribe();
         loop {
-            tokio::select! {
-                // Both arms are cancel-safe. The node's threads wait for this task, so that `flush` learns of each failure.
-                biased;
-                _ = waiting.recv_many(&mut gathered, GROUP_WRITES_MAX) => {}
-                _ = stopped.wait_for(Option::is_some) => {}
-            }
+            // The node's threads wait for this task, so that `flush` learns of each failure.
+            runtime::unless(
+                waiting.recv_many(&mut gathered, GROUP_WRITES_MAX),
+                stopped.wait_for(Option::is_some),
+            )
+            .await;
             if gathered.is_empty() {
                 // A write that was queued meanwhile is still received.
                 waiting.close();

@@ -12,9 +12,10 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 use super::Table;
 use super::changes::{Checker, append, call, checker, combine, typed};
 use super::sum::{Sum, sum};
-use super::write::{bytes, parts, write_error};
+use super::write::{bytes, is_decided_at, parts, write_error};
 use crate::base::example::example;
-use crate::data::transaction::{TransactionError, TransactionOptions, TxError};
+use crate::base::runtime::Boxed;
+use crate::data::transaction::{TransactionError, TransactionOptions, TxError, TxTable};
 use crate::engine::error::WriteError;
 use crate::engine::write::functions::Function;
 use crate::engine::write::{Combine, Delta, Guard, Op, Rejection, Request, Update, not_applicable};
@@ -43,18 +44,29 @@ impl<R: Record> Table<R> {
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
         let key = bytes(key.to_key());
-        let options = TransactionOptions { timeout: Some(self.timeout), attempts_max: None };
-        let node = Node { inner: Arc::clone(&self.node) };
-        let changed = node.transaction_with(options, |tx| {
-            tx.set_durability(self.durability);
-            let table = tx.open(self)?;
+        let changed = self.transact(None, |table| {
             let Some(mut record) = table.stored_for_update(&key)? else { return Ok(None) };
             change(&mut record);
             table.check_key(&key, &record)?;
             table.insert(&record)?;
             Ok(Some(record))
         });
-        Ok(changed.await?.value)
+        changed.await
+    }
+
+    /// Runs a transaction on this table alone, with the timeout and the durability of this handle.
+    pub(crate) async fn transact<T>(
+        &self,
+        attempts_max: Option<u32>,
+        mut body: impl FnMut(&TxTable<'_, R>) -> Result<T, TxError>,
+    ) -> Result<T, TransactionError> {
+        let options = TransactionOptions { timeout: Some(self.timeout), attempts_max };
+        let node = Node { inner: Arc::clone(&self.node) };
+        let transacted = node.transaction_with(options, |tx| {
+            tx.set_durability(self.durability);
+            body(&tx.open(self)?)
+        });
+        Ok(transacted.await?.value)
     }
 
     /// Changes one field at the leader, so that concurrent changes never conflict. Without a record under the key,
@@ -92,7 +104,9 @@ impl<R: Record> Table<R> {
         change: FieldUpdate<R>,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        Ok(sum(self.change(key, typed::<R, WriteError>(&self.own, &change, otherwise)?).await?))
+        Ok(sum(self
+            .change(bytes(key.to_key()), typed::<R, WriteError>(&self.own, &change, otherwise)?)
+            .await?))
     }
 
     /// Runs a registered function on the record, at the leader. Returns the function's result.
@@ -112,7 +126,7 @@ impl<R: Record> Table<R> {
         argument: &A,
     ) -> Result<V, WriteError> {
         let change = call(function, argument)?;
-        let value = match self.change(key, change).await? {
+        let value = match self.change(bytes(key.to_key()), change).await? {
             Some(OpResult::Value(value)) => value,
             _ => Bytes::new(),
         };
@@ -160,37 +174,45 @@ impl<R: Record> Table<R> {
         number: Delta,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        Ok(sum(self.change(key, combine::<R, WriteError>(&self.own, field, how, number, otherwise)?).await?))
+        Ok(sum(self
+            .change(bytes(key.to_key()), combine::<R, WriteError>(&self.own, field, how, number, otherwise)?)
+            .await?))
     }
 
-    async fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<Option<OpResult>, WriteError> {
-        let (key, mut target) = (bytes(key.to_key()), self.target()?);
-        match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
-            Checker::Table => {}
-            Checker::Layout if self.is_decided_at(LAYOUTS) => target.names_layout = true,
-            Checker::Path if self.is_decided_at(DECLARATIONS) => target.names_layout = true,
-            Checker::Type if self.own.def.options.local_content => target.names_layout = true,
-            Checker::Layout | Checker::Path | Checker::Type => {
-                return Box::pin(self.change_here(key, change)).await.map(Some);
+    fn change(&self, key: Bytes, change: Update) -> Boxed<'_, Result<Option<OpResult>, WriteError>> {
+        Box::pin(async move {
+            let mut target = self.target()?;
+            match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
+                Checker::Table => {}
+                Checker::Layout if is_decided_at(&self.node, &self.own, LAYOUTS) => {
+                    target.names_layout = true
+                }
+                Checker::Path if is_decided_at(&self.node, &self.own, DECLARATIONS) => {
+                    target.names_layout = true
+                }
+                Checker::Type if self.own.def.options.local_content => target.names_layout = true,
+                Checker::Layout | Checker::Path | Checker::Type => {
+                    return Box::pin(self.change_here(key, change)).await.map(Some);
+                }
             }
-        }
-        let committed = self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
-        Ok(committed.results.into_iter().next())
+            let committed =
+                self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
+            Ok(committed.results.into_iter().next())
+        })
     }
 
     /// Computes the change on this node, in a transaction that queues with the others for the record.
     async fn change_here(&self, key: Bytes, change: Update) -> Result<OpResult, WriteError> {
-        let options = TransactionOptions { timeout: Some(self.timeout), attempts_max: Some(u32::MAX) };
-        let node = Node { inner: Arc::clone(&self.node) };
-        let changed = node.transaction_with(options, |tx| {
-            tx.set_durability(self.durability);
-            match tx.open(self)?.change_here(&key, &change) {
+        let changed = self.transact(Some(u32::MAX), |table| {
+            match table.change_here(&key, &change) {
                 // An abort is checked by the leader, so a refusal is not based on a stale record.
-                Err(TxError::Refused(rejection)) if !rejection.is_retryable() => tx.abort(rejection),
+                Err(TxError::Refused(rejection)) if !rejection.is_retryable() => {
+                    Err(TxError::abort(rejection))
+                }
                 outcome => outcome,
             }
         });
-        changed.await.map(|changed| changed.value).map_err(|error| match error {
+        changed.await.map_err(|error| match error {
             TransactionError::Write(error) => error,
             TransactionError::Closure(TxError::Read(error)) => write_error(error),
             TransactionError::Closure(TxError::Record(error)) => error.into(),
@@ -290,7 +312,7 @@ impl<R: Record> Table<R> {
         otherwise: Option<&R>,
     ) -> Result<u64, WriteError> {
         let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise)?;
-        match self.change(key, change).await? {
+        match self.change(bytes(key.to_key()), change).await? {
             Some(OpResult::Count(length)) => Ok(length),
             _ => Ok(0),
         }

@@ -1,17 +1,20 @@
 //! Writes of single records of a typed table.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Key, KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::Table;
 use crate::base::example::example;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::write::{Committed, Guard, Op, Rejection, Request};
+use crate::node::shared::NodeShared;
 
 /// # Conditional writes and deletions
 impl<R: Record> Table<R> {
@@ -115,32 +118,9 @@ impl<R: Record> Table<R> {
     }
 
     /// Sends a request whose records are encoded as the record type encodes them.
-    pub(super) async fn send(&self, request: Request, target: Target) -> Result<Committed, WriteError> {
-        let (Target { id, version, mut names_layout }, deadline) = (target, runtime::after(self.timeout));
-        let mut request = request.with_record_version(id, version).with_durability(self.durability);
-        request.guards.splice(..0, self.guards.iter().cloned());
-        loop {
-            if std::mem::take(&mut names_layout) {
-                let layout = if self.is_decided_at(DECLARATIONS) { &self.own.layout } else { &self.own.bare };
-                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(layout) });
-            }
-            let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
-            match self.node.write_again(&request, deadline).await {
-                // The table was expanded while the request was on its way.
-                Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
-                    if !is_named && self.is_decided_at(LAYOUTS) =>
-                {
-                    names_layout = true;
-                }
-                outcome => return outcome,
-            }
-        }
-    }
-
-    /// Whether the node that decides this table's writes understands a feature level.
-    pub(super) fn is_decided_at(&self, needed: u8) -> bool {
-        let level = self.node.replica().map(|replica| replica.store.read().system().feature_level());
-        self.own.def.options.local_content || level >= Some(needed)
+    pub(super) fn send(&self, request: Request, target: Target) -> Boxed<'_, Result<Committed, WriteError>> {
+        let request = request.with_durability(self.durability);
+        send(&self.node, &self.own, &self.guards, request, target, self.timeout)
     }
 
     /// Puts a record if the guard on its key holds, and returns its version.
@@ -218,4 +198,43 @@ pub(super) fn count(committed: Committed) -> u64 {
         Some(OpResult::Count(count)) => *count,
         _ => 0,
     }
+}
+
+/// Not generic, so that it is compiled once; see decision 0030.
+fn send<'a>(
+    node: &'a NodeShared,
+    own: &'a Declaration,
+    guards: &[Guard],
+    request: Request,
+    target: Target,
+    timeout: Duration,
+) -> Boxed<'a, Result<Committed, WriteError>> {
+    let Target { id, version, mut names_layout } = target;
+    let deadline = runtime::after(timeout);
+    let mut request = request.with_record_version(id, version);
+    request.guards.splice(..0, guards.iter().cloned());
+    Box::pin(async move {
+        loop {
+            if std::mem::take(&mut names_layout) {
+                let layout = if is_decided_at(node, own, DECLARATIONS) { &own.layout } else { &own.bare };
+                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(layout) });
+            }
+            let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
+            match node.write_again(&request, deadline).await {
+                // The table was expanded while the request was on its way.
+                Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
+                    if !is_named && is_decided_at(node, own, LAYOUTS) =>
+                {
+                    names_layout = true;
+                }
+                outcome => return outcome,
+            }
+        }
+    })
+}
+
+/// Whether the node that decides the table's writes understands a feature level.
+pub(super) fn is_decided_at(node: &NodeShared, own: &Declaration, needed: u8) -> bool {
+    let level = node.replica().map(|replica| replica.store.read().system().feature_level());
+    own.def.options.local_content || level >= Some(needed)
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tabularaft_store::LogIndex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::engine::error::ReadError;
 use crate::engine::raft::RaftHandle;
 use crate::engine::rpc::leader::LeaderClient;
@@ -48,20 +48,24 @@ impl ReadIndex {
     }
 
     /// Waits until this node has applied everything acknowledged before the call.
-    pub(crate) async fn wait(&self, deadline: Instant) -> Result<LogIndex, ReadError> {
-        let index = self.index(deadline).await?;
-        self.wait_for(index, deadline).await?;
-        Ok(index)
+    pub(crate) fn wait(&self, deadline: Instant) -> Boxed<'_, Result<LogIndex, ReadError>> {
+        Box::pin(async move {
+            let index = self.index(deadline).await?;
+            self.wait_for(index, deadline).await?;
+            Ok(index)
+        })
     }
 
     /// Waits until this node has applied `index`.
-    pub(crate) async fn wait_for(&self, index: LogIndex, deadline: Instant) -> Result<(), ReadError> {
-        let mut applied = self.applied.clone();
-        match runtime::until(deadline, applied.wait_for(|applied| *applied >= index.0)).await {
-            Some(Ok(_)) => Ok(()),
-            Some(Err(_)) => Err(ReadError::Stopped),
-            None => Err(ReadError::Behind { wanted: index, applied: LogIndex(*self.applied.borrow()) }),
-        }
+    pub(crate) fn wait_for(&self, index: LogIndex, deadline: Instant) -> Boxed<'_, Result<(), ReadError>> {
+        Box::pin(async move {
+            let mut applied = self.applied.clone();
+            match runtime::until(deadline, applied.wait_for(|applied| *applied >= index.0)).await {
+                Some(Ok(_)) => Ok(()),
+                Some(Err(_)) => Err(ReadError::Stopped),
+                None => Err(ReadError::Behind { wanted: index, applied: LogIndex(*self.applied.borrow()) }),
+            }
+        })
     }
 }
 
