@@ -21,6 +21,7 @@ mod error;
 mod former_names;
 mod handles;
 mod index;
+mod json_stream;
 mod key;
 mod layout;
 mod logical;
@@ -92,6 +93,7 @@ pub mod __private {
         FunctionTypes, gather as gather_index_values, types as index_function_types,
         value_type as index_value_type,
     };
+    pub use crate::json_stream::{Integers, JsonFault, checked_text, each_item};
     pub use crate::layout::expiry::{EXPIRY_INDEX, time_value, unix_ms_of};
     pub use crate::layout::path::FieldPath;
     pub use crate::logical::integer::Integer;

@@ -14,6 +14,7 @@ use crate::logical::merge::{Merge, Relation};
 use crate::panics::unless_it_panics;
 use crate::record::declaration::Declaration;
 use crate::record::field_type::FieldType;
+use crate::record::json_text::read_json;
 use crate::record::shape::RecordShape;
 use crate::record::value::Value;
 use crate::record::value_codec::{self, Reader};
@@ -155,6 +156,25 @@ impl IndexKeys {
             codec::put_value(&mut key, &of.stored(), &of.operand(value)?).ok()?;
         }
         Some(self.bound(key))
+    }
+
+    /// What the entries of a value begin with. The value is plain text, or for several fields a JSON array of the first ones.
+    #[doc(hidden)]
+    pub fn parse(&self, text: &str) -> Result<Vec<u8>, String> {
+        let values = match (self.parts.as_slice(), read_json(text.as_bytes())) {
+            ([only], _) => vec![only.parse_text(text)],
+            (parts, Ok(serde_json::Value::Array(given))) if given.len() <= parts.len() => {
+                parts.iter().zip(&given).map(|(of, json)| of.parse_json_or_digits(json)).collect()
+            }
+            (parts, _) => return Err(format!("expected a JSON array of at most {} values", parts.len())),
+        };
+        let mut key = Vec::new();
+        for (of, value) in self.parts.iter().zip(values) {
+            value
+                .and_then(|value| codec::put_value(&mut key, &of.stored(), &value))
+                .map_err(|error| error.within("value").to_string())?;
+        }
+        Ok(self.bound(key))
     }
 
     /// The bound on entries that stands for a bound on the key encodings of the parts, one after the other.

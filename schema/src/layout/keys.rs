@@ -16,7 +16,7 @@ use crate::table::definition::TableDef;
 /// As the methods of [`TableDef`] with these names, with each field in the form of its logical type.
 #[doc(hidden)]
 impl Layout {
-    fn key_fields<'l>(&'l self, def: &'l TableDef) -> impl Iterator<Item = &'l Named> {
+    pub(crate) fn key_fields<'l>(&'l self, def: &'l TableDef) -> impl Iterator<Item = &'l Named> {
         def.key.iter().filter_map(|name| self.field(name)).map(|(_, field)| field)
     }
 
@@ -89,7 +89,7 @@ impl Layout {
             return Err(self.wrong_count(def, parts.len()));
         }
         let read = |(field, json): (&Named, &Json)| {
-            field.of.parse_json(json).map_err(|error| self.invalid_field(def, field, error))
+            field.of.parse_json_or_digits(json).map_err(|error| self.invalid_field(def, field, error))
         };
         def.key_of_parts(&self.key_fields(def).zip(parts).map(read).collect::<Result<Vec<_>, _>>()?)
     }

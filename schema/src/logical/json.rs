@@ -23,30 +23,46 @@ pub(crate) fn fields_to_json(fields: &[Named], values: &[Value]) -> Result<Json,
 /// The values of the fields in an object. Those that are optional or have a default may be left out.
 pub(crate) fn parse_fields(fields: &[Named], object: &Map<String, Json>) -> Result<Vec<Value>, RecordError> {
     let mut given: Vec<Option<&Json>> = vec![None; fields.len()];
-    for (name, json) in object {
-        let unknown = || RecordError::UnknownField { field: String::new(), known: Named::names(fields) };
-        let place = Named::position(fields, name).and_then(|place| given.get_mut(place));
-        if place.ok_or_else(|| unknown().within_name(name))?.replace(json).is_some() {
-            let (expected, found) = ("one value".to_owned(), "a second one under another name".to_owned());
-            return Err(RecordError::Mistyped { field: String::new(), expected, found }.within_name(name));
-        }
-    }
+    object.iter().try_for_each(|(name, json)| give_field(fields, &mut given, name, json))?;
     let field = |(field, given): (&Named, Option<&Json>)| {
-        // Release 0.1.1 stored the first result of a default that varies.
-        let default = field.default.as_ref().filter(|_| !field.is(Mark::Varies));
-        let value = match (given.or(default), &field.of) {
-            (Some(json), of) => of.parse_json(json),
-            (None, LogicalType::Optional(_)) if !field.is(Mark::Varies) => Ok(Value::Null),
-            (None, of) => Err(RecordError::MissingField { field: String::new(), expected: of.to_string() }),
-        };
+        let value = given.map_or_else(|| field.when_left_out(), |json| field.of.parse_json(json));
         value.map_err(|error| error.within_name(&field.name))
     };
     fields.iter().zip(given).map(field).collect()
 }
 
+/// Puts a member of an object at the place of its field.
+pub(crate) fn give_field<T>(
+    fields: &[Named],
+    given: &mut [Option<T>],
+    name: &str,
+    value: T,
+) -> Result<(), RecordError> {
+    let unknown = || RecordError::UnknownField { field: String::new(), known: Named::names(fields) };
+    let place = Named::position(fields, name).and_then(|place| given.get_mut(place));
+    if place.ok_or_else(|| unknown().within_name(name))?.replace(value).is_none() {
+        return Ok(());
+    }
+    let found = "a second one: it is given twice, perhaps under another name".to_owned();
+    Err(RecordError::Mistyped { field: String::new(), expected: "one value".to_owned(), found }
+        .within_name(name))
+}
+
+impl Named {
+    /// The value of this field in JSON that lacks it.
+    pub(crate) fn when_left_out(&self) -> Result<Value, RecordError> {
+        // Release 0.1.1 stored the first result of a default that varies.
+        match (&self.default, &self.of) {
+            (Some(json), of) if !self.is(Mark::Varies) => of.parse_json(json),
+            (None, LogicalType::Optional(_)) if !self.is(Mark::Varies) => Ok(Value::Null),
+            (_, of) => Err(RecordError::MissingField { field: String::new(), expected: of.to_string() }),
+        }
+    }
+}
+
 impl LogicalType {
     /// Whether a value is one string, number or boolean in JSON, so that it can be the key of an object.
-    fn is_one_word(&self) -> bool {
+    pub(crate) fn is_one_word(&self) -> bool {
         self.is_unit_enum() || (self.children().is_empty() && self.has_order())
     }
 
@@ -182,6 +198,20 @@ impl LogicalType {
         }
     }
 
+    /// As [`parse_json`](Self::parse_json), but an integer may also be a decimal string.
+    pub(crate) fn parse_json_or_digits(&self, json: &Json) -> Result<Value, RecordError> {
+        match (self.required(), json) {
+            (of @ Self::Integer(_), Json::String(digits)) if Whole::parse(digits).is_some() => {
+                of.parse_text(digits)
+            }
+            _ => self.parse_json(json),
+        }
+    }
+
+    pub(crate) fn place_of_variant(&self, variants: &[Named], name: &str) -> Result<usize, RecordError> {
+        Named::position(variants, name).ok_or_else(|| self.mistyped(format!("`{}`", shortened(name))))
+    }
+
     fn parse_variant(&self, variants: &[Named], json: &Json) -> Result<Value, RecordError> {
         let no_data = Json::Array(Vec::new());
         let given = match json {
@@ -192,8 +222,7 @@ impl LogicalType {
             _ => None,
         };
         let (name, data) = given.ok_or_else(|| self.mistyped(describe(json)))?;
-        let unknown = || self.mistyped(format!("`{}`", shortened(name)));
-        let place = Named::position(variants, name).ok_or_else(unknown)?;
+        let place = self.place_of_variant(variants, name)?;
         let of = &self.variant_at(place as u64)?.of;
         let lacks_data = || of.mistyped(format!("the name alone; write {{\"{}\": …}}", shortened(name)));
         let data = data.or(of.is_unit().then_some(&no_data)).ok_or_else(lacks_data);

@@ -16,7 +16,7 @@ pub(crate) fn json_text(mut json: Json) -> String {
 }
 
 /// What some editors write before text in UTF-8.
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+pub(crate) const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The least size of a number that may have been an integer beyond 64 bits: 2^63.
 const BEYOND_INTEGERS: f64 = 9_223_372_036_854_775_808.0;
@@ -47,7 +47,7 @@ pub fn read_json(text: &[u8]) -> serde_json::Result<Json> {
 }
 
 /// If the text is not UTF-8, reports that instead of the syntax error that it causes.
-fn encoding(text: &[u8], error: Error) -> Error {
+pub(crate) fn encoding(text: &[u8], error: Error) -> Error {
     let is_utf16 = matches!(text, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..]);
     match std::str::from_utf8(text) {
         _ if text.starts_with(b"\x1f\x8b") => {
@@ -61,28 +61,26 @@ fn encoding(text: &[u8], error: Error) -> Error {
 
 /// The first integer that is longer than 64 bits and that no floating-point number is equal to, and the nearest one.
 fn rounded_integer(text: &[u8]) -> Option<(String, String)> {
+    tokens(text).filter(|token| matches!(token, [b'-' | b'0'..=b'9', ..])).find_map(|number| {
+        let number = String::from_utf8_lossy(number);
+        let is_integer = number.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit());
+        let nearest = number.parse::<f64>().map(|nearest| format!("{nearest:.0}")).unwrap_or_default();
+        let fits = number.parse::<u64>().is_ok() || number.parse::<i64>().is_ok();
+        (is_integer && !fits && nearest != number).then(|| (shortened(&number), nearest))
+    })
+}
+
+/// All of the text: each string with its quotes, each number, and each other byte alone.
+pub(crate) fn tokens(mut rest: &[u8]) -> impl Iterator<Item = &[u8]> {
     let is_in_number = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
-    let mut rest = text;
-    while let Some((first, after)) = rest.split_first() {
-        rest = match first {
-            b'"' => after_string(after),
-            b'-' | b'0'..=b'9' => {
-                let end = rest.iter().position(|byte| !is_in_number(byte)).unwrap_or(rest.len());
-                let (number, after) = rest.split_at(end);
-                let number = String::from_utf8_lossy(number);
-                let is_integer = number.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit());
-                let nearest =
-                    number.parse::<f64>().map(|nearest| format!("{nearest:.0}")).unwrap_or_default();
-                let fits = number.parse::<u64>().is_ok() || number.parse::<i64>().is_ok();
-                if is_integer && !fits && nearest != number {
-                    return Some((shortened(&number), nearest));
-                }
-                after
-            }
-            _ => after,
+    std::iter::from_fn(move || {
+        let length = match rest.split_first()? {
+            (b'"', after) => rest.len() - after_string(after).len(),
+            (b'-' | b'0'..=b'9', _) => rest.iter().position(|byte| !is_in_number(byte)).unwrap_or(rest.len()),
+            _ => 1,
         };
-    }
-    None
+        rest.split_off(..length)
+    })
 }
 
 fn after_string(mut rest: &[u8]) -> &[u8] {
@@ -149,6 +147,8 @@ impl<'de> Visitor<'de> for Strict<'_> {
         while let Some(item) = items.next_element_seed(self)? {
             list.push(item);
         }
+        // A list of one item would keep room for four.
+        list.shrink_to_fit();
         Ok(Json::Array(list))
     }
 
