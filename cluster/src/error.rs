@@ -113,7 +113,10 @@ fn is_other_retryable(error: &(dyn std::error::Error + 'static)) -> bool {
         |error: &AdminError| matches!(error.kind, AdminErrorKind::Unreachable | AdminErrorKind::NotReady);
     let of_backup = |failure: &BackupFailure| match failure {
         BackupFailure::Node(error) => of_admin(error),
-        other => matches!(other, BackupFailure::Differs { .. } | BackupFailure::Panicked),
+        other => matches!(
+            other,
+            BackupFailure::Differs { .. } | BackupFailure::Panicked | BackupFailure::Location(_)
+        ),
     };
     // The steps that are done would be done again.
     let of_bulk = |error: &BulkError| error.done == 0 && error.cause.is_retryable();

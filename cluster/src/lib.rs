@@ -86,6 +86,7 @@
 //! | `discovery-dns`, `discovery-etcd`, `discovery-kubernetes` | these [discovery] strategies |
 //! | `chrono`, `jiff`, `time`, `uuid` | the types of these crates as fields and keys |
 //! | `metrics` | `Metrics::record`, for the recorder of the crate `metrics` |
+//! | `s3` | [scheduled backups](Node::schedule_backups) to S3 |
 
 #![cfg_attr(not(any(test, feature = "test-hooks")), warn(missing_debug_implementations))]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]

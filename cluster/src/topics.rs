@@ -87,6 +87,7 @@ pub mod backup {
         BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreReport, Restored,
         RestoredTable,
     };
+    pub use crate::admin::scheduled::{BackupLocation, BackupSchedule, StoredBackup};
 }
 
 pub mod discovery {

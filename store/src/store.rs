@@ -198,6 +198,12 @@ impl Store {
         }
     }
 
+    /// How many checkpoints were written since the store was opened, and how long the last one took.
+    #[doc(hidden)]
+    pub fn checkpoints(&self) -> (u64, std::time::Duration) {
+        *self.shared.checkpoints.lock()
+    }
+
     /// Begins a checkpoint of everything published so far, and waits for it if asked to. The caller must not hold the
     /// writer while it waits.
     ///

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 
@@ -25,6 +26,8 @@ pub(crate) struct Shared {
     pub(crate) barriers: Barriers,
     pub(crate) history: History,
     pub(crate) control: CheckpointControl,
+    /// How many checkpoints were written, and how long the last one took.
+    pub(crate) checkpoints: parking_lot::Mutex<(u64, Duration)>,
     pub(crate) volume: MeasuredVolume,
     pub(crate) drop_thread: DropThread,
     pub(crate) options: StoreOptions,
@@ -56,6 +59,7 @@ impl Shared {
             barriers: Barriers::default(),
             history,
             control: CheckpointControl::default(),
+            checkpoints: parking_lot::Mutex::default(),
             volume: MeasuredVolume::default(),
             drop_thread,
             options,

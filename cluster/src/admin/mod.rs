@@ -9,13 +9,13 @@ pub(crate) mod handlers;
 mod local;
 pub mod monitoring;
 pub mod protocol;
+pub(crate) mod scheduled;
 mod state;
 #[cfg(test)]
 mod tests;
 
 pub use crate::engine::replica::held_views::HeldView;
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
-pub use auth::caller::TokenRole;
 pub use client::admin_client::{AdminClient, Written};
 pub(crate) use client::layouts::{ask_layout, is_unknown_request};
 pub use protocol::document::{
@@ -25,7 +25,8 @@ pub use protocol::document::{
 pub use protocol::error::{AdminError, AdminErrorKind};
 pub(crate) use protocol::filter::RecordFilter;
 pub use protocol::scans::ScanPlan;
+pub use protocol::token_role::TokenRole;
 
-pub(crate) use auth::audit::serve;
+pub(crate) use auth::serve::serve;
 pub(crate) use handlers::server::answer;
 pub(crate) use state::AdminState;

@@ -1,12 +1,17 @@
 //! What a node keeps between the requests of administrative clients.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tabularaft_store::{BackupPart, BackupSource, View};
+use tokio::sync::watch;
 
 use super::handlers::operations::Operations;
+use crate::base::budget::Share;
 use crate::base::executor::Executor;
+use crate::base::runtime;
 use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.
@@ -15,11 +20,19 @@ pub(super) const SCANS_MAX: usize = 64;
 /// Backups that may be under way at once.
 const BACKUPS_MAX: usize = 8;
 
+/// Without a quorum the accepted writes cannot end.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// What a node keeps for administrative clients.
 pub(crate) struct AdminState {
     pub(super) operations: Operations,
     pub(super) scans: ViewLeases<Arc<HeldScan>>,
     pub(super) backups: ViewLeases<Arc<Mutex<HeldBackup>>>,
+    /// True once the node takes no more writes of clients. Each accepted write holds a receiver.
+    writes: watch::Sender<bool>,
+    /// When a request that was refused for its rights was last logged.
+    pub(super) refusal_logged: Mutex<Option<Instant>>,
+    pub(super) has_backup_schedule: AtomicBool,
 }
 
 impl AdminState {
@@ -28,7 +41,21 @@ impl AdminState {
             operations: Operations::default(),
             scans: ViewLeases::new(SCANS_MAX, executor.clone()),
             backups: ViewLeases::new(BACKUPS_MAX, executor.clone()),
+            writes: watch::Sender::new(false),
+            refusal_logged: Mutex::default(),
+            has_backup_schedule: AtomicBool::new(false),
         }
+    }
+
+    /// A stopping node waits for the write until the result is dropped. `None`: it is too late.
+    pub(super) fn accept_write(&self) -> Option<watch::Receiver<bool>> {
+        Some(self.writes.subscribe()).filter(|is_closed| !*is_closed.borrow())
+    }
+
+    /// Refuses further writes of clients, and lets the accepted ones end, so that none has an unknown outcome.
+    pub(crate) async fn finish_writes(&self) {
+        self.writes.send_replace(true);
+        runtime::within(FINISH_TIMEOUT, self.writes.closed()).await;
     }
 
     /// Releases a backup that its client has stopped reading.
@@ -46,15 +73,16 @@ impl AdminState {
 /// What is kept of a scan between two pages.
 pub(crate) struct HeldScan {
     pub(super) view: Arc<View>,
-    /// Storage keys of a set in memory, which has no order of its own. They are sorted once, for the first page
-    /// that needs all of them, and kept for the pages after it.
-    pub(super) sorted: OnceLock<Vec<Vec<u8>>>,
+    /// Storage keys of a set in memory, which has no order of its own. They are sorted for the second page and kept for
+    /// the pages after it, if the budget has room.
+    pub(super) sorted: OnceLock<(Vec<Vec<u8>>, Share)>,
 }
 
 /// A backup between two of its parts.
 pub(crate) struct HeldBackup {
     /// Dropped with the last part, which releases the view.
     pub(super) source: Option<BackupSource>,
+    pub(super) has_all_tables: bool,
     /// The number of the part that comes next.
     pub(super) next: u64,
     /// The previous part, in case it did not arrive and is requested again.

@@ -25,6 +25,9 @@ pub(crate) struct Counters {
     pub(crate) connections_refused: Count,
     pub(crate) verify_mismatches: Count,
     pub(crate) last_backup_unix_ms: Count,
+    pub(crate) calls_failed: Count,
+    pub(crate) calls_refused: Count,
+    pub(crate) call_times: Timings,
 }
 
 #[derive(Default)]

@@ -1,6 +1,7 @@
 //! Time, randomness, tasks, text and the seams of the simulation. This layer imports from no other.
 
 pub(crate) mod backoff;
+pub(crate) mod budget;
 pub(crate) mod counters;
 pub(crate) mod debug;
 pub(crate) mod example;

@@ -42,3 +42,10 @@ pub(crate) fn limit_unacknowledged(socket: &SockRef<'_>, limit: Duration) -> io:
 pub(crate) fn limit_unacknowledged(_socket: &SockRef<'_>, _limit: Duration) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
+
+/// The resident memory of this process; `None` without Linux's `/proc`.
+pub fn resident_bytes() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let kib: u64 = status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kib << 10)
+}

@@ -9,7 +9,7 @@ use tabularaft_schema::NodeName;
 use crate::base::runtime;
 
 /// Audit events are kept apart from the others, so that a flapping member does not displace them.
-const JOURNAL_EVENTS_MAX: usize = 500;
+pub(crate) const JOURNAL_EVENTS_MAX: usize = 500;
 const TEXT_CHARS_MAX: usize = 500;
 
 /// Something that a node has seen or done. A node keeps its last events in memory; its log output has them for longer.

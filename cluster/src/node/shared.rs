@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -29,6 +30,7 @@ use crate::transport::{Listener, PeerIdentity, TransportConfig};
 /// A node's lasting parts; the replica is replaced by each reboot cycle.
 pub(crate) struct NodeShared {
     pub(crate) name: NodeName,
+    pub(crate) started: Instant,
     pub(crate) config: NodeConfig,
     pub(crate) transport: TransportConfig,
     pub(crate) listen_address: SocketAddr,

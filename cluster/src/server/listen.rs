@@ -11,6 +11,7 @@ use tabularaft_store::feature_level;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::base::executor::Executor;
+use crate::base::runtime;
 use crate::base::runtimes::Tasks;
 use crate::coordination::services::server::ServicesSession;
 use crate::coordination::state::Coordination;
@@ -55,6 +56,7 @@ pub(crate) async fn listen(
     let advertise = to_advertise(builder.advertise.as_deref(), &name, listen_address)?;
     let inner = Arc::new(NodeShared {
         name,
+        started: runtime::now(),
         config: builder.config.clone(),
         transport,
         listen_address,

@@ -7,7 +7,10 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::admin::AdminError;
+use crate::admin::handlers::watch_elsewhere;
 use crate::admin::monitoring::reports;
+use crate::admin::protocol::AdminReply;
 use crate::base::executor::Executor;
 use crate::engine::replica::Replica;
 use crate::engine::replica::description::describe;
@@ -21,6 +24,7 @@ use crate::membership::changes::{self, incarnation_check};
 use crate::membership::roster::details;
 use crate::node::shared::NodeShared;
 use crate::transport::fault_log::PeerFaults;
+use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
 use crate::transport::{Peer, Reply, Role, Session};
 
 /// Write batches of one peer that may wait for the sequencer; a peer sends a handful at once.
@@ -45,6 +49,12 @@ impl CallsSession {
 
 impl Session for CallsSession {
     fn request(&mut self, payload: Bytes, reply: Reply) {
+        if self.peer.role == Role::Client && payload.len() > ADMIN_REQUEST_BYTES_MAX {
+            let why = format!(
+                "the request has more than {ADMIN_REQUEST_BYTES_MAX} bytes; split it into smaller ones"
+            );
+            return reply.send_encoded(&Answer::Admin(AdminReply::encode(&Err(AdminError::refused(why)))));
+        }
         let call = match Call::decode(&payload) {
             Ok(call) => call,
             Err(error) => return reply.send_encoded(&Answer::Failed(error.to_string())),
@@ -60,7 +70,10 @@ impl Session for CallsSession {
                 let (node, from) = (self.node.clone(), self.peer.remote);
                 self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
-                        reply.send_encoded(&Answer::Admin(crate::admin::serve(&node, from, &request).await));
+                        let (answer, share) = crate::admin::serve(&node, from, request).await;
+                        let answer =
+                            postcard::to_stdvec(&Answer::Admin(answer)).expect("bytes can be encoded");
+                        reply.send(share.attach(answer));
                     }
                 });
             }
@@ -128,6 +141,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &replica, &table),
         Call::Time => Answer::Time { node: replica.node(), unix_ms: crate::base::runtime::unix_ms() },
         Call::TryChange(change) => crate::data::ddl::trial::answer(node, change).await,
+        Call::Watch { request, integers } => watch_elsewhere::answer(node, &request, integers).await,
         Call::AuditEvents => reports::as_answer(&node.lifecycle.journal.audits()),
         Call::Report => reports::as_answer(&reports::own(node)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),

@@ -24,6 +24,8 @@ pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
     if node.replica().is_some() {
         hooks.prepare_regardless(reason).await;
     }
+    // After the hooks, which may still write through HTTP, and while the cluster counts this node as up.
+    node.admin.finish_writes().await;
     node.coordination.close().await;
     crate::coordination::locks::keeper::end_session(node).await;
     if let Some(replica) = node.replica() {

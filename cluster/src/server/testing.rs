@@ -153,7 +153,7 @@ impl Node {
     ///
     /// A change may be carried out all the same.
     pub async fn administer(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
-        AdminReply::decode(&crate::admin::serve(&self.inner, self.listen_address(), &request.encode()).await)
+        AdminReply::decode(&crate::admin::serve(&self.inner, self.listen_address(), request.encode()).await.0)
     }
 
     /// Everything that this node holds at this moment; `None` while it restarts.

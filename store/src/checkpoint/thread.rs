@@ -1,6 +1,7 @@
 //! The thread that writes checkpoints, and the only one that does while the store is open.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::database::TablesFile;
 use super::schedule::Signal;
@@ -71,6 +72,7 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     state.signal_checkpoint(shared);
     drop(state);
 
+    let began = Instant::now();
     // After the freeze, so that the sync covers every entry of this checkpoint.
     shared.options.purge_limit.sync_log();
     let position = job.cluster.applied;
@@ -84,6 +86,9 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     if let Some(checkpointed) = written.filter(|_| is_current()) {
         state.checkpointed(checkpointed);
         shared.set_checkpointed(position, state.cluster.applied);
+        let (count, time) = &mut *shared.checkpoints.lock();
+        *count += 1;
+        *time = began.elapsed();
         tracing::debug!(?position, "checkpoint written");
     }
     if state.is_staged() {

@@ -5,4 +5,5 @@ mod bad_input;
 mod binary;
 mod conveniences;
 mod http;
+mod scheduled_backups;
 mod service_commands;

@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use tabularaft::{NodeConfig, NodeName};
+use tabularaft::{BackupSchedule, NodeConfig, NodeName};
 
 use crate::access::acl::Acl;
 use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
@@ -35,6 +35,7 @@ pub(crate) struct Config {
     pub(crate) metrics: MetricsSettings,
     /// The console, the API, the metrics and the health checks of the store.
     pub(crate) http: Option<tabularaft_http::Settings>,
+    pub(crate) backup: Option<BackupSchedule>,
 }
 
 #[derive(Debug, Deserialize)]

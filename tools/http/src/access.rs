@@ -11,6 +11,7 @@ use axum::http::{HeaderName, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use parking_lot::Mutex;
+use percent_encoding::percent_decode_str;
 use tabularaft::Node;
 use tabularaft::admin::gateway::Session;
 use tabularaft::admin::{AdminError, AdminErrorKind};
@@ -25,6 +26,7 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// Further addresses of a period are counted together.
 const ADDRESSES_MAX: usize = 1_024;
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 type WrongTokens = (Instant, HashMap<Option<IpAddr>, u32>);
 
@@ -84,7 +86,7 @@ fn unauthorized(message: &str) -> Problem {
 
 fn wrong_token() -> Problem {
     unauthorized(
-        "the token is not valid: it is mistyped, revoked, or of another cluster; `store-admin token create` makes one",
+        "the token is not valid: it is mistyped, revoked, expired, or of another cluster; `store-admin token create` makes one",
     )
 }
 
@@ -92,7 +94,31 @@ fn text<'a>(request: &'a Request, name: &HeaderName) -> Option<&'a str> {
     request.headers().get(name).map(|value| value.to_str().unwrap_or_default())
 }
 
+fn host(request: &Request) -> &str {
+    text(request, &header::HOST).or(request.uri().authority().map(Authority::as_str)).unwrap_or_default()
+}
+
+fn forbidden(message: &str) -> Answer<Response> {
+    Err(AdminError::new(AdminErrorKind::Forbidden, message).into())
+}
+
 /// Refuses what a page of another site has made a browser send.
+pub(crate) async fn check_origin(request: Request, next: Next) -> Answer<Response> {
+    let is_own = |origin: &str| {
+        origin.split_once("://").is_some_and(|(_, origin)| origin.eq_ignore_ascii_case(host(&request)))
+    };
+    // A proxy may have replaced the host, but no script can set this header.
+    if text(&request, &FETCH_SITE) != Some("same-origin")
+        && !text(&request, &header::ORIGIN).is_none_or(is_own)
+    {
+        return forbidden(
+            "pages of another origin may not use this API; call it from your server, or let your proxy pass on the header Host",
+        );
+    }
+    Ok(next.run(request).await)
+}
+
+/// Checks the URL and the host.
 pub(crate) async fn check_request(
     State(gate): State<Gate>,
     request: Request,
@@ -102,17 +128,12 @@ pub(crate) async fn check_request(
         let message = format!("the path and the query have more than {URI_BYTES_MAX} bytes");
         return Err(Problem::new(StatusCode::URI_TOO_LONG, "too-large", message));
     }
-    let forbidden = |message| Err(AdminError::new(AdminErrorKind::Forbidden, message).into());
-    let host = text(&request, &header::HOST)
-        .or(request.uri().authority().map(Authority::as_str))
-        .unwrap_or_default();
-    let is_own =
-        |origin: &str| origin.split_once("://").is_some_and(|(_, origin)| origin.eq_ignore_ascii_case(host));
-    if !text(&request, &header::ORIGIN).is_none_or(is_own) {
-        return forbidden("pages of another origin may not use this API; call it from your server");
+    // The reader of the query would replace such bytes, and so address another key.
+    if request.uri().query().is_some_and(|query| percent_decode_str(query).decode_utf8().is_err()) {
+        return Err(AdminError::invalid("the query is not percent-encoded UTF-8").into());
     }
     // A site can point its own name at 127.0.0.1.
-    if gate.access == Access::LoopbackReads && !names_loopback(host) {
+    if gate.access == Access::LoopbackReads && !names_loopback(host(&request)) {
         return forbidden(
             "this node answers only to the hosts localhost, 127.0.0.1 and [::1]; for another name, let it require tokens",
         );

@@ -24,6 +24,8 @@
 mod access;
 mod api;
 mod console;
+mod figures;
+mod flow;
 mod monitoring;
 mod net;
 mod problem;
@@ -41,5 +43,5 @@ pub use shared::Access;
 #[doc(hidden)]
 pub mod toolkit {
     pub use crate::net::client::{check_url, client};
-    pub use crate::net::tls::{certificates, in_file, provider, server_config};
+    pub use crate::net::tls::{RENEWAL_INTERVAL, certificates, in_file, provider, server_config};
 }

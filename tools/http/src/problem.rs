@@ -4,20 +4,55 @@ use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
+use tabularaft::admin::gateway::WriteFailure;
 use tabularaft::admin::{AdminError, AdminErrorKind};
+
+/// A message may quote what the client has sent.
+const MESSAGE_CHARS_MAX: usize = 8_000;
 
 pub(crate) struct Problem {
     status: StatusCode,
-    kind: Value,
-    message: String,
+    /// `kind`, `message`, and what only some errors have.
+    fields: Box<Map<String, Value>>,
 }
 
 pub(crate) type Answer<T = Json<Value>> = Result<T, Problem>;
 
 impl Problem {
-    pub(crate) fn new(status: StatusCode, kind: &'static str, message: impl ToString) -> Self {
-        Self { status, kind: kind.into(), message: message.to_string() }
+    pub(crate) fn new(status: StatusCode, kind: impl Into<Value>, message: impl ToString) -> Self {
+        let message: String = message.to_string().chars().take(MESSAGE_CHARS_MAX).collect();
+        Self { status, fields: Box::default() }.with("kind", kind).with("message", message)
+    }
+
+    /// `missing` is `table`, `record` or `route`.
+    pub(crate) fn not_found(missing: &str, message: impl ToString) -> Self {
+        Self::new(StatusCode::NOT_FOUND, "not-found", message).with("missing", missing)
+    }
+
+    pub(crate) fn too_large(message: impl ToString) -> Self {
+        Self::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", message)
+    }
+
+    pub(crate) fn version_differs(message: impl ToString) -> Self {
+        Self::new(StatusCode::PRECONDITION_FAILED, "version-differs", message)
+    }
+
+    pub(crate) fn wrong_method() -> Self {
+        Self::new(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "invalid",
+            "this route takes other methods, or needs a key; see api/v1/openapi.json",
+        )
+    }
+
+    pub(crate) fn may_pass(&self) -> bool {
+        self.status == StatusCode::SERVICE_UNAVAILABLE
+    }
+
+    fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.fields.insert(name.to_owned(), value.into());
+        self
     }
 
     pub(crate) fn too_many(message: impl ToString) -> Self {
@@ -25,7 +60,7 @@ impl Problem {
     }
 
     pub(crate) fn document(&self) -> Value {
-        json!({ "error": { "kind": self.kind, "message": self.message } })
+        json!({ "error": self.fields })
     }
 }
 
@@ -34,13 +69,35 @@ impl From<AdminError> for Problem {
         let status = match error.kind {
             AdminErrorKind::Invalid => StatusCode::BAD_REQUEST,
             AdminErrorKind::Forbidden => StatusCode::FORBIDDEN,
-            AdminErrorKind::NotFound => StatusCode::NOT_FOUND,
+            // No route asks the node for anything else by its name.
+            AdminErrorKind::NotFound => return Self::not_found("table", error.message),
             AdminErrorKind::Refused => StatusCode::CONFLICT,
             AdminErrorKind::NotReady | AdminErrorKind::Unreachable => StatusCode::SERVICE_UNAVAILABLE,
             AdminErrorKind::Unknown => StatusCode::GATEWAY_TIMEOUT,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self { status, kind: json!(error.kind), message: error.message }
+        Self::new(status, json!(error.kind), error.message)
+    }
+}
+
+impl From<WriteFailure> for Problem {
+    fn from(failure: WriteFailure) -> Self {
+        let unchanged =
+            |why: &str| Self::version_differs(format!("{why}, so nothing was changed; read it again"));
+        match failure {
+            WriteFailure::VersionDiffers(0) => unchanged("there is no record"),
+            WriteFailure::VersionDiffers(found) => unchanged(&format!("the record has version {found}")),
+            WriteFailure::Condition(place) => {
+                unchanged(&format!("operation {place}: the record is not at its `if_version`"))
+                    .with("operation", place)
+            }
+            WriteFailure::TooLarge(message) => Self::too_large(message),
+            WriteFailure::Failed(error, None) => error.into(),
+            WriteFailure::Failed(error, Some(place)) => {
+                Self::from(AdminError::new(error.kind, format!("operation {place}: {error}")))
+                    .with("operation", place)
+            }
+        }
     }
 }
 

@@ -1,17 +1,23 @@
 //! All routes, and which of them are open.
 
+use std::sync::Arc;
+use std::time::Instant;
+
 use axum::Router;
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Version, header};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::get;
 use tabularaft::Node;
+use tabularaft::admin::gateway::is_leaving;
 
 use crate::access::{self, Gate};
+use crate::figures::Figures;
 use crate::monitoring::{probes, scrape};
 use crate::problem::Problem;
 use crate::shared::{Access, Shared};
-use crate::{api, console};
+use crate::{api, console, flow};
 
 const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -22,31 +28,42 @@ const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; f
 /// # Panics
 /// Outside of a tokio runtime: it starts a task that samples the node for the console's plots, until the router is dropped.
 pub fn router(node: &Node, access: Access) -> Router {
-    let (shared, gate) = (Shared::new(node), Gate::new(node, access));
-    let guarded = Router::new()
-        .route("/metrics", get(scrape::metrics))
-        .nest("/api/v1", api::routes())
+    routes(node, access, Arc::default(), Router::new())
+}
+
+/// `rest` has the fallback.
+pub(crate) fn routes(node: &Node, access: Access, figures: Arc<Figures>, rest: Router<Shared>) -> Router {
+    let shared = Shared::new(node, figures);
+    let gate = Gate::new(node, access);
+    // Each layer applies to the routes above it, and the last one runs first.
+    rest.nest("/api/v1", api::routes())
         .merge(console::data(node))
-        .route_layer(from_fn_with_state(gate.clone(), access::authenticate));
-    guarded
+        .route_layer(from_fn_with_state(shared.clone(), flow::admit))
+        .route("/metrics", get(scrape::metrics))
+        .route_layer(from_fn_with_state(gate.clone(), access::authenticate))
+        .route_layer(from_fn(access::check_origin))
         .merge(console::files())
         .route("/api/v1/openapi.json", get(api::description))
         .route_layer(from_fn_with_state(gate, access::check_request))
         .route("/livez", get(probes::live))
         .route("/readyz", get(probes::ready))
-        .method_not_allowed_fallback(async || {
-            Problem::new(
-                StatusCode::METHOD_NOT_ALLOWED,
-                "invalid",
-                "this route takes other methods; see api/v1/openapi.json",
-            )
-        })
-        .layer(map_response(with_safe_headers))
+        .method_not_allowed_fallback(async || Problem::wrong_method())
+        .layer(from_fn_with_state(shared.clone(), conclude))
         .with_state(shared)
 }
 
-/// A browser never takes a record for a page, and no cache keeps one.
-async fn with_safe_headers(mut response: Response) -> Response {
+/// What is done for each answer.
+async fn conclude(State(shared): State<Shared>, request: Request, next: Next) -> Response {
+    let began = Instant::now();
+    let method = request.method().clone();
+    let has_own_connection = request.version() <= Version::HTTP_11;
+    let mut response = next.run(request).await;
+    shared.figures.note(&method, response.status(), began.elapsed());
+    // So that the client's next request finds a node that stays.
+    if has_own_connection && is_leaving(&shared.node) {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    // A browser never takes a record for a page, and no cache keeps one.
     let headers = [
         (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),

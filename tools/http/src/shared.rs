@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use tabularaft::Node;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
+
+use crate::figures::Figures;
 
 /// Watches at once. With half of the connections they leave room for other requests.
 pub(crate) const STREAMS_MAX: usize = 256;
-/// The bytes of all request bodies that are being read or answered.
-const BODIES_BYTES_MAX: usize = 64 << 20;
+/// Requests and watches at once. The other connections are left for health checks and metrics.
+pub(crate) const REQUESTS_MAX: usize = 448;
 
 /// Who may read. Health checks are open in each case, and each change needs a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +19,8 @@ pub enum Access {
     /// Only the holders of a token.
     Tokens,
     /// Also any program on this machine. The server must pass on the caller's address as `ConnectInfo<SocketAddr>`. A request
-    /// that names another host, or that a proxy has forwarded, is refused.
+    /// that names another host, or has a header `Forwarded` or `X-Forwarded-For`, is refused. A proxy on this machine that sets
+    /// neither passes the open reads on, so use [`Access::Tokens`] behind one.
     LoopbackReads,
 }
 
@@ -25,12 +28,20 @@ pub enum Access {
 pub(crate) struct Shared {
     pub(crate) node: Node,
     pub(crate) streams: Arc<Semaphore>,
-    pub(crate) bodies: Arc<Semaphore>,
+    pub(crate) requests: Arc<Semaphore>,
+    pub(crate) figures: Arc<Figures>,
+    /// Scrapes take turns.
+    pub(crate) scraping: Arc<Mutex<()>>,
 }
 
 impl Shared {
-    pub(crate) fn new(node: &Node) -> Self {
-        let (streams, bodies) = (Semaphore::new(STREAMS_MAX).into(), Semaphore::new(BODIES_BYTES_MAX).into());
-        Self { node: node.clone(), streams, bodies }
+    pub(crate) fn new(node: &Node, figures: Arc<Figures>) -> Self {
+        Self {
+            node: node.clone(),
+            streams: Semaphore::new(STREAMS_MAX).into(),
+            requests: Semaphore::new(REQUESTS_MAX).into(),
+            figures,
+            scraping: Arc::default(),
+        }
     }
 }

@@ -11,7 +11,7 @@ use crate::files::{node_file, text_dump};
 /// # Errors
 /// Why the text is no valid settings file.
 pub fn node_file(text: &str) -> Result<NodeConfig, String> {
-    node_file::parse(text)
+    node_file::parse(text).map(|file| file.config)
 }
 
 /// Reads a file of records, in any of its formats, for a table with some fields, and returns how many there are.

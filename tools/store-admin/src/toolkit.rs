@@ -1,7 +1,7 @@
 //! The parts that `broker ctl` and `broker demo` share with this program. Nothing of it is stable.
 
 pub use crate::args::{ClusterCommand, DiscoveryCommand, GlobalArgs, RemoveArgs, VERSION};
-pub use crate::commands::attend::attend;
+pub use crate::commands::attend::{attend, check_backups};
 pub use crate::commands::cluster::run as cluster;
 pub use crate::commands::demo::{NodeProcess, Steps, interrupted, log_tail, until};
 pub use crate::commands::node::discovery;

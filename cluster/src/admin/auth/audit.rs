@@ -1,90 +1,30 @@
 //! Which role each request needs, and the audit event of each administrative change.
 
-use std::net::SocketAddr;
-use std::sync::Arc;
+use tabularaft_schema::TableName;
 
-use bytes::Bytes;
-use tabularaft_schema::Record as _;
-
-use super::caller::{Caller, TokenRole};
-use super::tokens::{TokenRecord, authorize};
-use crate::admin::handlers::records;
-use crate::admin::handlers::server::answer;
-use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, AdminResult, ControlRequest, CoordinationRequest, LayoutRequest, TableRef,
-    TokenRequest, WatchScope,
+    AdminRequest, ControlRequest, CoordinationRequest, LayoutRequest, TableRef, TokenRequest, WatchScope,
 };
 use crate::base::text::joined;
-use crate::node::shared::NodeShared;
 
 /// What a request does.
-enum Action<'a> {
+pub(super) enum Action<'a> {
+    /// The records of a table, or without one the state of the cluster.
     Reads(Option<&'a TableRef>),
+    /// The definition of a table.
+    Describes(&'a TableName),
+    /// The answer has only the caller's tables.
+    ListsTables,
     /// Writes of records are the application's traffic, and have no audit event.
-    Writes,
+    Writes(Option<&'a TableRef>),
     /// Only for administrators, but it changes nothing.
     Inspects,
     /// With the text of its audit event.
     Changes(String),
 }
 
-/// Serves one encoded request that has come through the node's own port.
-pub(crate) async fn serve(node: &Arc<NodeShared>, from: SocketAddr, request: &[u8]) -> Bytes {
-    let who = if node.transport.secret.is_none() { "anonymous" } else { "cluster secret" };
-    let caller = Caller { who: who.to_owned(), from: from.to_string(), role: TokenRole::Admin, token: None };
-    AdminReply::encode(&async { answer_caller(node, &caller, AdminRequest::decode(request)?).await }.await)
-}
-
-/// Answers a request if the caller may send it. A change has an audit event, also if it fails; an operation has a second
-/// one if it fails later.
-pub(crate) async fn answer_caller(
-    node: &Arc<NodeShared>,
-    caller: &Caller,
-    request: AdminRequest,
-) -> AdminResult {
-    let (needed, change) = match action(&request) {
-        Action::Reads(table) => (role_to_read(node, table), None),
-        Action::Writes => (TokenRole::Write, None),
-        Action::Inspects => (TokenRole::Admin, None),
-        Action::Changes(what) => (TokenRole::Admin, Some(what)),
-    };
-    // Callers without the right must not displace the events of those with it.
-    authorize(node, caller, needed).await?;
-    if caller.token.is_some() && matches!(request, AdminRequest::Join { .. } | AdminRequest::Leave) {
-        return Err(AdminError::refused(
-            "a node that joins or leaves loses its tokens; send this to its own port, with the cluster's secret",
-        ));
-    }
-    let is_resumed = matches!(&request, AdminRequest::Scan(scan) | AdminRequest::Layouts(LayoutRequest::Scan(scan, _)) if scan.after.is_some());
-    let answer = answer(node, request).await;
-    if let Ok(AdminReply::Page(page)) = &answer
-        && caller.role < TokenRole::Admin
-        && !is_resumed
-    {
-        records::leave_room_for_administrators(node, page)?;
-    }
-    if let Some(what) = change {
-        let (journal, caller) = (Arc::clone(&node.lifecycle.journal), caller.clone());
-        let audit = move |error: Option<&AdminError>| {
-            journal.audit(&caller.who, &caller.from, &what, error.map(|error| error.message.as_str()));
-        };
-        audit(answer.as_ref().err());
-        if let Ok(AdminReply::Started(operation)) = &answer {
-            node.admin.operations.on_failure(*operation, Box::new(move |error| audit(Some(error))));
-        }
-    }
-    answer
-}
-
-/// The table of the tokens is found by its id, which is what a request reads by.
-pub(crate) fn role_to_read(node: &NodeShared, table: Option<&TableRef>) -> TokenRole {
-    let tokens = || node.replica()?.store.view().schema().table(TokenRecord::TABLE).map(|tokens| tokens.id);
-    if table.is_some_and(|table| Some(table.id) == tokens()) { TokenRole::Admin } else { TokenRole::Read }
-}
-
 /// No arm is a wildcard, so that a new request cannot be added without a role.
-fn action(request: &AdminRequest) -> Action<'_> {
+pub(super) fn action(request: &AdminRequest) -> Action<'_> {
     use AdminRequest as Ask;
     Action::Changes(match request {
         Ask::Status
@@ -93,23 +33,23 @@ fn action(request: &AdminRequest) -> Action<'_> {
         | Ask::Reachability
         | Ask::DiscoveryStatus
         | Ask::Events
-        | Ask::TableList
-        | Ask::TableInfo { .. }
-        | Ask::FormerShapes { .. }
-        | Ask::IndexList { .. }
         | Ask::Progress { .. } => return Action::Reads(None),
+        Ask::TableList => return Action::ListsTables,
+        Ask::TableInfo { table } | Ask::FormerShapes { table } | Ask::IndexList { table } => {
+            return Action::Describes(table);
+        }
         Ask::Get { table, .. } | Ask::ContentDigest { table } => return Action::Reads(Some(table)),
         Ask::Scan(scan) | Ask::Explain(scan) => return Action::Reads(Some(&scan.table)),
         Ask::Watch(watch) => match &watch.scope {
             WatchScope::Table { table, .. } => return Action::Reads(Some(table)),
             WatchScope::Members => return Action::Reads(None),
         },
-        Ask::PutMany { .. } | Ask::Delete { .. } => return Action::Writes,
+        Ask::PutMany { table, .. } | Ask::Delete { table, .. } => return Action::Writes(Some(table)),
         Ask::Verify { .. }
         | Ask::Reports
         | Ask::BackupRead { .. }
         | Ask::BackupEnd { .. }
-        | Ask::Tokens(TokenRequest::List) => {
+        | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped) => {
             return Action::Inspects;
         }
         Ask::Layouts(request) => return of_layouts(request),
@@ -117,6 +57,9 @@ fn action(request: &AdminRequest) -> Action<'_> {
         Ask::Control(request) => return of_control(request),
         Ask::BackupBegin { tables, .. } => format!("backup {}", joined(tables, " ")).trim_end().to_owned(),
         Ask::Tokens(TokenRequest::Create { name, role }) => format!("token create {name} --role {role}"),
+        Ask::Tokens(TokenRequest::CreateScoped { name, role, scope }) => {
+            format!("token create {name} --role {role} {}", serde_json::json!(scope))
+        }
         Ask::Tokens(TokenRequest::Revoke(name)) => format!("token revoke {name}"),
         Ask::Join { peer, .. } => format!("cluster join {peer}"),
         Ask::Leave => "cluster leave".to_owned(),
@@ -145,14 +88,16 @@ fn action(request: &AdminRequest) -> Action<'_> {
 
 fn of_layouts(request: &LayoutRequest) -> Action<'_> {
     Action::Changes(match request {
-        LayoutRequest::Layout(_)
-        | LayoutRequest::DetailedLayout(_)
-        | LayoutRequest::Losses(..)
-        | LayoutRequest::Versions(_) => return Action::Reads(None),
+        LayoutRequest::Layout(table)
+        | LayoutRequest::DetailedLayout(table)
+        | LayoutRequest::Losses(table, _)
+        | LayoutRequest::Versions(table) => return Action::Describes(table),
         LayoutRequest::Scan(scan, _) | LayoutRequest::Explain(scan, _) => {
             return Action::Reads(Some(&scan.table));
         }
-        LayoutRequest::Put { .. } | LayoutRequest::Delete { .. } => return Action::Writes,
+        LayoutRequest::Put { table, .. } | LayoutRequest::Delete { table, .. } => {
+            return Action::Writes(Some(table));
+        }
         LayoutRequest::Create { def, .. } => format!("table create {}", def.name),
         LayoutRequest::Transform { table, .. } => format!("table transform {table}"),
         LayoutRequest::Contract(table) => format!("table contract {table}"),
@@ -173,7 +118,7 @@ fn of_coordination(request: &CoordinationRequest) -> Action<'_> {
             return Action::Reads(None);
         }
         // It may create a table.
-        Ask::PrepareWatch(_) => return Action::Writes,
+        Ask::PrepareWatch(_) => return Action::Writes(None),
         Ask::Call(call, _) => format!("services call {} {}", call.service, call.method),
         Ask::BreakLock(name, token) => format!("locks break {name} --token {token}"),
         Ask::MoveSingleton(name, Some(to)) => format!("singletons move {name} --to {to}"),

@@ -1,45 +1,18 @@
-//! The sender of an administrative request, and what its role allows.
+//! The sender of an administrative request, and what its token allows.
 
-use std::fmt;
-use std::str::FromStr;
+use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use tabularaft_schema::TableName;
 
+use crate::admin::protocol::TokenScope;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
+use crate::admin::protocol::token_role::TokenRole;
+use crate::base::runtime;
+use crate::base::text::joined;
+use crate::node::shared::NodeShared;
 
-/// What the holder of a token may do. Each role includes those before it.
-///
-/// Persistent: add, never change or reuse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum TokenRole {
-    /// Reads the status and all records.
-    Read,
-    /// Also writes and deletes records.
-    Write,
-    /// Also changes tables, members and tokens, and calls services.
-    Admin,
-}
-
-impl fmt::Display for TokenRole {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Read => "read",
-            Self::Write => "write",
-            Self::Admin => "admin",
-        })
-    }
-}
-
-impl FromStr for TokenRole {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let role = [Self::Read, Self::Write, Self::Admin].into_iter().find(|role| role.to_string() == text);
-        role.ok_or_else(|| "the roles are read, write and admin".to_owned())
-    }
-}
+/// A node logs at most one refusal in this time.
+const LOG_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub(crate) struct Caller {
@@ -47,21 +20,49 @@ pub(crate) struct Caller {
     pub(crate) who: String,
     pub(crate) from: String,
     pub(crate) role: TokenRole,
+    pub(crate) scope: TokenScope,
     pub(crate) token: Option<String>,
 }
 
 impl Caller {
-    pub(crate) fn require(&self, needed: TokenRole) -> Result<(), AdminError> {
-        if self.role >= needed {
-            return Ok(());
-        }
-        let Self { who, role, .. } = self;
-        Err(AdminError::new(
-            AdminErrorKind::Forbidden,
+    pub(crate) fn without_token(who: &str, from: String, role: TokenRole) -> Self {
+        Self { who: who.to_owned(), from, role, scope: TokenScope::default(), token: None }
+    }
+
+    /// Fails unless the caller has this role, or a higher one, for the table; without a table, for the whole cluster.
+    /// `what` is for the log.
+    pub(crate) fn require(
+        &self,
+        node: &NodeShared,
+        needed: TokenRole,
+        table: Option<&TableName>,
+        what: &str,
+    ) -> Result<(), AdminError> {
+        let Self { who, from, role, scope, .. } = self;
+        let why = if *role < needed {
             format!(
                 "this needs the role {needed}, and {who} has the role {role}; `store-admin token create NAME --role {needed}` \
                  makes such a token"
-            ),
-        ))
+            )
+        } else if !self.covers(table) {
+            format!(
+                "{who} is only for the tables {}; `store-admin token create` makes another",
+                joined(&scope.tables, ", ")
+            )
+        } else {
+            return Ok(());
+        };
+        let mut logged = node.admin.refusal_logged.lock();
+        if logged.is_none_or(|at| runtime::now() >= at + LOG_PAUSE) {
+            *logged = Some(runtime::now());
+            let what = format!("{what:.200}");
+            let table = table.map(TableName::as_str);
+            tracing::warn!(who, from, what, table, %needed, "a request was refused for its rights");
+        }
+        Err(AdminError::new(AdminErrorKind::Forbidden, why))
+    }
+
+    pub(crate) fn covers(&self, table: Option<&TableName>) -> bool {
+        self.scope.tables.is_empty() || table.is_some_and(|table| self.scope.tables.contains(table))
     }
 }

@@ -3,4 +3,5 @@
 pub(super) mod audit;
 pub(super) mod caller;
 mod rotation;
+pub(super) mod serve;
 pub(super) mod tokens;

@@ -10,11 +10,14 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Record, TableName};
 use tabularaft_store::LogIndex;
 
-use super::caller::{Caller, TokenRole};
+use super::caller::Caller;
 use crate::admin::handlers::records;
 use crate::admin::handlers::response::replica;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
-use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TokenInfo, TokenRequest};
+use crate::admin::protocol::token_role::TokenRole;
+use crate::admin::protocol::{
+    AdminReply, AdminResult, ReadMode, ScopedToken, TokenInfo, TokenRequest, TokenScope, WatchPage,
+};
 use crate::base::text::hex;
 use crate::base::{runtime, simulation};
 use crate::coordination::registry::access::{create_system_table, store_view};
@@ -30,15 +33,18 @@ use crate::transport::Secret;
 const PREFIX: &str = "trt1.";
 const TOKEN_NAME_BYTES_MAX: usize = 64;
 const TOKENS_MAX: usize = 1_000;
+const TOKEN_TABLES_MAX: usize = 256;
 /// How long a change waits until the other members have applied it.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Persistent: the order of the fields is the format.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "tabularaft_token", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
-pub(super) struct TokenRecord {
+struct TokenRecord {
     #[key]
     name: String,
+    /// The role, and for a narrower token a space and its [`TokenScope`] as JSON. A release that does not understand all of
+    /// this text takes the token for invalid, and so never for a wider one.
     role: String,
     /// A token is too random to be guessed, so its hash needs neither salt nor cost.
     hash: String,
@@ -46,13 +52,15 @@ pub(super) struct TokenRecord {
 }
 
 impl TokenRecord {
-    /// `None`: its role is of a later release.
-    fn info(self) -> Option<TokenInfo> {
-        Some(TokenInfo {
-            name: self.name,
-            role: self.role.parse().ok()?,
-            created_unix_ms: self.created_unix_ms,
-        })
+    /// `None`: its role or its scope is of a later release.
+    fn info(self) -> Option<ScopedToken> {
+        let (role, scope) = match self.role.split_once(' ') {
+            Some((role, scope)) => (role, serde_json::from_str(scope).ok()?),
+            None => (self.role.as_str(), TokenScope::default()),
+        };
+        let info =
+            TokenInfo { role: role.parse().ok()?, name: self.name, created_unix_ms: self.created_unix_ms };
+        Some(ScopedToken { info, scope })
     }
 }
 
@@ -61,39 +69,74 @@ fn hash(token: &str) -> String {
 }
 
 /// The token with this text, as far as this node has applied the log. A removed node accepts none.
-pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<TokenInfo>, AdminError> {
+pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<ScopedToken>, AdminError> {
     let Some((name, _)) = token.strip_prefix(PREFIX).and_then(|rest| rest.split_once('.')) else {
         return Ok(None);
     };
     let record = read::get::<TokenRecord>(&*store_view(node)?, name)?;
-    Ok(record.filter(|record| record.hash == hash(token)).and_then(TokenRecord::info))
+    let found = record.filter(|record| record.hash == hash(token)).and_then(TokenRecord::info);
+    Ok(found.filter(|found| !has_ended(&found.scope)))
 }
 
-/// Checks the caller's role. For more than a read its token must be valid at the quorum too: a node that is cut off would hold the
-/// request of a revoked token until it is back, and then carry it out.
-pub(crate) async fn authorize(
-    node: &NodeShared,
-    caller: &Caller,
-    needed: TokenRole,
-) -> Result<(), AdminError> {
-    caller.require(needed)?;
-    let Some(token) = caller.token.as_deref().filter(|_| needed > TokenRole::Read) else { return Ok(()) };
+fn has_ended(scope: &TokenScope) -> bool {
+    scope.expires_unix_ms.is_some_and(|end| end <= runtime::unix_ms())
+}
+
+pub(crate) fn role_to_read(table: &TableName) -> TokenRole {
+    if table.as_str() == TokenRecord::TABLE { TokenRole::Admin } else { TokenRole::Read }
+}
+
+/// For more than a read the token must be valid at the quorum too: a node that is cut off would hold the request of a revoked
+/// token until it is back, and then carry it out.
+pub(crate) async fn confirm(node: &NodeShared, caller: &Caller) -> Result<(), AdminError> {
+    let Some(token) = &caller.token else { return Ok(()) };
     records::wait(node, &*replica(node)?, ReadMode::Linearizable).await?;
-    find(node, token)?
-        .map(drop)
-        .ok_or_else(|| AdminError::new(AdminErrorKind::Forbidden, "the token has been revoked"))
+    find(node, token)?.map(drop).ok_or_else(|| {
+        AdminError::new(AdminErrorKind::Forbidden, "the token has been revoked, or has expired")
+    })
+}
+
+/// The table may have had another name at the time of a change.
+pub(crate) fn check_watched(node: &NodeShared, caller: &Caller, page: &WatchPage) -> Result<(), AdminError> {
+    page.changes
+        .iter()
+        .filter_map(|change| change.table.as_ref())
+        .try_for_each(|table| caller.require(node, role_to_read(table), Some(table), "watch"))
+}
+
+/// Whether the request makes a token that ends after the caller's.
+pub(super) fn would_outlast(request: &TokenRequest, caller: &Caller) -> bool {
+    let Some(own) = caller.scope.expires_unix_ms else { return false };
+    match request {
+        TokenRequest::Create { .. } => true,
+        TokenRequest::CreateScoped { scope, .. } => scope.expires_unix_ms.is_none_or(|end| end > own),
+        TokenRequest::Revoke(_) | TokenRequest::List | TokenRequest::ListScoped => false,
+    }
 }
 
 pub(crate) async fn answer(node: &NodeShared, request: TokenRequest) -> AdminResult {
     replica(node)?;
     match request {
-        TokenRequest::Create { name, role } => create(node, name, role).await.map(AdminReply::Token),
+        TokenRequest::Create { name, role } => {
+            create(node, name, role, TokenScope::default()).await.map(AdminReply::Token)
+        }
+        TokenRequest::CreateScoped { name, role, scope } => {
+            create(node, name, role, scope).await.map(AdminReply::Token)
+        }
         TokenRequest::Revoke(name) => revoke(node, &name).await.map(|()| AdminReply::Done),
-        TokenRequest::List => list(node).map(AdminReply::Tokens),
+        TokenRequest::List => {
+            // A client of release 0.1.1 could not read a list with that role.
+            let known = list(node)?
+                .into_iter()
+                .map(|token| token.info)
+                .filter(|info| info.role != TokenRole::Metrics);
+            Ok(AdminReply::Tokens(known.collect()))
+        }
+        TokenRequest::ListScoped => Ok(AdminReply::Json(serde_json::json!(list(node)?).to_string())),
     }
 }
 
-fn list(node: &NodeShared) -> Result<Vec<TokenInfo>, AdminError> {
+fn list(node: &NodeShared) -> Result<Vec<ScopedToken>, AdminError> {
     let rows = read::all::<TokenRecord>(&*store_view(node)?)?;
     Ok(rows.into_iter().filter_map(|row| row.record.info()).collect())
 }
@@ -108,16 +151,40 @@ fn check_name(name: &str) -> Result<(), AdminError> {
     )))
 }
 
-async fn create(node: &NodeShared, name: String, role: TokenRole) -> Result<String, AdminError> {
+/// The field `role` of the record.
+fn stored_role(role: TokenRole, scope: &TokenScope) -> Result<String, AdminError> {
+    if *scope == TokenScope::default() {
+        return Ok(role.to_string());
+    }
+    if !scope.tables.is_empty() && !matches!(role, TokenRole::Read | TokenRole::Write) {
+        return Err(AdminError::invalid("a token for named tables has the role read or write"));
+    }
+    if scope.tables.len() > TOKEN_TABLES_MAX {
+        return Err(AdminError::invalid(format!("a token names at most {TOKEN_TABLES_MAX} tables")));
+    }
+    if has_ended(scope) {
+        return Err(AdminError::invalid(
+            "by the clock of this node the end of the token has passed; give a later one",
+        ));
+    }
+    Ok(format!("{role} {}", serde_json::json!(scope)))
+}
+
+async fn create(
+    node: &NodeShared,
+    name: String,
+    role: TokenRole,
+    scope: TokenScope,
+) -> Result<String, AdminError> {
     check_name(&name)?;
+    let role = stored_role(role, &scope)?;
     if list(node)?.len() >= TOKENS_MAX {
         return Err(AdminError::refused(format!(
             "a cluster has at most {TOKENS_MAX} tokens; revoke one first"
         )));
     }
     let token = format!("{PREFIX}{name}.{}", URL_SAFE_NO_PAD.encode(random_part()?));
-    let record =
-        TokenRecord { name, role: role.to_string(), hash: hash(&token), created_unix_ms: runtime::unix_ms() };
+    let record = TokenRecord { name, role, hash: hash(&token), created_unix_ms: runtime::unix_ms() };
     create_system_table(node, TokenRecord::table_def()).await?;
     let table =
         replica(node)?.table_id(&TableName::new(TokenRecord::TABLE).map_err(AdminError::internal)?)?;

@@ -144,6 +144,23 @@ impl AdminClient {
         to_file(Endpoint::Remote(self), file, options, &mut progress).await
     }
 
+    /// As [`AdminClient::backup`], to any writer; see [`Node::backup_to`].
+    ///
+    /// # Errors
+    /// See [`BackupFailure`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future cancels the backup; `out` is dropped.
+    pub async fn backup_to<W: Write + Send + 'static>(
+        &self,
+        out: W,
+        options: &BackupOptions,
+        mut progress: impl FnMut(&OperationStatus) + Send,
+    ) -> Result<(W, BackupReport), BackupFailure> {
+        take::take(Endpoint::Remote(self), "the backup".to_owned(), out, options, &mut progress).await
+    }
+
     /// Restores tables of a local backup file into the node's cluster; see [`Node::restore`].
     ///
     /// # Errors

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::admin::protocol::{AdminReply, AdminRequest};
 use crate::admin::{self, AdminClient, AdminError};
+use crate::base::budget::Part;
 use crate::node::shared::NodeShared;
 
 /// The node that answers the requests.
@@ -18,7 +19,9 @@ pub(crate) enum Endpoint<'a> {
 impl Endpoint<'_> {
     pub(super) async fn ask(&self, request: AdminRequest) -> Result<AdminReply, AdminError> {
         match self {
-            Endpoint::Local(node) => admin::answer(node, request).await,
+            Endpoint::Local(node) => {
+                admin::answer(node, request, &mut node.transport.budget.share(Part::Documents)).await
+            }
             Endpoint::Remote(client) => client.ask(&request).await,
         }
     }

@@ -83,4 +83,10 @@ pub enum BackupFailure {
     /// A thread that reads or writes the file panicked.
     #[error("a thread of the backup panicked: this is a bug, please report it")]
     Panicked,
+    /// A schedule or a location is not valid, or does not have the wanted backup.
+    #[error("{0}")]
+    Setting(String),
+    /// The folder or the bucket cannot be reached, or refuses.
+    #[error("{0}")]
+    Location(String),
 }

@@ -123,7 +123,7 @@ async fn send_file(path: PathBuf, items: &ItemSender) -> Result<(), BackupFailur
     }
 }
 
-pub(super) async fn blocking<T: Send + 'static>(
+pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, BackupFailure> {
     runtime::blocking(work).await.map_err(|_| BackupFailure::Panicked)

@@ -8,7 +8,7 @@
 mod api;
 mod endpoint;
 mod error;
-mod feed;
+pub(super) mod feed;
 mod load;
 mod options;
 mod plan;

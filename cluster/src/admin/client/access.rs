@@ -7,10 +7,10 @@ use tabularaft_schema::NodeName;
 
 use super::admin_client::AdminClient;
 use super::layouts::is_unknown_request;
-use crate::admin::auth::caller::TokenRole;
 use crate::admin::monitoring::{Event, NodeReport};
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest, TokenInfo, TokenRequest};
+use crate::admin::protocol::token_role::TokenRole;
+use crate::admin::protocol::{AdminReply, AdminRequest, ScopedToken, TokenInfo, TokenRequest, TokenScope};
 
 impl AdminClient {
     /// Makes a token for HTTP, and returns its text. The cluster keeps only a hash of it.
@@ -19,10 +19,26 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn create_token(&self, name: &str, role: TokenRole) -> Result<String, AdminError> {
-        match self
-            .ask_newer(AdminRequest::Tokens(TokenRequest::Create { name: name.to_owned(), role }))
-            .await?
-        {
+        self.create_scoped_token(name, role, TokenScope::default()).await
+    }
+
+    /// As [`create_token`](Self::create_token), for some tables or with an end. Nodes of release 0.1.1 refuse such a token.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    pub async fn create_scoped_token(
+        &self,
+        name: &str,
+        role: TokenRole,
+        scope: TokenScope,
+    ) -> Result<String, AdminError> {
+        let name = name.to_owned();
+        let request = match scope == TokenScope::default() {
+            true => TokenRequest::Create { name, role },
+            false => TokenRequest::CreateScoped { name, role, scope },
+        };
+        match self.ask_newer(AdminRequest::Tokens(request)).await? {
             AdminReply::Token(token) => Ok(token),
             other => Err(self.unexpected(&other)),
         }
@@ -43,8 +59,27 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn tokens(&self) -> Result<Vec<TokenInfo>, AdminError> {
-        match self.ask_newer(AdminRequest::Tokens(TokenRequest::List)).await? {
-            AdminReply::Tokens(tokens) => Ok(tokens),
+        Ok(self.scoped_tokens().await?.into_iter().map(|token| token.info).collect())
+    }
+
+    /// All tokens by name, with their limits.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn scoped_tokens(&self) -> Result<Vec<ScopedToken>, AdminError> {
+        let reply = match self.ask(&AdminRequest::Tokens(TokenRequest::ListScoped)).await {
+            Err(error) if is_unknown_request(&error) => {
+                self.ask_newer(AdminRequest::Tokens(TokenRequest::List)).await
+            }
+            reply => reply,
+        };
+        match reply? {
+            AdminReply::Json(json) => serde_json::from_str(&json).map_err(|error| self.unexpected(&error)),
+            AdminReply::Tokens(tokens) => Ok(tokens
+                .into_iter()
+                .map(|info| ScopedToken { info, scope: TokenScope::default() })
+                .collect()),
             other => Err(self.unexpected(&other)),
         }
     }

@@ -1,10 +1,20 @@
 //! What `tabularaft-http` and `store-admin` need of a node beyond its public interface. Nothing of it is stable.
 
+mod batch;
+mod condition;
 mod documents;
-mod records;
+mod open_table;
+mod reads;
 mod session;
+mod writes;
+
+pub use tabularaft_schema::__private::Integers;
 
 pub use super::client::link::Link;
+pub use crate::base::budget::{Part, Share};
+pub use crate::base::system::resident_bytes;
+pub use condition::{Condition, Versions};
 pub use documents::{change_json, status_json};
-pub use records::{Changed, KeyRange, RecordPage, RecordQuery, VersionedRecord};
-pub use session::Session;
+pub use reads::{KeyRange, RecordPage, RecordQuery};
+pub use session::{Session, is_leaving};
+pub use writes::{Body, Changed, WriteFailure};

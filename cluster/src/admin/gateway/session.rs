@@ -4,20 +4,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_schema::TableName;
 
-use crate::admin::auth::audit::answer_caller;
-use crate::admin::auth::caller::{Caller, TokenRole};
+use crate::admin::auth::caller::Caller;
+use crate::admin::auth::serve::answer_caller;
 use crate::admin::auth::tokens;
 use crate::admin::client::admin_client::AdminClient;
 use crate::admin::client::link::Link;
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest};
+use crate::admin::protocol::token_role::TokenRole;
+use crate::admin::protocol::{AdminReply, AdminRequest, ScopedToken};
+use crate::base::budget::{Part, Share};
 use crate::base::debug::impl_debug;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
 /// What the client passes on as the time limit of the requests that take one.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// Only administrators send larger requests that are not records.
+const OTHER_REQUEST_BYTES_MAX: usize = 1 << 20;
 
 /// The requests of one caller, checked against its role.
 #[derive(Clone)]
@@ -31,8 +36,7 @@ impl_debug!(Session);
 impl Session {
     /// A caller without a token. It can only read.
     pub fn anonymous(node: &Node, from: String) -> Self {
-        let caller =
-            Caller { who: "a caller without a token".to_owned(), from, role: TokenRole::Read, token: None };
+        let caller = Caller::without_token("a caller without a token", from, TokenRole::Read);
         Self { node: Arc::clone(&node.inner), caller }
     }
 
@@ -41,12 +45,13 @@ impl Session {
     /// # Errors
     /// While the node cannot read its tokens.
     pub fn of_token(node: &Node, token: &str, from: String) -> Result<Option<Self>, AdminError> {
-        Ok(tokens::find(&node.inner, token)?.map(|info| Self {
+        Ok(tokens::find(&node.inner, token)?.map(|ScopedToken { info, scope }| Self {
             node: Arc::clone(&node.inner),
             caller: Caller {
                 who: format!("token {}", info.name),
                 from,
                 role: info.role,
+                scope,
                 token: Some(token.to_owned()),
             },
         }))
@@ -57,9 +62,56 @@ impl Session {
         self.caller.role
     }
 
-    /// Fails unless the caller has this role or a higher one.
-    pub fn require(&self, role: TokenRole) -> Result<(), AdminError> {
-        self.caller.require(role)
+    /// Fails unless the caller has this role, or a higher one, for the table; without a table, for the whole cluster.
+    pub fn require(&self, role: TokenRole, table: Option<&TableName>) -> Result<(), AdminError> {
+        self.caller.require(&self.node, role, table, if role == TokenRole::Write { "write" } else { "read" })
+    }
+
+    /// Fails unless the caller may write some table.
+    pub fn require_writer(&self) -> Result<(), AdminError> {
+        self.require(TokenRole::Write, self.caller.scope.tables.first())
+    }
+
+    /// An empty share of the node's budget.
+    pub fn share(&self, part: Part) -> Share {
+        self.node.transport.budget.share(part)
+    }
+
+    /// Counts a write that was refused because the node is busy.
+    pub fn count_overload(&self) {
+        self.node.transport.counters.writes_overloaded.add(1);
+    }
+
+    /// Reads a request of the administrative protocol.
+    pub fn decode(&self, bytes: &[u8]) -> Result<AdminRequest, AdminError> {
+        if bytes.len() > OTHER_REQUEST_BYTES_MAX && !AdminRequest::is_batch(bytes) {
+            self.require(TokenRole::Admin, None)?;
+        }
+        AdminRequest::decode(bytes)
+    }
+
+    /// The answer to a request, and its share of the budget.
+    ///
+    /// # Cancel safety
+    /// A change continues when its caller has gone, so that it gets its audit event.
+    pub async fn answer(
+        &self,
+        request: AdminRequest,
+        body: Option<Share>,
+    ) -> Result<(AdminReply, Share), AdminError> {
+        let Self { node, caller } = self.clone();
+        let is_read = request.is_read();
+        let mut share = self.share(Part::Documents);
+        let answering = async move {
+            let _body = body;
+            Ok((answer_caller(&node, &caller, request, &mut share).await?, share))
+        };
+        let executor = self.node.executor();
+        let answered = match is_read {
+            true => executor.spawn_owned(answering).await,
+            false => executor.spawn(answering).await,
+        };
+        answered.map_err(|_| AdminError::unknown("the node stopped before it had answered"))?
     }
 
     /// A client that sends its requests as this caller.
@@ -70,16 +122,11 @@ impl Session {
 
 impl Link for Session {
     fn ask<'a>(&'a self, request: &'a AdminRequest) -> BoxFuture<'a, Result<AdminReply, AdminError>> {
-        let (Self { node, caller }, owned) = (self.clone(), request.clone());
-        let answering = async move { answer_caller(&node, &caller, owned).await };
-        Box::pin(async move {
-            let executor = self.node.executor();
-            // A change continues when its caller has gone, so that it gets its audit event.
-            let answered = match request.is_read() {
-                true => executor.spawn_owned(answering).await,
-                false => executor.spawn(answering).await,
-            };
-            answered.map_err(|_| AdminError::unknown("the node stopped before it had answered"))?
-        })
+        Box::pin(async move { Ok(self.answer(request.clone(), None).await?.0) })
     }
+}
+
+/// Whether the node drains or stops, so that its clients should turn to another one.
+pub fn is_leaving(node: &Node) -> bool {
+    node.inner.lifecycle.is_draining() || node.inner.is_stopping()
 }

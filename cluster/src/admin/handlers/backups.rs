@@ -19,9 +19,14 @@ use crate::engine::write::{Guard, Op, Request};
 use crate::node::shared::NodeShared;
 
 /// The approximate size of one part.
-const PART_BYTES: usize = 1 << 20;
+pub(crate) const PART_BYTES: usize = 1 << 20;
 
-pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
+/// A backup of the newest view.
+pub(crate) async fn source(
+    node: &NodeShared,
+    tables: &[TableName],
+    read: ReadMode,
+) -> Result<(BackupHeader, BackupSource), AdminError> {
     let replica = replica(node)?;
     records::wait(node, &replica, read).await?;
     let view = replica.store.view();
@@ -37,9 +42,19 @@ pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
         created_unix_ms: runtime::unix_ms(),
         written_by: concat!("tabularaft ", env!("CARGO_PKG_VERSION")).to_owned(),
     };
-    let source = BackupSource::new(view, &header, &tables).map_err(refused)?;
+    let source = BackupSource::new(view, &header, tables).map_err(refused)?;
+    Ok((header, source))
+}
+
+pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
+    let (_, source) = source(node, &tables, read).await?;
     let records_total = source.records_total();
-    let held = Mutex::new(HeldBackup { source: Some(source), next: 0, last: None });
+    let held = Mutex::new(HeldBackup {
+        source: Some(source),
+        has_all_tables: tables.is_empty(),
+        next: 0,
+        last: None,
+    });
     let busy = || AdminError::not_ready("too many backups are under way on this node; try again later");
     let backup = node.admin.backups.hold(Arc::new(held)).ok_or_else(busy)?;
     Ok(AdminReply::BackupBegun { backup, records_total })
@@ -48,9 +63,12 @@ pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
 pub(crate) async fn read(node: &Arc<NodeShared>, backup: u64, part: u64) -> AdminResult {
     let gone = || AdminError::not_found("this backup is no longer in progress; start it again");
     let held = node.admin.backups.get(backup).ok_or_else(gone)?;
-    let read = runtime::blocking(move || held.lock().part(part)).await;
-    let part = read.map_err(AdminError::internal)??;
-    if part.end.is_some() {
+    let read = runtime::blocking(move || {
+        let mut held = held.lock();
+        held.part(part).map(|part| (part, held.has_all_tables))
+    });
+    let (part, has_all_tables) = read.await.map_err(AdminError::internal)??;
+    if part.end.is_some() && has_all_tables {
         node.transport.counters.last_backup_unix_ms.raise_to(runtime::unix_ms());
     }
     Ok(AdminReply::BackupPart {

@@ -7,16 +7,17 @@ use tabularaft_schema::{Layout, TableDef, TableName};
 use tabularaft_store::feature_level::LAYOUTS;
 
 use super::response::{no_table, replica, start_operation};
-use super::{records, table_changes};
+use super::{records, scans, table_changes};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableLayout};
+use crate::base::budget::Share;
 use crate::data::ddl::contract::{Target, contract, losses};
 use crate::data::ddl::wanted::{check_level, has_details};
 use crate::data::ddl::{transform, versions};
 use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
 
-pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest) -> AdminResult {
+pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share: &mut Share) -> AdminResult {
     match request {
         LayoutRequest::Layout(table) => layout(node, &table, Layout::without_details),
         LayoutRequest::DetailedLayout(table) => layout(node, &table, Layout::clone),
@@ -44,8 +45,8 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest) -> Ad
             records::put_many(node, &table, Some(stored_version), records).await
         }
         LayoutRequest::Delete { table, keys } => records::delete(node, &table, keys).await,
-        LayoutRequest::Scan(scan, comparisons) => records::scan(node, scan, comparisons).await,
-        LayoutRequest::Explain(scan, comparisons) => records::explain(node, scan, comparisons).await,
+        LayoutRequest::Scan(scan, comparisons) => scans::scan(node, scan, comparisons, share).await,
+        LayoutRequest::Explain(scan, comparisons) => scans::explain(node, scan, comparisons).await,
     }
 }
 

@@ -8,6 +8,8 @@ use tabularaft_store::OpResult;
 use super::operations::Reporter;
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, Outcome, TableRef};
+use crate::base::budget::Share;
+use crate::base::runtime;
 use crate::engine::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::write::Committed;
@@ -25,6 +27,16 @@ pub(crate) fn written(committed: &Committed) -> AdminReply {
 
 pub(crate) fn replica(node: &NodeShared) -> Result<Arc<Replica>, AdminError> {
     node.replica().ok_or_else(|| AdminError::not_ready(node.why_no_replica()))
+}
+
+/// Waits until the share has this size.
+pub(crate) async fn room(node: &NodeShared, share: &mut Share, bytes: usize) -> Result<(), AdminError> {
+    let busy = || {
+        AdminError::not_ready(
+            "the memory of this node for requests is in use; try again, or use another node",
+        )
+    };
+    runtime::within(node.config.write_timeout(), share.wait_for(bytes)).await.ok_or_else(busy)
 }
 
 pub(crate) fn no_table(table: &TableName) -> AdminError {
@@ -100,7 +112,7 @@ impl From<MembershipError> for AdminError {
 }
 
 /// The whole chain of causes in one line, each named once.
-fn with_sources(error: &dyn std::error::Error) -> String {
+pub(crate) fn with_sources(error: &dyn std::error::Error) -> String {
     let mut line = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {

@@ -6,11 +6,15 @@ use futures::future::BoxFuture;
 use tabularaft_schema::SchemaChange;
 
 use super::table_changes::{self, changed};
-use super::{backups, coordination, indexes, layouts, members, records, status, verify, watch};
+use super::watch::Form;
+use super::{
+    backups, coordination, indexes, layouts, members, records, scans, status, verify, watch_elsewhere,
+};
 use crate::admin::auth::tokens;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult};
+use crate::base::budget::Share;
 use crate::base::runtime;
 use crate::engine::rpc::member_outcome::RemoveOptions;
 use crate::node::shared::NodeShared;
@@ -18,15 +22,16 @@ use crate::node::shared::NodeShared;
 /// How long a request waits for a node that is restarting.
 const RESTART_WAIT_MS: u64 = 3_000;
 
-/// Answers one request.
-pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture<'_, AdminResult> {
+/// Answers one request. `share` becomes what the answer holds of the budget.
+pub(crate) fn answer<'a>(
+    node: &'a Arc<NodeShared>,
+    request: AdminRequest,
+    share: &'a mut Share,
+) -> BoxFuture<'a, AdminResult> {
     Box::pin(async move {
         use AdminRequest as Ask;
         if !matches!(request, Ask::Progress { .. } | Ask::DiscoveryStatus) {
-            let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);
-            while node.replica().is_none() && !node.is_unformed() && runtime::now() < deadline {
-                runtime::sleep(runtime::ms(10)).await;
-            }
+            await_restart(node).await;
         }
         match request {
             Ask::Status => status::cluster(node).await.map(|(status, _)| AdminReply::Status(status)),
@@ -42,7 +47,7 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             }
             Ask::Control(request) => members::control(node, request),
             Ask::Coordination(request) => coordination::answer(node, request).await,
-            Ask::Layouts(request) => layouts::answer(node, request).await,
+            Ask::Layouts(request) => layouts::answer(node, request, share).await,
             Ask::Tokens(request) => tokens::answer(node, request).await,
             Ask::Events => as_json(&reports::events(node).await),
             Ask::Reports => as_json(&reports::of_all(node).await),
@@ -66,11 +71,13 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
             Ask::IndexList { table } => indexes::list(node, &table),
             Ask::PutMany { table, records } => records::put_many(node, &table, None, records).await,
-            Ask::Get { table, key, read } => records::get(node, &table, &key, read).await,
+            Ask::Get { table, key, read } => scans::get(node, &table, &key, read, share).await,
             Ask::Delete { table, key } => records::delete(node, &table, vec![key]).await,
-            Ask::Scan(scan) => records::scan(node, scan, Vec::new()).await,
-            Ask::Explain(scan) => records::explain(node, scan, Vec::new()).await,
-            Ask::Watch(request) => watch::watch(node, request).await,
+            Ask::Scan(scan) => scans::scan(node, scan, Vec::new(), share).await,
+            Ask::Explain(scan) => scans::explain(node, scan, Vec::new()).await,
+            Ask::Watch(request) => {
+                watch_elsewhere::page(node, &request, Form::LARGE, share).await.map(AdminReply::Watched)
+            }
             Ask::Verify { content } => verify::start(node, content),
             Ask::Progress { operation } => node.admin.operations.status(operation).map(AdminReply::Progress),
             Ask::BackupBegin { tables, read } => backups::begin(node, tables, read).await,
@@ -80,6 +87,14 @@ pub(crate) fn answer(node: &Arc<NodeShared>, request: AdminRequest) -> BoxFuture
             Ask::SwapTables { swaps, empty } => backups::swap(node, &swaps, empty).await,
         }
     })
+}
+
+pub(crate) async fn await_restart(node: &NodeShared) {
+    let deadline = runtime::now() + runtime::ms(RESTART_WAIT_MS);
+    while node.replica().is_none() && !node.is_unformed() && !node.is_stopping() && runtime::now() < deadline
+    {
+        runtime::sleep(runtime::ms(10)).await;
+    }
 }
 
 fn as_json(document: &impl serde::Serialize) -> AdminResult {

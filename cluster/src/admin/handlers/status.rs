@@ -15,7 +15,7 @@ use crate::admin::protocol::document::{
     TableInfo, TableSummary,
 };
 use crate::admin::protocol::{AdminReply, AdminResult};
-use crate::base::runtime::Boxed;
+use crate::base::runtime::{self, Boxed};
 use crate::base::text::duration_text;
 use crate::data::events::ClusterPosition;
 use crate::engine::replica::Replica;
@@ -23,6 +23,7 @@ use crate::engine::replica::description::describe;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, Description};
+use crate::engine::system::backup_record::BackupRecord;
 use crate::membership::changes::{Candidate, why_no_vote};
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
@@ -69,13 +70,16 @@ pub(crate) fn cluster(
             warnings(node),
             table_warnings(&reports, &on_few_disks),
             settings_drift::warnings(node, &reports),
+            Vec::from_iter(BackupRecord::problem(&view)),
             needs,
         ]
         .concat();
+        let backed_up = reports.iter().filter_map(|member| member.details.last_backup_unix_ms).max();
         let details = StatusDetails {
             feature_level: Some(view.system().feature_level().into()),
             nodes: reports.into_iter().map(|member| member.details).collect(),
             on_few_disks,
+            last_backup_age_ms: backed_up.map(|at| runtime::unix_ms().saturating_sub(at)),
         };
         Ok((status, details))
     })

@@ -2,85 +2,193 @@
 
 use std::ops::Bound;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use tabularaft_schema::__private::Integers;
 use tabularaft_schema::TableKind;
 use tabularaft_store::{IndexBounds, View};
 
 use super::records::loaded_copy;
 use super::response::replica;
 use crate::admin::AdminError;
+use crate::admin::protocol::PAGE_BYTES_MAX;
 use crate::admin::protocol::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
-use crate::admin::protocol::{AdminReply, PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
+use crate::base::budget::{Part, Share};
 use crate::base::runtime;
 use crate::data::events::{
     Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
 };
 use crate::data::member_view::event::MemberEventKind;
+use crate::engine::error::ReadError;
 use crate::node::any_record::AnyRecord;
 use crate::node::any_record::as_any;
 use crate::node::shared::NodeShared;
 
-pub(crate) async fn watch(node: &Arc<NodeShared>, request: WatchRequest) -> Result<AdminReply, AdminError> {
-    let replica = replica(node)?;
-    let view = replica.store.view();
-    let Some(cursor) = request.after else {
-        check_there(&view, &request.scope)?;
-        let position = ClusterPosition::new(view.system(), view.applied());
-        return Ok(AdminReply::Watched(page(WatchCursor { position, given: 0 })));
-    };
-    let mut feed = Feed::new(&replica, selector(&view, &request.scope));
-    // The replica may be stopped while this waits, so no reference to it or its view is held.
-    drop((view, replica));
-    let deadline = runtime::now() + runtime::ms(u64::from(request.wait_ms.min(WATCH_WAIT_MAX_MS)));
-    feed.resume(cursor.position, deadline).await.map_err(refusal)?;
-    match runtime::until(deadline, fill(&mut feed, cursor)).await {
-        Some(filled) => filled.map(AdminReply::Watched),
-        None => {
-            // Changes outside the watched scope advance the cursor, too.
-            let next =
-                if cursor.given == 0 { WatchCursor { position: feed.position(), given: 0 } } else { cursor };
-            // If the table was dropped before the cursor, no change after the cursor reports that.
-            check_there(&super::response::replica(node)?.store.view(), &request.scope)?;
-            Ok(AdminReply::Watched(page(next)))
+/// What a change takes beside its records, in memory or as an event.
+const CHANGE_BYTES: usize = 320;
+
+/// Also a request that waits for no change waits this long for its share of the budget.
+const ROOM_WAIT: Duration = Duration::from_secs(1);
+
+/// How a client wants its pages.
+#[derive(Clone, Copy)]
+pub(crate) struct Form {
+    /// A page ends after the change that reaches this size.
+    pub(crate) bytes: usize,
+    pub(crate) integers: Integers,
+}
+
+impl Form {
+    pub(crate) const LARGE: Self = Self { bytes: PAGE_BYTES_MAX, integers: Integers::Number };
+}
+
+/// Why this node has no page.
+pub(super) enum NoPage {
+    /// Its history begins after the cursor. That of another member may not.
+    Compacted(AdminError),
+    Failed(AdminError),
+}
+
+impl From<AdminError> for NoPage {
+    fn from(error: AdminError) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<SubscribeError> for NoPage {
+    fn from(error: SubscribeError) -> Self {
+        match error {
+            SubscribeError::Compacted { .. } => Self::Compacted(refusal(error)),
+            other => Self::Failed(refusal(other)),
         }
     }
 }
 
-fn page(next: WatchCursor) -> WatchPage {
+impl From<NoPage> for AdminError {
+    fn from((NoPage::Compacted(error) | NoPage::Failed(error)): NoPage) -> Self {
+        error
+    }
+}
+
+/// A page from this node's history. It is empty if the budget has had no room for it in time.
+pub(super) async fn own_page(
+    node: &NodeShared,
+    request: &WatchRequest,
+    form: Form,
+    share: &mut Share,
+) -> Result<WatchPage, NoPage> {
+    *share = node.transport.budget.share(Part::Changes);
+    let Some(cursor) = request.after else {
+        let view = replica(node)?.store.view();
+        check_there(&view, &request.scope)?;
+        return Ok(empty(WatchCursor {
+            position: ClusterPosition::new(view.system(), view.applied()),
+            given: 0,
+        }));
+    };
+    let deadline = runtime::now() + runtime::ms(u64::from(request.wait_ms.min(WATCH_WAIT_MAX_MS)));
+    let mut bytes = 0;
+    loop {
+        let gathered = gather(node, &request.scope, cursor, form, deadline).await?;
+        bytes = gathered.bytes.max(bytes);
+        if share.try_resize(bytes) {
+            let shown = move || gathered.shown(form.integers);
+            let page = match share.is_small() {
+                true => shown()?,
+                false => {
+                    node.transport.budget.work(Part::Changes, shown).await.map_err(AdminError::internal)??
+                }
+            };
+            bytes = bytes_of(&page);
+            if share.try_resize(bytes) {
+                return Ok(page);
+            }
+        } else {
+            drop(gathered);
+        }
+        // Nothing is held while it waits: the history may drop these changes meanwhile.
+        if runtime::until(deadline.max(runtime::after(ROOM_WAIT)), share.wait_for(bytes)).await.is_none() {
+            return Ok(empty(cursor));
+        }
+    }
+}
+
+pub(super) fn empty(next: WatchCursor) -> WatchPage {
     WatchPage { changes: Vec::new(), next, ended: false }
 }
 
-/// Waits for a first change and adds those that are available without waiting, up to the size of a page.
-async fn fill(feed: &mut Feed, cursor: WatchCursor) -> Result<WatchPage, AdminError> {
-    let mut page = page(cursor);
-    for _ in 0..cursor.given {
-        if feed.next().await.map_err(refusal)?.is_none() {
-            page.ended = true;
-            return Ok(page);
+pub(super) fn bytes_of(page: &WatchPage) -> usize {
+    let texts = page.changes.iter().flat_map(|change| [&change.key, &change.old, &change.new]).flatten();
+    page.changes.len() * CHANGE_BYTES + texts.map(String::len).sum::<usize>()
+}
+
+/// The changes of a page, which still share their records with the history.
+struct Gathered {
+    changes: Vec<(SelectedChange, ClusterPosition)>,
+    bytes: usize,
+    next: WatchCursor,
+    ended: bool,
+}
+
+impl Gathered {
+    fn shown(self, integers: Integers) -> Result<WatchPage, AdminError> {
+        let changes = self.changes.iter().map(|(given, position)| watched(given, *position, integers));
+        Ok(WatchPage { changes: changes.collect::<Result<_, _>>()?, next: self.next, ended: self.ended })
+    }
+
+    /// Waits for a first change and adds those that are available without waiting, up to the size of a page.
+    async fn fill(&mut self, feed: &mut Feed, bytes_max: usize) -> Result<(), SubscribeError> {
+        feed.skip(self.next.given as usize).await?;
+        let mut next = feed.next().await?;
+        while let Some(given) = next {
+            let records = [given.change.old_record(), given.change.new_record()];
+            self.bytes +=
+                CHANGE_BYTES + records.iter().flatten().map(|(record, _)| record.len()).sum::<usize>();
+            self.next = match given.more {
+                true => WatchCursor { given: self.next.given + 1, ..self.next },
+                false => WatchCursor { position: feed.position(), given: 0 },
+            };
+            self.changes.push((given, feed.position()));
+            next = if self.bytes < bytes_max { feed.try_next()? } else { None };
         }
+        self.ended = feed.has_ended();
+        Ok(())
     }
-    let mut bytes = 0;
-    while page.changes.is_empty()
-        || (bytes < PAGE_BYTES_MAX && page.changes.len() < PAGE_RECORDS_MAX as usize)
-    {
-        let given = match page.changes.is_empty() {
-            true => feed.next().await,
-            false => feed.try_next(),
-        };
-        let Some(given) = given.map_err(refusal)? else { break };
-        let change = watched(&given, feed.position())?;
-        bytes += change.old.as_ref().map_or(0, String::len) + change.new.as_ref().map_or(0, String::len);
-        page.next = match given.more {
-            true => WatchCursor { given: page.next.given + 1, ..page.next },
-            false => WatchCursor { position: feed.position(), given: 0 },
-        };
-        page.changes.push(change);
+}
+
+async fn gather(
+    node: &NodeShared,
+    scope: &WatchScope,
+    cursor: WatchCursor,
+    form: Form,
+    deadline: Instant,
+) -> Result<Gathered, NoPage> {
+    // The replica may be stopped while this waits. Its store is kept, so that the feed reads the history to its end.
+    let (mut feed, store) = {
+        let replica = replica(node)?;
+        (Feed::new(&replica, selector(&replica.store.view(), scope)), Arc::clone(&replica.store))
+    };
+    feed.resume(cursor.position, deadline).await?;
+    let mut gathered = Gathered { changes: Vec::new(), bytes: 0, next: cursor, ended: false };
+    match runtime::until(deadline, gathered.fill(&mut feed, form.bytes)).await {
+        // After a stop the client needs the last position, since the next history begins there.
+        None | Some(Err(SubscribeError::Read(ReadError::Stopped))) => {
+            // If the table was dropped before the cursor, no change after the cursor reports that.
+            check_there(&store.view(), scope)?;
+            if feed.position() == cursor.position && runtime::now() < deadline {
+                return Err(AdminError::from(ReadError::Stopped).into());
+            }
+            // Changes outside the watched scope advance the cursor, too.
+            if cursor.given == 0 {
+                gathered.next.position = feed.position();
+            }
+        }
+        Some(filled) => filled?,
     }
-    page.ended = feed.has_ended();
-    Ok(page)
+    Ok(gathered)
 }
 
 fn selector(view: &View, scope: &WatchScope) -> Selector {
@@ -121,19 +229,24 @@ fn refusal(error: SubscribeError) -> AdminError {
     }
 }
 
-fn watched(given: &SelectedChange, position: ClusterPosition) -> Result<WatchedChange, AdminError> {
+fn watched(
+    given: &SelectedChange,
+    position: ClusterPosition,
+    integers: Integers,
+) -> Result<WatchedChange, AdminError> {
     let Change { index, more, table, kind, key, old, new, version } = Change::of(given, as_any)?;
     let unreadable =
         |error: &dyn std::fmt::Display| AdminError::internal(format!("a changed record: {error}"));
-    let text =
-        |record: AnyRecord| record.to_json().map(|json| json.to_string()).map_err(|error| unreadable(&error));
+    let text = |record: AnyRecord| {
+        record.layout().to_json_text(record.bytes(), integers).map_err(|error| unreadable(&error))
+    };
     let key = given
         .change
         .def()
         .zip(given.change.layout())
         .zip(key)
-        .map(|((def, layout), key)| layout.key_to_json(def, &key));
-    let key = key.transpose().map_err(|error| unreadable(&error))?.map(|json| json.to_string());
+        .map(|((def, layout), key)| layout.key_to_json_text(def, &key, integers));
+    let key = key.transpose().map_err(|error| unreadable(&error))?;
     let (old, new) = (old.map(text).transpose()?, new.map(text).transpose()?);
     let (kind, member) = watched_kind(kind);
     Ok(WatchedChange { position, index: index.0, more, kind, table, key, old, new, version, member })

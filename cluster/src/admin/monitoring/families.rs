@@ -167,6 +167,12 @@ impl Metrics {
             "Applied entries that the checkpoint lacks.",
             gauge(self.checkpoint_behind_entries),
         );
+        all.one("checkpoints_total", "Written checkpoints.", MetricValue::Counter(self.checkpoints));
+        all.one(
+            "last_checkpoint_duration_seconds",
+            "The time of the last one.",
+            seconds(self.last_checkpoint_duration),
+        );
     }
 
     fn of_space(&self, all: &mut Families) {
@@ -215,6 +221,25 @@ impl Metrics {
             MetricValue::Counter(self.verify_mismatches),
         );
         let backed_up = self.last_backup_unix_ms.map(|at| gauge(at / 1_000));
-        all.one("last_backup_timestamp_seconds", "When the node last sent a whole backup.", backed_up);
+        all.one("last_backup_timestamp_seconds", "When the last good backup was taken.", backed_up);
+        all.one("last_backup_age_seconds", "The time since then.", self.last_backup_age.map(seconds));
+        all.one("backup_failing", "1 if the last scheduled backup has failed.", gauge(self.backup_failing));
+        let calls = [
+            ("ok", self.call_duration.count()),
+            ("failed", self.calls_failed),
+            ("refused", self.calls_refused),
+        ];
+        let calls = calls.map(|(outcome, count)| labelled("outcome", outcome, MetricValue::Counter(count)));
+        all.add("service_calls_total", "Calls of the node's services.", calls);
+        all.one(
+            "service_call_duration_seconds",
+            "The time of successful calls.",
+            MetricValue::Histogram(self.call_duration.clone()),
+        );
+        all.one(
+            "request_memory_bytes",
+            "What large requests and answers hold.",
+            gauge(self.request_memory_bytes),
+        );
     }
 }

@@ -10,6 +10,7 @@ use tabularaft_store::{Member, MemberStatus, TableView, View};
 use crate::base::counters::{Counters, Histogram};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
+use crate::engine::system::backup_record::BackupRecord;
 use crate::engine::system::records::{LockRecord, ServiceRecord};
 use crate::engine::write::WAITING_BYTES_MAX;
 use crate::membership::roster::details;
@@ -100,8 +101,25 @@ pub struct Metrics {
     pub connections_refused: u64,
     /// The tables whose copies differed in a `verify` on this node.
     pub verify_mismatches: u64,
-    /// When this node last sent a whole backup, in milliseconds since 1970.
+    /// The time of the last scheduled backup that was verified, or of a later backup of all tables that this node has sent, in
+    /// milliseconds since 1970.
     pub last_backup_unix_ms: Option<u64>,
+    /// The time since then.
+    pub last_backup_age: Option<Duration>,
+    /// Whether the last scheduled backup has failed, or could not delete older ones.
+    pub backup_failing: bool,
+    /// The checkpoints that were written since the store was opened.
+    pub checkpoints: u64,
+    /// How long the last one took.
+    pub last_checkpoint_duration: Duration,
+    /// How long the successful calls of this node's services took, with their wait in the mailbox.
+    pub call_duration: Histogram,
+    /// The calls that ran and ended in an error.
+    pub calls_failed: u64,
+    /// The calls that did not run, as for a full mailbox.
+    pub calls_refused: u64,
+    /// What large requests and answers of clients hold of the node's budget for them.
+    pub request_memory_bytes: u64,
 }
 
 /// Writes by their outcome.
@@ -166,6 +184,7 @@ impl Node {
 pub(super) fn of(node: &NodeShared) -> Metrics {
     let (replica, counters) = (node.replica(), &node.transport.counters);
     let copying = details::copying(node, replica.as_deref());
+    let last_backup_unix_ms = details::last_backup_unix_ms(node);
     Metrics {
         node: node.name.to_string(),
         cluster: node.config.cluster_name.clone(),
@@ -185,7 +204,12 @@ pub(super) fn of(node: &NodeShared) -> Metrics {
             .sum(),
         connections_refused: counters.connections_refused.get(),
         verify_mismatches: counters.verify_mismatches.get(),
-        last_backup_unix_ms: Some(counters.last_backup_unix_ms.get()).filter(|at| *at > 0),
+        last_backup_unix_ms,
+        last_backup_age: last_backup_unix_ms.map(|at| runtime::ms(runtime::unix_ms().saturating_sub(at))),
+        call_duration: counters.call_times.histogram(),
+        calls_failed: counters.calls_failed.get(),
+        calls_refused: counters.calls_refused.get(),
+        request_memory_bytes: node.transport.budget.used_bytes() as u64,
         ..replica.map(|replica| of_replica(node, &replica)).unwrap_or_default()
     }
 }
@@ -210,7 +234,11 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> Metrics {
     let count = |table| {
         view.schema().table(table).and_then(|table| view.table(table.id)).map_or(0, |copy| copy.len())
     };
+    let (checkpoints, last_checkpoint_duration) = replica.store.checkpoints();
     Metrics {
+        checkpoints,
+        last_checkpoint_duration,
+        backup_failing: BackupRecord::problem(&view).is_some(),
         has_quorum,
         failures_tolerated: failures_tolerated(node, replica, &verdict).filter(|_| has_quorum),
         is_leader: replica.leads_a_majority(),
@@ -285,6 +313,6 @@ fn largest_tables(view: &View) -> Vec<TableMetrics> {
 
 fn limit_ratio(copy: &TableView) -> Option<f64> {
     let options = &copy.def().options;
-    let used = [(copy.len(), options.records_max), (copy.bytes(), options.bytes_max)];
+    let used = [(copy.len(), options.records_max), (copy.payload_bytes(), options.bytes_max)];
     used.into_iter().filter_map(|(used, limit)| Some(used as f64 / limit?.max(1) as f64)).reduce(f64::max)
 }

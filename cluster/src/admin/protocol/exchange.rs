@@ -31,9 +31,6 @@ use crate::membership::formation::DiscoveryStatus;
 /// Persistent: add, never change or reuse.
 pub const ADMIN_VERSION: u8 = 1;
 
-/// Largest number of records in one [`AdminRequest::PutMany`].
-pub const BATCH_RECORDS_MAX: usize = 10_000;
-
 /// What an administrator asks of a node.
 ///
 /// Persistent: add, never change or reuse.
@@ -114,7 +111,8 @@ pub enum AdminRequest {
     PutMany {
         /// The table.
         table: TableRef,
-        /// Encoded records, at most [`BATCH_RECORDS_MAX`].
+        /// Encoded records, at most [`BATCH_RECORDS_MAX`](super::BATCH_RECORDS_MAX).
+        #[serde(deserialize_with = "super::batch::bounded")]
         records: Vec<Bytes>,
     },
     /// The record of a key, or a bag's records of it. Answered with [`AdminReply::Page`]; more pages follow as in

@@ -48,6 +48,7 @@ pub enum LayoutRequest {
         /// The [`TableLayout::stored_version`] for which the records are encoded.
         stored_version: u32,
         /// Encoded records.
+        #[serde(deserialize_with = "super::batch::bounded")]
         records: Vec<Bytes>,
     },
     /// All records of these encoded keys are deleted, at one log index.
@@ -55,6 +56,7 @@ pub enum LayoutRequest {
         /// The table.
         table: TableRef,
         /// The keys.
+        #[serde(deserialize_with = "super::batch::bounded")]
         keys: Vec<Bytes>,
     },
     /// A page of a scan whose records also meet these comparisons.

@@ -25,6 +25,13 @@ impl AdminRequest {
         })
     }
 
+    /// Whether these bytes begin as a write of records does. Other requests take many times their size once they are decoded.
+    pub(crate) fn is_batch(bytes: &[u8]) -> bool {
+        // After the version: the name with its length, and the numbers of the variants.
+        const HEADS: [&[u8]; 3] = [b"\x08put-many\x0c", b"\x07layouts\x29\x05", b"\x07layouts\x29\x06"];
+        bytes.get(1..).is_some_and(|rest| HEADS.iter().any(|head| rest.starts_with(head)))
+    }
+
     /// The name of the request. It is part of the encoded request.
     pub fn name(&self) -> &'static str {
         match self {
@@ -93,7 +100,7 @@ impl AdminRequest {
                         | LayoutRequest::Scan(..)
                         | LayoutRequest::Explain(..)
                 )
-                | Self::Tokens(TokenRequest::List)
+                | Self::Tokens(TokenRequest::List | TokenRequest::ListScoped)
                 | Self::Events
                 | Self::Reports
                 | Self::Membership
@@ -147,5 +154,27 @@ impl AdminReply {
                 "administrative reply that this side does not understand ({error}): use a store-admin of the node's version"
             ))),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::protocol::TableRef;
+
+    #[test]
+    fn a_batch_is_known_by_its_first_bytes() {
+        let table = || TableRef { name: "t".parse().unwrap(), id: tabularaft_schema::TableId(1) };
+        let requests = [
+            AdminRequest::PutMany { table: table(), records: Vec::new() },
+            AdminRequest::Layouts(LayoutRequest::Put {
+                table: table(),
+                stored_version: 1,
+                records: Vec::new(),
+            }),
+            AdminRequest::Layouts(LayoutRequest::Delete { table: table(), keys: Vec::new() }),
+            AdminRequest::Layouts(LayoutRequest::Contract(table().name)),
+        ];
+        assert_eq!(requests.map(|it| AdminRequest::is_batch(&it.encode())), [true, true, true, false]);
     }
 }

@@ -9,6 +9,7 @@
 //! Records are sent as their encoded bytes. The client converts from and to JSON with the [`TableLayout`],
 //! which lets it name the line and the field that are wrong; the node checks every record again.
 
+mod batch;
 pub(crate) mod control_request;
 pub(crate) mod coordination_request;
 pub(crate) mod document;
@@ -22,15 +23,17 @@ pub(crate) mod operation_status;
 pub(crate) mod scans;
 pub(crate) mod table_ref;
 pub(crate) mod token_request;
+pub(crate) mod token_role;
 pub(crate) mod watch_request;
 
+pub use batch::BATCH_RECORDS_MAX;
 pub use control_request::ControlRequest;
 pub use coordination_request::{
     CoordinationReply, CoordinationRequest, JsonCall, LISTING_ITEMS_MAX, Listing, NameFilter, NeedsListing,
     ProviderStatus,
 };
 pub(crate) use exchange::AdminResult;
-pub use exchange::{ADMIN_VERSION, AdminReply, AdminRequest, BATCH_RECORDS_MAX, TableSwap};
+pub use exchange::{ADMIN_VERSION, AdminReply, AdminRequest, TableSwap};
 #[doc(hidden)]
 #[expect(deprecated, reason = "the former names are kept")]
 pub use former_names::{OnLocalData, Progress, WatchPlace};
@@ -41,7 +44,7 @@ pub use scans::{
     ScanRequest,
 };
 pub use table_ref::TableRef;
-pub use token_request::{TokenInfo, TokenRequest};
+pub use token_request::{ScopedToken, TokenInfo, TokenRequest, TokenScope};
 pub use watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,

@@ -1,8 +1,9 @@
 //! The requests about tokens.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::TableName;
 
-use crate::admin::auth::caller::TokenRole;
+use crate::admin::protocol::token_role::TokenRole;
 
 /// A request about the tokens of the cluster.
 ///
@@ -20,8 +21,19 @@ pub enum TokenRequest {
     },
     /// The token of this name is deleted.
     Revoke(String),
-    /// All tokens.
+    /// All tokens of the roles `read`, `write` and `admin`.
     List,
+    /// A narrower token is made. Since release 0.1.2, as the next one.
+    CreateScoped {
+        /// Its name.
+        name: String,
+        /// Its role.
+        role: TokenRole,
+        /// Its limits.
+        scope: TokenScope,
+    },
+    /// All tokens, as a JSON array of [`ScopedToken`].
+    ListScoped,
 }
 
 /// A token, without its text.
@@ -36,4 +48,28 @@ pub struct TokenInfo {
     pub role: TokenRole,
     /// When it was made, in milliseconds since 1970.
     pub created_unix_ms: u64,
+}
+
+/// What limits a token beyond its role. The default limits nothing.
+///
+/// Persistent: never change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct TokenScope {
+    /// If there are any, the token is for the tables of these names and for nothing else.
+    pub tables: Vec<TableName>,
+    /// When the token ends, in milliseconds since 1970.
+    pub expires_unix_ms: Option<u64>,
+}
+
+/// A token with its limits.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ScopedToken {
+    /// Its name and its role.
+    #[serde(flatten)]
+    pub info: TokenInfo,
+    /// Its limits.
+    pub scope: TokenScope,
 }

@@ -99,9 +99,13 @@ pub(crate) fn deliver(
     body: Bytes,
     responder: Responder,
 ) {
+    let refuse = |responder: Responder, error| {
+        node.transport.counters.calls_refused.add(1);
+        responder.send(Err(error), Duration::ZERO);
+    };
     let (service, mut ended) = match find(node, &header) {
         Ok(found) => found,
-        Err(error) => return responder.send(Err(error), Duration::ZERO),
+        Err(error) => return refuse(responder, error),
     };
     let (handler, encoding, wants_reply) = match header.subject {
         RequestSubject::Method { name, version, encoding, wants_reply } => {
@@ -126,17 +130,22 @@ pub(crate) fn deliver(
                 deadline: runtime::after(header.timeout.min(service.settings.timeout_max)),
             };
 
+            let counters = Arc::clone(&node.transport.counters);
             let call = async move {
                 let result = run(context, &mut ended, |context| handler(encoding, body, context)).await;
-                responder.send(
-                    within_limit(result.map(|reply| if wants_reply { reply } else { Vec::new() }), limit),
-                    runtime::now() - arrived,
-                );
+                let result =
+                    within_limit(result.map(|reply| if wants_reply { reply } else { Vec::new() }), limit);
+                let took = runtime::now() - arrived;
+                match result {
+                    Ok(_) => counters.call_times.note(took),
+                    Err(_) => counters.calls_failed.add(1),
+                }
+                responder.send(result, took);
             };
             return service.mailbox.push(&node.runtimes().application, bytes, Box::pin(call));
         }
     };
-    responder.send(Err(error), Duration::ZERO);
+    refuse(responder, error);
 }
 
 fn find(node: &NodeShared, header: &RequestHeader) -> Result<(Service, CallEnd), RawError> {

@@ -14,7 +14,7 @@ const COMPARE_EVERY_MS: u64 = 60_000;
 const ANSWER_MS: u64 = 500;
 
 /// Milliseconds since 1970.
-pub(super) async fn now(node: &NodeShared) -> u64 {
+pub(crate) async fn now(node: &NodeShared) -> u64 {
     let mut last = node.coordination.singletons.clock.lock().await;
     loop {
         let own_unix_ms = runtime::unix_ms();

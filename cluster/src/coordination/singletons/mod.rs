@@ -4,7 +4,7 @@
 //! [guide](crate::guide::singletons) has examples.
 
 pub(crate) mod api;
-mod clock;
+pub(crate) mod clock;
 pub(crate) mod context;
 mod instance;
 pub(crate) mod job;

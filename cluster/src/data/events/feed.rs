@@ -146,6 +146,14 @@ impl Feed {
         }
     }
 
+    /// Leaves out the next changes, which are of one log index.
+    pub(crate) async fn skip(&mut self, count: usize) -> Result<(), SubscribeError> {
+        if count > 0 && self.next().await?.is_some() {
+            self.selected.drain(..self.selected.len().min(count - 1));
+        }
+        Ok(())
+    }
+
     /// Resolves when an entry is applied after this call; with `false` if the replica has stopped.
     pub(super) fn more(&self) -> impl Future<Output = bool> + Send + Sync + use<> {
         let mut applied = self.applied.clone();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::__private::{Integers, LayoutChange};
 use tabularaft_schema::{CopyMode, Layout, NodeId, NodeName, TableId, TableName};
 use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, RemovalReason, TableDigest};
 
@@ -95,6 +95,8 @@ pub(crate) enum Call {
     Time,
     /// Whether this node's record type can read every record after this change.
     TryChange(LayoutChange),
+    /// An encoded administrative watch, for a member whose own history does not reach back far enough. Since release 0.1.2.
+    Watch { request: Bytes, integers: Integers },
 }
 
 /// Version of the bytes of a call.

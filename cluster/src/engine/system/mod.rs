@@ -1,5 +1,6 @@
 //! The records and operations of the store's own tables, which the sequencer decides.
 
+pub(crate) mod backup_record;
 pub(crate) mod lock_queue;
 pub(crate) mod lock_token;
 pub(crate) mod op;

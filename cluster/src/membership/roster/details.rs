@@ -7,10 +7,12 @@ use serde::{Deserialize, Serialize};
 use tabularaft_store::{Incarnation, feature_level};
 
 use crate::base::progress::Progress;
+use crate::base::{runtime, simulation, system};
 use crate::engine::replica::Replica;
 use crate::engine::replica::progress::Waiting;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
+use crate::engine::system::backup_record::BackupRecord;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
 use crate::node::shared::NodeShared;
@@ -97,6 +99,13 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         disk_free_bytes: replica.and_then(|replica| replica.store.free_bytes()),
         secrets: Some(node.transport.secret.fingerprints()),
         copying: copying(node, replica),
+        uptime_ms: Some((runtime::now() - node.started).as_millis() as u64),
+        // It would differ between two runs of a seed.
+        resident_bytes: if simulation::is_running() { None } else { system::resident_bytes() },
+        last_fsync_us: replica
+            .and_then(|replica| replica.raft()?.times.last_sync())
+            .map(|took| took.as_micros() as u64),
+        last_backup_unix_ms: last_backup_unix_ms(node),
     };
     Reported {
         details,
@@ -105,7 +114,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         drained_at: replica.and_then(|replica| drain_order(node, replica)),
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
         is_nearly_full: replica.is_some_and(Replica::is_nearly_full),
-        unix_ms: Some(crate::base::runtime::unix_ms()),
+        unix_ms: Some(runtime::unix_ms()),
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),
         waiting: replica
@@ -116,6 +125,12 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         declines_vote: !node.config.voter,
         drift: replica.map(|replica| node.record_types.warnings(&replica.store.view())).unwrap_or_default(),
     }
+}
+
+/// See [`NodeDetails::last_backup_unix_ms`].
+pub(crate) fn last_backup_unix_ms(node: &NodeShared) -> Option<u64> {
+    let sent = Some(node.transport.counters.last_backup_unix_ms.get()).filter(|at| *at > 0);
+    sent.max(node.newest_view().ok().and_then(|view| BackupRecord::of(&view).good_unix_ms))
 }
 
 /// The tables that this node is copying, for a join or for a new copy.

@@ -22,6 +22,8 @@ pub struct StatusDetails {
     pub nodes: Vec<NodeDetails>,
     /// The disc tables that are on the disks of no majority of the voters, each with what it does not survive.
     pub on_few_disks: BTreeMap<TableName, String>,
+    /// The age of the newest backup that a member [knows of](NodeDetails::last_backup_unix_ms).
+    pub last_backup_age_ms: Option<u64>,
 }
 
 /// More about one member. A field is `None` if the member has not answered.
@@ -51,6 +53,15 @@ pub struct NodeDetails {
     /// The tables that it is copying from other nodes.
     #[serde(default)]
     pub copying: BTreeMap<TableName, Progress>,
+    /// The time since its start.
+    pub uptime_ms: Option<u64>,
+    /// The resident memory of its process.
+    pub resident_bytes: Option<u64>,
+    /// How long its log has last waited for an fsync, if that was within a minute.
+    pub last_fsync_us: Option<u64>,
+    /// The time of the last scheduled backup that was verified, or of a later backup of all tables that this member has sent, in
+    /// milliseconds since 1970.
+    pub last_backup_unix_ms: Option<u64>,
 }
 
 impl StatusDetails {
@@ -74,6 +85,10 @@ impl NodeDetails {
             disk_free_bytes: None,
             secrets: None,
             copying: BTreeMap::new(),
+            uptime_ms: None,
+            resident_bytes: None,
+            last_fsync_us: None,
+            last_backup_unix_ms: None,
         }
     }
 }

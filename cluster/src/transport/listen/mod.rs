@@ -2,6 +2,7 @@
 
 pub(crate) mod known_addresses;
 pub(crate) mod listener;
+pub(crate) mod metered;
 pub(crate) mod newcomers;
 pub(crate) mod reply;
 pub(crate) mod served;

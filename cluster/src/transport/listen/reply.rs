@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::base::budget::Share;
 use crate::transport::handshake::refusal::CallRefusal;
 use crate::transport::wire::frame::{Frame, FrameKind};
 use crate::transport::wire::outbox::{Order, Outbox};
@@ -20,13 +21,15 @@ pub(crate) struct Reply {
     /// The size of the request, which counts as kept until it is answered.
     request_bytes: usize,
     message_bytes_max: usize,
+    /// What the request of a client holds of the budget.
+    pub(super) share: Option<Share>,
 }
 
 impl Reply {
     /// The way back to the caller of a request of `request_bytes` bytes.
     pub(crate) fn new(outbox: Arc<Outbox>, id: u64, request_bytes: usize, message_bytes_max: usize) -> Self {
         outbox.asked(request_bytes);
-        Self { outbox: Some(outbox), id, request_bytes, message_bytes_max }
+        Self { outbox: Some(outbox), id, request_bytes, message_bytes_max, share: None }
     }
 
     /// Answers the request. Never blocks; when the connection has ended, the reply is dropped.

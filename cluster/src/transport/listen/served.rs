@@ -9,13 +9,14 @@ use tracing::Instrument;
 use crate::base::handover::chained;
 use crate::transport::handshake::hello::Lane;
 use crate::transport::handshake::steps::{Arrival, Halves};
+use crate::transport::listen::metered::Metered;
 use crate::transport::net::links::Gate;
 use crate::transport::wire::frame::{Frame, FrameKind};
 use crate::transport::wire::outbox::{Order, Outbox};
 use crate::transport::wire::parts::Incoming;
 use crate::transport::wire::reader::FrameReader;
 use crate::transport::wire::writer::Side;
-use crate::transport::{Closed, Peer, Reply, Session, SessionFactory, TransportConfig};
+use crate::transport::{Closed, Peer, Reply, Role, Session, SessionFactory, TransportConfig};
 
 /// Serves an admitted dialer until it disconnects or `ordered_to_end` is ready.
 pub(crate) async fn serve(
@@ -32,6 +33,8 @@ pub(crate) async fn serve(
     let outbox = Arc::new(Outbox::new(config, None));
     let writing = writer.run(Arc::clone(&outbox), Side::Server, config.close_timeout);
     let writer = config.runtimes.own.spawn_owned(chained(writing.in_current_span()));
+    let is_administrative = hello.role == Role::Client && hello.lane == Lane::Calls;
+    let metered = is_administrative.then(|| Metered::new(&config.budget));
     let mut session = service.open(Peer {
         identity: hello.from,
         cluster_id: hello.cluster_id,
@@ -42,7 +45,7 @@ pub(crate) async fn serve(
     // The connection is over when any arm is ready, so it does not matter where the others are dropped.
     let why = tokio::select! {
         biased;
-        why = take_requests(&mut reader, session.as_mut(), &outbox, config) => outbox.close(why),
+        why = take_requests(&mut reader, session.as_mut(), &outbox, config, metered) => outbox.close(why),
         why = outbox.closed() => why,
         () = ordered_to_end => {
             outbox.finish();
@@ -61,11 +64,16 @@ async fn take_requests(
     session: &mut dyn Session,
     outbox: &Arc<Outbox>,
     config: &TransportConfig,
+    mut metered: Option<Metered>,
 ) -> Closed {
     let mut incoming = Incoming::new(config.message_bytes_max);
     loop {
         outbox.room(Order::Any).await;
-        let taken = match reader.next().await {
+        let frame = match &mut metered {
+            Some(metered) => metered.next(reader).await,
+            None => reader.next().await,
+        };
+        let taken = match frame {
             Ok(frame) if matches!(frame.kind, FrameKind::Request | FrameKind::Part) => {
                 if frame.kind == FrameKind::Part {
                     let arrived = Frame { kind: FrameKind::Arrived, id: frame.id, payload: Bytes::new() };
@@ -78,10 +86,13 @@ async fn take_requests(
             Err(why) => Err(why),
         };
         match taken {
-            Ok(Some(Frame { id, payload, .. })) => {
-                let bytes = if config.counts_requests { payload.len() } else { 0 };
-                let reply = Reply::new(Arc::clone(outbox), id, bytes, config.message_bytes_max);
-                session.request(payload, reply);
+            Ok(Some(request)) => {
+                let bytes = if config.counts_requests { request.payload.len() } else { 0 };
+                let mut reply = Reply::new(Arc::clone(outbox), request.id, bytes, config.message_bytes_max);
+                if let Some(metered) = &mut metered {
+                    reply.share = Some(metered.share_of(&request).await);
+                }
+                session.request(request.payload, reply);
             }
             Ok(None) => {}
             Err(why) => return why,

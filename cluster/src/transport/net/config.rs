@@ -8,6 +8,7 @@ use tabularaft_store::feature_level;
 use tabularaft_store::log::PAYLOAD_BYTES_MAX;
 
 use super::network::Network;
+use crate::base::budget::Budget;
 use crate::base::counters::Counters;
 use crate::base::runtimes::Runtimes;
 #[cfg(any(test, feature = "test-hooks"))]
@@ -74,6 +75,8 @@ pub(crate) struct TransportConfig {
     pub(crate) runtimes: Runtimes,
     /// What the node counts for its metrics. Clones of this configuration share them.
     pub(crate) counters: Arc<Counters>,
+    /// The memory for the requests of clients. Clones of this configuration share it.
+    pub(crate) budget: Arc<Budget>,
 }
 
 impl TransportConfig {
@@ -120,6 +123,7 @@ impl Default for TransportConfig {
             network: None,
             runtimes: Runtimes::default(),
             counters: Arc::default(),
+            budget: Arc::default(),
         }
     }
 }

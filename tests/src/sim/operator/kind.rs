@@ -47,7 +47,9 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         Ask::MayVote { may_vote: true, .. } => NodeKind::Promote.accepted(),
         Ask::MayVote { may_vote: false, .. } => NodeKind::Demote.accepted(),
         Ask::Verify { .. } => NodeKind::Verify.accepted(),
-        Ask::Tokens(TokenRequest::Create { .. }) => NodeKind::CreateToken.accepted(),
+        Ask::Tokens(TokenRequest::Create { .. } | TokenRequest::CreateScoped { .. }) => {
+            NodeKind::CreateToken.accepted()
+        }
         Ask::Tokens(TokenRequest::Revoke(_)) => NodeKind::RevokeToken.accepted(),
         Ask::Control(request) => of_control(request)?.accepted(),
         Ask::Coordination(request) => of_coordination(request)?.accepted(),
@@ -86,7 +88,7 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         | Ask::Membership
         | Ask::Reachability
         | Ask::DiscoveryStatus
-        | Ask::Tokens(TokenRequest::List)
+        | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped)
         | Ask::Events
         | Ask::Reports => return Err(READS),
     })

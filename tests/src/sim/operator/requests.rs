@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tabularaft::admin::TokenRole;
 use tabularaft::admin::protocol::{
-    AdminRequest as Ask, ControlRequest, CoordinationRequest, LayoutRequest, TokenRequest,
+    AdminRequest as Ask, ControlRequest, CoordinationRequest, LayoutRequest, TokenRequest, TokenScope,
 };
 use tabularaft::schema::{FieldDef, FieldType, IndexDef, RecordShape, TableOption};
 use tabularaft::{
@@ -123,6 +123,14 @@ pub(super) async fn about_node(session: Session, kind: NodeKind, mut any: Argume
         NodeKind::Upgrade => Ask::Control(ControlRequest::UpgradeCluster),
         NodeKind::Compact => Ask::Control(ControlRequest::Compact),
         NodeKind::Verify => Ask::Verify { content: any.flag() },
+        NodeKind::CreateToken if session.number.is_multiple_of(2) => {
+            let mut scope = TokenScope::default();
+            let name = any.word();
+            let role = any.one_of(&[TokenRole::Write, TokenRole::Metrics]);
+            scope.tables.extend(any.flag().then(|| table_name(FAMILIES[0], 0)));
+            scope.expires_unix_ms = any.one_of(&[None, Some(0), Some(u64::MAX)]);
+            Ask::Tokens(TokenRequest::CreateScoped { name, role, scope })
+        }
         NodeKind::CreateToken => Ask::Tokens(TokenRequest::Create {
             name: any.word(),
             role: any.one_of(&[TokenRole::Read, TokenRole::Admin]),

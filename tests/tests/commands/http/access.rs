@@ -183,3 +183,50 @@ async fn abandoned_scans_of_readers_leave_room_for_the_administrator() {
     assert_eq!(begun, 32);
     assert!(root.scan(&scan, None).await.unwrap().next.is_some());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_narrow_token_opens_only_its_tables_or_the_metrics_and_only_until_its_end() {
+    let (node, http) = one_node().await;
+    node.create_table::<tabularaft_tests::tables::RamWord>().await.unwrap();
+    let root = token(&node, TokenRole::Admin).await;
+    let create =
+        |line: &str| command(&http, Some(&root), &format!("token create {line}")).1.trim().to_owned();
+    let paths = [
+        WORDS,
+        "/metrics",
+        "/api/v1/tables/ram_word/records",
+        "/api/v1/tables/ram_word",
+        "/api/v1/status",
+        "/console/overview.json",
+    ];
+    let statuses = |text: &str| paths.map(|path| http.token(text).get(path).status);
+    let narrow = create("narrow --role write --table disc_word");
+    assert_eq!(statuses(&root), [200; 6]);
+    assert_eq!(statuses(&narrow), [200, 403, 403, 403, 403, 403]);
+    assert_eq!(statuses(&create("scraper --role metrics")), [403, 200, 403, 403, 403, 403]);
+    WRITES.iter().for_each(|line| assert_eq!(command(&http, Some(&narrow), line).0, 0, "{line}"));
+    assert!(!command(&http, Some(&narrow), "table list").1.contains("ram_word"));
+    http.token(&narrow)
+        .send("POST", "/api/v1/batch", r#"{"operations":[{"op":"delete","table":"ram_word","key":"a"}]}"#)
+        .refused(403);
+    let other = admin(&node).await.table(&"ram_word".parse().unwrap()).await.unwrap();
+    let misnamed = TableRef { name: "disc_word".parse().unwrap(), id: other.id };
+    let client = tabularaft_http::toolkit::client(&http.url(), Some(&narrow), PATIENCE).unwrap();
+    assert!(
+        client
+            .get(&misnamed, Default::default(), ReadMode::Local)
+            .await
+            .unwrap_err()
+            .message
+            .contains("only for")
+    );
+
+    let ending = create("ending --role admin --expires 1h");
+    assert!(command(&http, Some(&ending), "token create heir --role read").1.contains("lasts longer"));
+    let brief = tabularaft_processes::poll("it is made before its end", || {
+        Some(create("brief --role read --expires 2s"))
+            .filter(|text| text.starts_with("trt"))
+            .ok_or(String::new())
+    });
+    tabularaft_tests::eventually("it ends", PATIENCE, || http.token(&brief).get(WORDS).status == 401).await;
+}

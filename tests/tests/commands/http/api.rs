@@ -53,7 +53,7 @@ async fn a_wrong_request_names_its_fault_and_writes_nothing() {
         assert!(http.send("PUT", &path, body).refused(400).contains(fault), "{body}");
     }
     assert!(http.send("PUT", &format!("{path}?version=1"), good).refused(400).contains("If-Match"));
-    assert!(http.with("if-match", "*").send("PUT", &path, good).refused(400).contains("If-Match"));
+    assert!(http.with("if-match", "any").send("PUT", &path, good).refused(400).contains("If-Match"));
     let in_bag = http.with("if-match", "1").send("DELETE", "/api/v1/tables/ram_event/records/a", "");
     assert!(in_bag.refused(400).contains("is a bag"));
     for query in ["limit=0", "limit=10001", "limit=x", "cursor=%21", "limt=1", "read=soon"] {

@@ -112,4 +112,18 @@ async fn beyond_loopback_it_needs_tls_whose_files_are_checked() {
     list.args(["table", "list", "--node", &format!("https://{}", http.address)]);
     assert!(String::from_utf8(list.output().unwrap().stderr).unwrap().contains("SSL_CERT_FILE"));
     assert!(succeeds(list.env("SSL_CERT_FILE", dir.path().join("valid.pem"))).contains("disc_word"));
+    if has_program("curl") {
+        let mut scrape = Command::new("curl");
+        scrape.args([
+            "--noproxy",
+            "*",
+            "--cacert",
+            "valid.pem",
+            &format!("https://{}/metrics", http.address),
+        ]);
+        assert!(
+            succeeds(scrape.current_dir(&dir))
+                .contains("tabularaft_http_certificate_expiry_timestamp_seconds ")
+        );
+    }
 }

@@ -85,9 +85,13 @@ async fn each_operation_takes_its_parameters_and_answers_as_described() {
         }
         let body = match method.as_str() {
             "PUT" => r#"{"key":"a","word":"w"}"#.into(),
+            "POST" if path.ends_with("batch") => {
+                r#"{"operations":[{"op":"delete","table":"disc_word","key":"a"}]}"#.into()
+            }
             "POST" => AdminRequest::Status.encode(),
             _ => Default::default(),
         };
+        let path = if method != "GET" && path.ends_with("records") { path + "?key=a" } else { path };
         let reply = http.send(&method, &path, body);
         let is_described = |kind: &String| reply.head.contains(&format!("content-type: {kind}"));
         assert!(

@@ -1,7 +1,8 @@
-//! SIGHUP: the certificates and the users file are read again. Connections stay.
+//! The certificates and the users file are read again at SIGHUP, and the certificates also periodically. Connections stay.
 
 use std::sync::Arc;
 
+use tabularaft_http::toolkit::RENEWAL_INTERVAL;
 use tokio::signal::unix::Signal;
 
 use crate::broker::Broker;
@@ -17,5 +18,19 @@ pub(super) async fn run(mut hangups: Signal, broker: Arc<Broker>, listeners: Vec
             tracing::error!(%error, "a file cannot be reloaded, so its last version stays in use; correct it and send SIGHUP again");
         }
         tracing::info!(failed = errors.len(), "certificates and the users file are reloaded");
+    }
+}
+
+pub(super) async fn renew_certificates(listeners: Vec<Arc<Listener>>) {
+    let mut logged = Vec::new();
+    loop {
+        tokio::time::sleep(RENEWAL_INTERVAL).await;
+        let listeners = listeners.clone();
+        let reload = move || listeners.iter().filter_map(|listener| listener.reload().err()).collect();
+        let errors: Vec<String> = tokio::task::spawn_blocking(reload).await.unwrap_or_default();
+        for error in errors.iter().filter(|error| !logged.contains(*error)) {
+            tracing::warn!(%error, "a certificate cannot be read again, so its last version stays in use");
+        }
+        logged = errors;
     }
 }

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use store_admin::toolkit::{LogFormat, attend, log_as, say, secret_in};
+use store_admin::toolkit::{LogFormat, attend, check_backups, log_as, say, secret_in};
 use tabularaft::services::{Offer, Service};
 use tabularaft::{Node, StopCause};
 use tokio::net::TcpSocket;
@@ -33,6 +33,7 @@ const BACKLOG: u32 = 8_192;
 /// Runs a broker until SIGTERM or SIGINT.
 pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box<dyn Error>> {
     log_as(log_format);
+    check_backups(config.backup.as_ref()).map_err(|failure| format!("[backup]: {}", failure.message()))?;
     let hangups = signal(SignalKind::hangup())?;
     for (rule, why) in config.acl.idle_rules() {
         tracing::warn!(rule, %why, "an acl.rule can never match");
@@ -47,20 +48,27 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
         tasks.spawn(http::run(socket, Arc::clone(&running)));
     }
     let store_http = match config.http.clone() {
-        Some(settings) => Some(Server::bind(settings).await.map_err(|error| format!("[http]: {error}"))?),
+        Some(settings) => {
+            Some(Arc::new(Server::bind(settings).await.map_err(|error| format!("[http]: {error}"))?))
+        }
         None => None,
     };
     urls.extend(store_http.as_ref().map(|server| format!("console={}/console/", server.url())));
     let store_hangups = signal(SignalKind::hangup())?;
     let node = hooks::attach(node_builder(&config)?, &status, &running).start().await?;
+    if let Some(schedule) = config.backup.clone() {
+        node.schedule_backups(schedule)?;
+    }
+    let server = store_http.clone();
     let (store, secret_file) = (node.clone(), config.node.secret_file.clone());
     tasks.spawn(async move {
-        match attend(&store, store_http.as_ref(), secret_file.as_deref(), store_hangups).await {}
+        match attend(&store, server.as_deref(), secret_file.as_deref(), store_hangups).await {}
     });
     let serve = async {
         wait_for_tables(&node).await?;
         let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);
         let listeners = ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
+        tasks.spawn(reload::renew_certificates(Vec::clone(&listeners)));
         tasks.spawn(reload::run(hangups, Arc::clone(&broker), listeners));
         open(&broker, ports, &mut tasks).await?;
         warn_if_nobody_can_connect(&broker);
@@ -70,7 +78,7 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
         Err::<Infallible, Box<dyn Error>>("a task of the broker has failed; see the log".into())
     };
     // The broker continues while the node runs its shutdown hooks.
-    tokio::select! {
+    let stopped = tokio::select! {
         cause = node.run_until_signal() => match cause? {
             StopCause::Shutdown => Ok(()),
             cause => Err(cause.into()),
@@ -79,7 +87,11 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
             node.shutdown().await;
             Err(error)
         }
+    };
+    if let Some(server) = store_http {
+        server.finish().await;
     }
+    stopped
 }
 
 /// A client of MQTT 3.1.1 would only learn that it is "not authorised".

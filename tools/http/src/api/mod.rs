@@ -2,6 +2,7 @@
 
 mod body;
 mod bookmark;
+mod conditions;
 mod documents;
 mod records;
 mod tunnel;
@@ -28,12 +29,13 @@ pub(crate) fn routes() -> Router<Shared> {
         .route("/singletons", get(documents::singletons))
         .route("/tables", get(documents::tables))
         .route("/tables/{table}", get(documents::table))
-        .route("/tables/{table}/records", get(records::scan))
+        .route("/tables/{table}/records", record.clone())
         // The empty string is a key too.
         .route("/tables/{table}/records/", record.clone())
         .route("/tables/{table}/records/{*key}", record)
         .route("/tables/{table}/watch", get(watch::watch))
-        .route("/admin", post(tunnel::request))
+        .route("/batch", post(records::batch))
+.route("/admin", post(tunnel::request))
 }
 
 pub(crate) async fn description() -> impl IntoResponse {

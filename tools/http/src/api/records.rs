@@ -2,8 +2,8 @@
 
 use axum::body::Body;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::extract::{Path, Query, RawQuery, State};
-use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
+use axum::extract::{Path, Query};
+use axum::http::{HeaderMap, Method, StatusCode, Uri, header};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use axum::{Extension, Json};
 use base64::Engine as _;
@@ -11,26 +11,38 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tabularaft::TableName;
-use tabularaft::admin::gateway::{Changed, KeyRange, RecordPage, RecordQuery, Session};
+use tabularaft::admin::gateway::{Changed, Integers, KeyRange, RecordPage, RecordQuery, Session, Share};
 use tabularaft::admin::protocol::{PAGE_RECORDS_MAX, ReadMode, WatchCursor};
 use tabularaft::admin::{AdminError, TokenRole};
 
-use super::{body, bookmark};
+use super::{body, bookmark, conditions};
+use crate::flow::counted;
 use crate::problem::{Answer, Problem};
-use crate::shared::Shared;
 
 const PAGE_RECORDS_BY_DEFAULT: u32 = 100;
 
 #[derive(Deserialize)]
 pub(super) struct Target {
     table: TableName,
-    #[serde(default)]
-    key: String,
+    key: Option<String>,
+}
+
+impl Target {
+    /// The key in the path or in the query. A path that ends in a slash has the empty key.
+    fn key(&self, uri: &Uri, in_query: Option<String>) -> Result<Option<String>, AdminError> {
+        if self.key.is_some() && in_query.is_some() {
+            return Err(AdminError::invalid("give the key in the path or as ?key=, not both"));
+        }
+        Ok(in_query.or_else(|| self.key.clone()).or_else(|| uri.path().ends_with('/').then(String::new)))
+    }
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Scan {
+    key: Option<String>,
+    index: Option<String>,
+    value: Option<String>,
     prefix: Option<String>,
     from: Option<String>,
     to: Option<String>,
@@ -40,11 +52,27 @@ pub(super) struct Scan {
     cursor: Option<String>,
     #[serde(default)]
     read: ReadMode,
+    #[serde(default)]
+    integers: Integers,
+}
+
+/// The query of a write. A condition in it must not be ignored.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Written {
+    key: Option<String>,
+    /// So that one URL serves a read and a write.
+    #[serde(rename = "integers")]
+    _integers: Option<Integers>,
 }
 
 impl Scan {
-    fn query(self, key: Option<String>) -> Result<RecordQuery, AdminError> {
-        let Self { prefix, from, to, reverse, limit, cursor, read } = self;
+    fn query(self) -> Result<RecordQuery, AdminError> {
+        let Self { key, index, value, prefix, from, to, reverse, limit, cursor, read, integers } = self;
+        let key = match (&index, key, value) {
+            (None, key, None) | (Some(_), None, key) => key,
+            _ => return Err(AdminError::invalid("a read takes a key, or an index with a value")),
+        };
         let limit = limit.unwrap_or(PAGE_RECORDS_BY_DEFAULT);
         if !(1..=PAGE_RECORDS_MAX).contains(&limit) {
             return Err(AdminError::invalid(format!(
@@ -53,91 +81,102 @@ impl Scan {
         }
         let after = cursor.map(|cursor| URL_SAFE_NO_PAD.decode(cursor)).transpose();
         let after = after.map_err(|_| AdminError::invalid("the cursor is not the `next` of a page"))?;
-        Ok(RecordQuery { keys: KeyRange { key, prefix, from, to }, reverse, limit, after, read })
+        Ok(RecordQuery {
+            index,
+            keys: KeyRange { key, prefix, from, to },
+            reverse,
+            limit,
+            after,
+            read,
+            integers,
+        })
     }
 }
 
-fn shown(page: RecordPage) -> Json<Value> {
-    let records = page
-        .records
-        .into_iter()
-        .map(|it| json!({ "key": it.key, "version": it.version.to_string(), "record": it.record }));
+fn shown(page: RecordPage, share: Share) -> Response {
     let position = bookmark::text(page.table, WatchCursor { position: page.position, given: 0 });
-    let next = page.next.map(|key| URL_SAFE_NO_PAD.encode(key));
-    Json(json!({ "records": records.collect::<Value>(), "next": next, "position": position }))
+    let next = json!(page.next.map(|key| URL_SAFE_NO_PAD.encode(key)));
+    let text =
+        [r#"{"records":["#, &page.records, &format!(r#"],"next":{next},"position":"{position}"}}"#)].concat();
+    ([(header::CONTENT_TYPE, "application/json")], counted(text.into(), share)).into_response()
 }
 
-fn tag(version: u64) -> (HeaderName, String) {
-    (header::ETAG, format!("\"{version}\""))
-}
-
-pub(super) async fn scan(
-    caller: Extension<Session>,
-    target: Result<Path<Target>, PathRejection>,
-    scan: Result<Query<Scan>, QueryRejection>,
-) -> Answer {
-    Ok(shown(caller.read(target?.0.table, scan?.0.query(None)?).await?))
-}
-
+/// A scan, or the records of one key.
 pub(super) async fn get(
     caller: Extension<Session>,
+    uri: Uri,
     target: Result<Path<Target>, PathRejection>,
     scan: Result<Query<Scan>, QueryRejection>,
+    headers: HeaderMap,
 ) -> Answer<Response> {
-    let Target { table, key } = target?.0;
-    let page = caller.read(table.clone(), scan?.0.query(Some(key.clone()))?).await?;
-    let version = match page.records.as_slice() {
-        [] => return Err(AdminError::not_found(format!("table {table} has no record with key {key}")).into()),
-        [only] => Some(only.version),
+    let Path(target) = target?;
+    let Query(scan) = scan?;
+    let key = target.key(&uri, scan.key.clone())?;
+    let (page, share) = caller.read(&target.table, Scan { key: key.clone(), ..scan }.query()?).await?;
+    let version = match (key, page.versions.as_slice()) {
+        (Some(key), []) => {
+            return Err(Problem::not_found(
+                "record",
+                format!("table {} has no record with key {key}", target.table),
+            ));
+        }
+        (Some(_), [only]) => Some(*only),
         _ => None,
     };
-    Ok((AppendHeaders(version.map(tag)), shown(page)).into_response())
+    // Only `*` matches a page without a tag. A malformed condition of a read changes nothing, and is ignored.
+    let compared = version.filter(|_| page.next.is_none()).unwrap_or(u64::MAX);
+    let condition = conditions::of(&headers).unwrap_or_default();
+    if condition.if_match.is_some_and(|wanted| !wanted.contain(compared)) {
+        return Err(Problem::version_differs("the record has none of the versions in If-Match"));
+    }
+    let tag = AppendHeaders(version.map(conditions::tag));
+    if condition.if_none_match.is_some_and(|known| known.contain(compared)) {
+        return Ok((StatusCode::NOT_MODIFIED, tag).into_response());
+    }
+    Ok((tag, shown(page, share)).into_response())
 }
 
 /// `PUT` and `DELETE`.
 pub(super) async fn write(
-    (State(shared), caller, method): (State<Shared>, Extension<Session>, Method),
+    caller: Extension<Session>,
+    method: Method,
+    uri: Uri,
     target: Result<Path<Target>, PathRejection>,
-    RawQuery(query): RawQuery,
+    query: Result<Query<Written>, QueryRejection>,
     headers: HeaderMap,
     body: Body,
 ) -> Answer<Response> {
-    caller.require(TokenRole::Write)?;
-    // A condition in the query must not be ignored.
-    if query.is_some_and(|query| !query.is_empty()) {
-        return Err(
-            AdminError::invalid("a write takes no query; give its condition as the header If-Match").into()
-        );
-    }
-    let (Target { table, key }, expected) = (target?.0, condition(&headers)?);
-    let (json, _room) = body::read(&shared, &caller, body).await?;
-    match caller.write(&table, &key, (method == Method::PUT).then_some(json), expected).await? {
-        Changed::Written(version) => {
-            Ok(([tag(version)], Json(json!({ "version": version.to_string() }))).into_response())
-        }
-        Changed::Deleted(records) => Ok(Json(json!({ "deleted": records })).into_response()),
-        Changed::VersionDiffers(found) => {
-            let now = if found == 0 {
-                "there is no record".to_owned()
-            } else {
-                format!("the record has version {found}")
-            };
-            let message = format!("{now}, so nothing was changed; read it again");
-            Err(Problem::new(StatusCode::PRECONDITION_FAILED, "version-differs", message))
-        }
-    }
+    let Path(target) = target?;
+    caller.require(TokenRole::Write, Some(&target.table))?;
+    let wrong = |_| {
+        AdminError::invalid("the query of a write has only one key; give a condition as the header If-Match")
+    };
+    let key = target.key(&uri, query.map_err(wrong)?.0.key)?.ok_or_else(Problem::wrong_method)?;
+    let condition = conditions::of(&headers)?;
+    let body = body::read(&caller, body).await?;
+    let changed = caller.write(&target.table, &key, method == Method::DELETE, &condition, body).await?;
+    let tag = if let Changed::Written(version) = changed { Some(conditions::tag(version)) } else { None };
+    Ok((AppendHeaders(tag), Json(result(&changed))).into_response())
 }
 
-/// The version that the record must have; 0: there must be none.
-fn condition(headers: &HeaderMap) -> Result<Option<u64>, AdminError> {
-    let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    let version = match (text(header::IF_MATCH), text(header::IF_NONE_MATCH)) {
-        (None, None) => return Ok(None),
-        (None, Some("*")) => Some(0),
-        (Some(version), None) => version.trim_matches('"').parse().ok(),
-        _ => None,
-    };
-    version.map(Some).ok_or_else(|| {
-        AdminError::invalid(r#"the conditions are `If-Match: "VERSION"` and `If-None-Match: *`"#)
-    })
+pub(super) async fn batch(
+    caller: Extension<Session>,
+    query: Result<Query<Written>, QueryRejection>,
+    headers: HeaderMap,
+    body: Body,
+) -> Answer {
+    caller.require_writer()?;
+    if !query.is_ok_and(|query| query.key.is_none()) || conditions::of(&headers)? != Default::default() {
+        return Err(AdminError::invalid("a batch has its keys and conditions in its operations").into());
+    }
+    let changed = caller.batch(body::read(&caller, body).await?).await?;
+    Ok(Json(json!({ "results": changed.iter().map(result).collect::<Value>() })))
+}
+
+fn result(changed: &Changed) -> Value {
+    match changed {
+        Changed::Written(version) => json!({ "version": version.to_string() }),
+        Changed::Deleted(records) => json!({ "deleted": records }),
+        Changed::Nothing => json!({}),
+    }
 }

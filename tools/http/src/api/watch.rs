@@ -1,28 +1,27 @@
 //! The changes of a table as server-sent events. The stream reads the next page only when the client has taken the last one,
 //! so a client that never reads holds one page.
 
-use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::Extension;
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
-use axum::http::HeaderMap;
-use axum::response::IntoResponse;
-use axum::response::sse::{Event, Sse};
-use futures::StreamExt as _;
-use futures::stream;
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tabularaft::admin::AdminError;
-use tabularaft::admin::gateway::{KeyRange, change_json};
-use tabularaft::admin::protocol::{WatchCursor, WatchRequest, WatchScope};
+use tabularaft::admin::gateway::{Integers, KeyRange, Part, Session, Share, is_leaving};
+use tabularaft::admin::protocol::{WatchCursor, WatchRequest, WatchScope, WatchedChange};
 use tabularaft::schema::TableId;
 use tabularaft::{Node, TableName};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::bookmark;
 use crate::access::Credentials;
+use crate::flow::{Outlet, holding};
 use crate::problem::{Answer, Problem};
 use crate::shared::{STREAMS_MAX, Shared};
 
@@ -30,6 +29,9 @@ use crate::shared::{STREAMS_MAX, Shared};
 const IDLE_MS: u32 = 3_000;
 /// How long the answer to a resumed watch waits for this node to reach its position.
 const FIRST_WAIT_MS: u32 = 1_000;
+/// An `EventSource` gives up at any status but 200, so a resumed watch waits this long for a node that has just started.
+const START_WAIT: Duration = Duration::from_secs(5);
+const START_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -37,6 +39,8 @@ pub(super) struct Watched {
     key: Option<String>,
     prefix: Option<String>,
     from: Option<String>,
+    #[serde(default)]
+    integers: Integers,
 }
 
 pub(super) fn admit(shared: &Shared) -> Answer<OwnedSemaphorePermit> {
@@ -54,72 +58,129 @@ pub(super) async fn watch(
     watched: Result<Query<Watched>, QueryRejection>,
     headers: HeaderMap,
 ) -> Answer<impl IntoResponse> {
-    let Watched { key, prefix, from } = watched?.0;
+    let Watched { key, prefix, from, integers } = watched?.0;
     let keys = KeyRange { key, prefix, ..KeyRange::default() };
-    let (table, scope) = credentials.session(&shared.node)?.watch_scope(&table?.0, &keys)?;
+    let session = credentials.session(&shared.node)?;
+    let (table, scope) = session.watch_scope(&table?.0, &keys)?;
     let resumed = headers.get("last-event-id").map(|id| id.to_str().unwrap_or_default());
     let after = resumed.or(from.as_deref()).map(|text| bookmark::cursor(table, text)).transpose()?;
-    let _slot = admit(&shared)?;
-    let mut watch = Watch { node: shared.node, credentials, table, scope, after, was_cut_off: false, _slot };
-    let (first, continues) = watch.next(FIRST_WAIT_MS).await?;
-    let rest = stream::unfold(continues.then_some(watch), async |watch| {
-        let mut watch = watch?;
-        Some(match watch.next(IDLE_MS).await {
-            Ok((events, continues)) => (events, continues.then_some(watch)),
-            Err(problem) => (vec![event("error", &problem.document())], None),
-        })
+    let slot = admit(&shared)?;
+    let mut watch =
+        Watch { node: shared.node, credentials, session, table, scope, integers, after, was_cut_off: false };
+    let first = watch.first().await?;
+    let (outlet, body) = Outlet::new();
+    tokio::spawn(async move {
+        // The stream is over when either arm is ready.
+        tokio::select! {
+        _ = watch.run(first, &outlet) => {}
+        () = outlet.closed() => {}
+        }
     });
-    let events = stream::iter([first]).chain(rest).flat_map(stream::iter).map(Ok::<_, Infallible>);
     // nginx would buffer the events.
-    Ok(([("x-accel-buffering", "no")], Sse::new(events)))
+    Ok((
+        [(header::CONTENT_TYPE, "text/event-stream")],
+        [("x-accel-buffering", "no")],
+        holding(Response::new(body), slot),
+    ))
 }
 
 struct Watch {
     node: Node,
     credentials: Credentials,
+    session: Session,
     table: TableId,
     scope: WatchScope,
     after: Option<WatchCursor>,
     /// The node had no quorum at the end of the last wait.
     was_cut_off: bool,
-    _slot: OwnedSemaphorePermit,
+    integers: Integers,
+}
+
+/// The events of one page.
+struct Events {
+    text: String,
+    share: Share,
+    are_last: bool,
 }
 
 impl Watch {
-    /// The events of the next page, and whether more may follow.
-    async fn next(&mut self, wait_ms: u32) -> Answer<(Vec<Event>, bool)> {
+    async fn first(&mut self) -> Answer<Events> {
+        let began = Instant::now();
+        loop {
+            let waits = self.after.is_some() && began.elapsed() < START_WAIT && !is_leaving(&self.node);
+            match self.next(FIRST_WAIT_MS).await {
+                Err(problem) if problem.may_pass() && waits => tokio::time::sleep(START_PAUSE).await,
+                events => return events,
+            }
+        }
+    }
+
+    async fn run(&mut self, mut events: Events, outlet: &Outlet) -> Option<()> {
+        loop {
+            let Events { text, share, are_last } = events;
+            outlet.send(text.as_bytes(), share).await.filter(|()| !are_last)?;
+            drop(text);
+            events = match self.next(IDLE_MS).await {
+                Ok(events) => events,
+                Err(problem) => {
+                    let text = event("error", &problem.document().to_string(), self.table, self.after?);
+                    Events { text, share: self.session.share(Part::Changes), are_last: true }
+                }
+            };
+        }
+    }
+
+    async fn next(&mut self, wait_ms: u32) -> Answer<Events> {
         let request = WatchRequest { scope: self.scope.clone(), after: self.after, wait_ms };
-        let page = self.credentials.session(&self.node)?.client().watch(&request).await?;
+        let (page, share) = self.session.watch(&request, self.integers).await?;
+        let is_cut_off = page.changes.is_empty() && self.node.leader().is_none();
+        let mut given = self.after.map_or(0, |after| after.given);
+        // Before the checks: an event `error` has the position too, which at a stop is the node's last.
+        if page.changes.is_empty() {
+            self.after = Some(page.next);
+        }
         // The token may have been revoked meanwhile.
         self.credentials.session(&self.node)?;
-        let is_cut_off = page.changes.is_empty() && self.node.leader().is_none();
         if std::mem::replace(&mut self.was_cut_off, is_cut_off) && is_cut_off {
             return Err(
                 AdminError::not_ready("this node has no quorum; resume the watch at another one").into()
             );
         }
-        let (mut given, mut events) =
-            (self.after.replace(page.next).map_or(0, |after| after.given), Vec::new());
-        for change in &page.changes {
+        self.after = Some(page.next);
+        let mut events = Vec::new();
+        for change in page.changes {
             given = if change.more { given + 1 } else { 0 };
-            let mut data = change_json(change)?;
-            data.entry("version").and_modify(|version| *version = version.to_string().into());
-            events.push(
-                event("change", &data.into())
-                    .id(bookmark::text(self.table, WatchCursor { position: change.position, given })),
-            );
+            events.push(event(
+                "change",
+                &data(&change),
+                self.table,
+                WatchCursor { position: change.position, given },
+            ));
         }
         if events.is_empty() || page.ended {
             let name = if page.ended { "end" } else { "position" };
-            events.push(
-                event(name, &json!({ "position": page.next.position }))
-                    .id(bookmark::text(self.table, page.next)),
-            );
+            events.push(event(
+                name,
+                &json!({ "position": page.next.position }).to_string(),
+                self.table,
+                page.next,
+            ));
         }
-        Ok((events, !page.ended))
+        Ok(Events { text: events.concat(), share, are_last: page.ended })
     }
 }
 
-fn event(name: &str, data: &Value) -> Event {
-    Event::default().event(name).data(data.to_string())
+/// The line of `store-admin watch`, with the version as text. The records are JSON text already.
+fn data(change: &WatchedChange) -> String {
+    let WatchedChange { position, index, more, version, .. } = change;
+    let head =
+        format!(r#""position":"{position}","index":{index},"more":{more},"change":{}"#, json!(change.kind));
+    let Some(key) = &change.key else { return format!("{{{head}}}") };
+    let old = change.old.as_deref().unwrap_or("null");
+    let new = change.new.as_deref().unwrap_or("null");
+    format!(r#"{{{head},"key":{key},"old":{old},"new":{new},"version":"{version}"}}"#)
+}
+
+fn event(name: &str, data: &str, table: TableId, resumes_at: WatchCursor) -> String {
+    ["event: ", name, "\ndata: ", data, "\nid: ", &bookmark::text(table, resumes_at), "\n\n"].concat()
 }

@@ -6,10 +6,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 use serde::Serialize;
+use tabularaft::admin::gateway::resident_bytes;
 use tabularaft::admin::monitoring::Histogram;
 use tabularaft::{Metrics, Node};
-
-use crate::system;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const SAMPLES_MAX: usize = 300;
@@ -26,7 +25,7 @@ pub(super) struct Sample {
     write_p50: Option<f64>,
     write_p99: Option<f64>,
     sync_p99: Option<f64>,
-    resident_bytes: Option<f64>,
+    resident_bytes: Option<u64>,
     record_bytes: u64,
 }
 
@@ -64,7 +63,7 @@ fn sample(before: &Metrics, now: &Metrics, seconds: f64) -> Sample {
         write_p50: quantile(&before.write_duration, &now.write_duration, 0.5),
         write_p99: quantile(&before.write_duration, &now.write_duration, 0.99),
         sync_p99: quantile(&before.log_sync_duration, &now.log_sync_duration, 0.99),
-        resident_bytes: system::process_figures().resident_bytes,
+        resident_bytes: resident_bytes(),
         record_bytes: now.record_bytes,
     }
 }

@@ -9,8 +9,10 @@ use axum::response::Redirect;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use tabularaft::Node;
+use tabularaft::admin::TokenRole;
 use tabularaft::admin::gateway::Session;
 
+use crate::problem::Answer;
 use crate::shared::Shared;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
@@ -40,9 +42,12 @@ pub(crate) fn files() -> Router<Shared> {
 }
 
 pub(crate) fn data(node: &Node) -> Router<Shared> {
-    let (history, latest) = (history::start(node), overview::Latest::default());
-    Router::new().route("/console/history.json", get(async move || Json(history.lock().clone()))).route(
-        "/console/overview.json",
-        get(async move |caller: Extension<Session>| latest.get(&caller).await),
-    )
+    let history = history::start(node);
+    let latest = overview::Latest::default();
+    let samples = async move |caller: Extension<Session>| -> Answer<_> {
+        caller.require(TokenRole::Read, None)?;
+        Ok(Json(history.lock().clone()))
+    };
+    let overview = async move |caller: Extension<Session>| latest.get(&caller).await;
+    Router::new().route("/console/history.json", get(samples)).route("/console/overview.json", get(overview))
 }

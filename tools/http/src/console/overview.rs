@@ -9,7 +9,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tabularaft::TableName;
 use tabularaft::admin::gateway::{Session, status_json};
-use tabularaft::admin::{ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, StatusDetails};
+use tabularaft::admin::{
+    ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, StatusDetails, TokenRole,
+};
 use tokio::sync::Mutex;
 
 use crate::problem::Answer;
@@ -31,6 +33,8 @@ struct Copies {
 
 impl Latest {
     pub(super) async fn get(&self, caller: &Session) -> Answer {
+        // The document may have been made for another caller.
+        caller.require(TokenRole::Read, None)?;
         let mut latest = self.0.lock().await;
         if let Some((_, document)) = latest.as_ref().filter(|(at, _)| at.elapsed() < FRESH_FOR) {
             return Ok(Json(document.clone()));

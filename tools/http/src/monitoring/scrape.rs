@@ -1,7 +1,9 @@
 //! `/metrics`, in the text format of Prometheus.
 
 use std::fmt;
+use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
@@ -14,17 +16,29 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use tabularaft::Metrics;
-use tabularaft::admin::AdminError;
+use tabularaft::admin::gateway::{Session, resident_bytes};
 use tabularaft::admin::monitoring::{MetricFamily, MetricValue};
+use tabularaft::admin::{AdminError, TokenRole};
 
 use crate::problem::Answer;
-use crate::shared::Shared;
+use crate::shared::{REQUESTS_MAX, STREAMS_MAX, Shared};
 use crate::system;
 
-pub(crate) async fn metrics(State(shared): State<Shared>) -> Answer<impl IntoResponse> {
+pub(crate) async fn metrics(
+    State(shared): State<Shared>,
+    caller: Extension<Session>,
+) -> Answer<impl IntoResponse> {
+    caller.require(TokenRole::Metrics, None)?;
+    let turn = Arc::clone(&shared.scraping).lock_owned().await;
     // Listing the descriptors of a process with many connections takes a while.
-    let text =
-        tokio::task::spawn_blocking(move || prometheus_text(&shared.node.metrics()) + &text_of(Process));
+    let text = tokio::task::spawn_blocking(move || {
+        let _turn = turn;
+        let in_flight = REQUESTS_MAX - shared.requests.available_permits();
+        let watches = STREAMS_MAX - shared.streams.available_permits();
+        prometheus_text(&shared.node.metrics())
+            + &encoded(&shared.figures.registry(in_flight, watches))
+            + &text_of(Process)
+    });
     Ok((
         [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")],
         text.await.map_err(AdminError::internal)?,
@@ -37,9 +51,14 @@ pub fn prometheus_text(metrics: &Metrics) -> String {
 }
 
 fn text_of(collector: impl Collector) -> String {
-    let (mut registry, mut text) = (Registry::default(), String::new());
+    let mut registry = Registry::default();
     registry.register_collector(Box::new(collector));
-    prometheus_text::encode(&mut text, &registry).expect("a string takes all text");
+    encoded(&registry)
+}
+
+fn encoded(registry: &Registry) -> String {
+    let mut text = String::new();
+    prometheus_text::encode(&mut text, registry).expect("a string takes all text");
     text
 }
 
@@ -88,7 +107,11 @@ impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let figures = system::process_figures();
         let gauges = [
-            ("process_resident_memory_bytes", "The resident memory.", figures.resident_bytes),
+            (
+                "process_resident_memory_bytes",
+                "The resident memory.",
+                resident_bytes().map(|bytes| bytes as f64),
+            ),
             ("process_open_fds", "The open file descriptors.", system::open_files()),
             ("process_max_fds", "Their limit.", figures.files_max),
         ];

@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use super::server::Stream;
+use super::connections::Stream;
 use super::tls::provider;
 
 const REPLY_BYTES_MAX: usize = 256 << 20;

@@ -1,42 +1,29 @@
 //! A server with a port of its own.
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwapOption;
 use axum::Router;
-use axum::extract::ConnectInfo;
-use axum::http::StatusCode;
-use hyper::server::conn::http1;
-use hyper::service::{Service as _, service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
 use tabularaft::Node;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
-use tokio_io_timeout::TimeoutWriter;
-use tokio_rustls::TlsAcceptor;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 
+use super::connections::Connections;
 use super::settings::Settings;
-use super::tls::server_config;
+use super::tls::{RENEWAL_INTERVAL, config_and_end};
+use crate::figures::Figures;
 use crate::problem::Problem;
-use crate::routes::router;
+use crate::routes::routes;
 use crate::system;
 
-/// Half of the usual limit of file descriptors. Further connections wait until one ends.
-const CONNECTIONS_MAX: usize = 512;
-/// Beyond this number a connection serves one request, so that pools of idle connections do not keep probes out.
-const KEPT_ALIVE_MAX: usize = 448;
-/// For the TLS handshake, and for the head of each request. So an idle connection ends after this time too.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
-const HEAD_BYTES_MAX: usize = 64 << 10;
-/// A connection ends if its client has read nothing for this long.
-const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// A configuration, and the end of its certificate.
+type Tls = Option<(Arc<ServerConfig>, SystemTime)>;
+
+const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves the [routes](crate::router) of a node.
@@ -44,6 +31,9 @@ pub struct Server {
     socket: TcpListener,
     settings: Settings,
     tls: ArcSwapOption<ServerConfig>,
+    figures: Arc<Figures>,
+    /// Each connection holds a receiver.
+    closing: watch::Sender<bool>,
 }
 
 /// Why a server cannot start, or cannot read its certificate again. The message names the way out.
@@ -67,12 +57,23 @@ impl Server {
                  proxy provides TLS, or listen on 127.0.0.1"
             )));
         }
+        if !(1_000..=86_400_000).contains(&settings.idle_timeout_ms) {
+            return Err(ServerError("the idle timeout must be from 1 s to a day".to_owned()));
+        }
         let failed = |error| {
             ServerError(format!("cannot listen for HTTP on {address}: {error}; choose another address"))
         };
-        let socket = TcpListener::bind(address).await.map_err(failed)?;
+        let socket = system::listen(address).map_err(failed)?;
         settings.listen = socket.local_addr().map_err(failed)?;
-        Ok(Self { socket, settings, tls: tls.into() })
+        let server = Self {
+            socket,
+            settings,
+            tls: None.into(),
+            figures: Arc::default(),
+            closing: watch::Sender::new(false),
+        };
+        server.install(tls);
+        Ok(server)
     }
 
     /// Where it listens, with the real port.
@@ -80,12 +81,12 @@ impl Server {
         format!("{}://{}", if self.tls.load().is_some() { "https" } else { "http" }, self.settings.listen)
     }
 
-    /// Reads the certificate and its key again, for the connections from now on.
+    /// Reads the certificate and its key again, for the connections from now on. [`Server::serve`] does so every 15 s.
     ///
     /// # Errors
     /// If a file is missing, wrong or expired. The former certificate stays in use.
     pub fn reload(&self) -> Result<(), ServerError> {
-        load_tls(&self.settings).map(|tls| self.tls.store(tls))
+        load_tls(&self.settings).map(|tls| self.install(tls))
     }
 
     /// Serves until the future is dropped.
@@ -93,30 +94,73 @@ impl Server {
     /// # Cancel safety
     /// Dropping the future closes all connections. A write that has begun may happen all the same.
     pub async fn serve(&self, node: &Node) -> Infallible {
-        let routes = router(node, self.settings.access()).fallback(async || {
-            Problem::new(
-                StatusCode::NOT_FOUND,
-                "not-found",
-                "there is no such route; /api/v1/openapi.json lists them",
-            )
-        });
-        let mut connections = JoinSet::new();
+        let unknown =
+            async || Problem::not_found("route", "there is no such route; /api/v1/openapi.json lists them");
+        let routes =
+            routes(node, self.settings.access(), Arc::clone(&self.figures), Router::new().fallback(unknown));
+        // Neither arm ends.
+        tokio::select! {
+            never = self.accept(routes) => never,
+            never = self.renew() => never,
+        }
+    }
+
+    /// Waits up to 2 s until the answers that are under way are sent, and ends their connections. Call it after the node has
+    /// stopped, while [`Server::serve`] still runs. The server then accepts no more connections.
+    ///
+    /// # Cancel safety
+    /// The connections end all the same.
+    pub async fn finish(&self) {
+        self.closing.send_replace(true);
+        let _ = tokio::time::timeout(FINISH_TIMEOUT, self.closing.closed()).await;
+    }
+
+    async fn accept(&self, routes: Router) -> Infallible {
+        let mut connections = Connections::new(routes, Duration::from_millis(self.settings.idle_timeout_ms));
         loop {
+            *self.figures.connections.lock() = Some(connections.count() as u64);
             // Both arms are cancel-safe.
-            tokio::select! {
-                Some(_) = connections.join_next() => {}
-                accepted = self.socket.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                    Ok((stream, peer)) => {
-                        let client = Client { peer, routes: routes.clone(), is_kept_alive: connections.len() < KEPT_ALIVE_MAX };
-                        connections.spawn(connection(stream, self.tls.load_full(), client));
-                    }
-                    Err(error) => {
-                        tracing::debug!(%error, "cannot accept an HTTP connection");
-                        tokio::time::sleep(ACCEPT_PAUSE).await;
-                    }
-                },
+            let accepted = tokio::select! {
+                biased;
+                Some(()) = connections.ended() => continue,
+                accepted = self.socket.accept() => accepted,
+            };
+            let closing = self.closing.subscribe();
+            let is_closing = *closing.borrow();
+            match accepted {
+                Ok(_) if is_closing => {}
+                Ok((stream, peer)) => connections.add(stream, peer, self.tls.load_full(), closing).await,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot accept an HTTP connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
             }
         }
+    }
+
+    async fn renew(&self) -> Infallible {
+        let mut logged = None;
+        while self.tls.load().is_some() {
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
+            let settings = self.settings.clone();
+            let Ok(loaded) = tokio::task::spawn_blocking(move || load_tls(&settings)).await else { continue };
+            let error = loaded.map(|tls| self.install(tls)).err().map(|error| error.0);
+            if error.is_some() && error != logged {
+                tracing::warn!(
+                    error,
+                    "the certificate cannot be read again, so its last version stays in use"
+                );
+            }
+            logged = error;
+        }
+        std::future::pending().await
+    }
+
+    fn install(&self, tls: Tls) {
+        let (config, end) = tls.unzip();
+        self.tls.store(config);
+        let since_1970 = end.and_then(|end| end.duration_since(SystemTime::UNIX_EPOCH).ok());
+        *self.figures.certificate_end_unix_s.lock() = since_1970.map(|time| time.as_secs());
     }
 }
 
@@ -126,75 +170,13 @@ impl std::fmt::Debug for Server {
     }
 }
 
-fn load_tls(settings: &Settings) -> Result<Option<Arc<ServerConfig>>, ServerError> {
+fn load_tls(settings: &Settings) -> Result<Tls, ServerError> {
     match (&settings.certificate_file, &settings.key_file) {
         (Some(certificate), Some(key)) => {
-            server_config(certificate, key, WebPkiClientVerifier::no_client_auth()).map(Some)
+            config_and_end(certificate, key, WebPkiClientVerifier::no_client_auth()).map(Some)
         }
         (None, None) => Ok(None),
         _ => Err("TLS needs both a certificate file and a key file".to_owned()),
     }
     .map_err(ServerError)
-}
-
-struct Client {
-    peer: SocketAddr,
-    routes: Router,
-    is_kept_alive: bool,
-}
-
-async fn connection(stream: TcpStream, tls: Option<Arc<ServerConfig>>, client: Client) {
-    // A connection works without this option.
-    let _ = stream.set_nodelay(true);
-    let stream = match system::limit_stall(&stream, STALL_TIMEOUT) {
-        Ok(()) => Box::new(stream),
-        Err(_) => with_write_timeout(stream),
-    };
-    let Some(tls) = tls else { return requests(stream, client).await };
-    match tokio::time::timeout(HEAD_TIMEOUT, TlsAcceptor::from(tls).accept(stream)).await {
-        Ok(Ok(stream)) => requests(Box::new(stream), client).await,
-        failed => {
-            tracing::debug!(peer = %client.peer, error = ?failed.map(Result::err), "a TLS handshake has failed")
-        }
-    }
-}
-
-fn with_write_timeout(stream: impl Stream + 'static) -> Box<dyn Stream> {
-    let mut stream = TimeoutWriter::new(stream);
-    stream.set_timeout(Some(STALL_TIMEOUT));
-    Box::new(Box::pin(stream))
-}
-
-/// A connection with or without TLS.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
-
-async fn requests(stream: Box<dyn Stream>, Client { peer, routes, is_kept_alive }: Client) {
-    let routes = TowerToHyperService::new(routes);
-    let service = service_fn(move |mut request: hyper::Request<_>| {
-        request.extensions_mut().insert(ConnectInfo(peer));
-        routes.call(request)
-    });
-    let mut builder = http1::Builder::new();
-    builder
-        .keep_alive(is_kept_alive)
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(HEAD_BYTES_MAX);
-    if let Err(error) = builder.serve_connection(TokioIo::new(stream), service).await {
-        tracing::debug!(%peer, %error, "an HTTP connection has failed");
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::io::AsyncWriteExt as _;
-
-    #[tokio::test(start_paused = true)]
-    async fn a_stalled_client_is_dropped_without_the_help_of_the_kernel() {
-        let (stream, _client) = tokio::io::duplex(1);
-        let error = super::with_write_timeout(stream).write_all(b"unread").await.unwrap_err();
-        assert_eq!(error.kind(), std::io::ErrorKind::TimedOut);
-    }
 }

@@ -23,12 +23,22 @@ pub struct Settings {
     pub behind_proxy: bool,
     /// Reads need a token also on loopback.
     pub require_token: bool,
+    /// A connection without a request ends after this time, from 1 s to a day. Default 120,000. Keep it above that of a proxy
+    /// in front, which would else send requests into connections that are just being closed.
+    pub idle_timeout_ms: u64,
 }
 
 impl Default for Settings {
     fn default() -> Self {
         let listen = SocketAddr::from(([127, 0, 0, 1], 7180));
-        Self { listen, certificate_file: None, key_file: None, behind_proxy: false, require_token: false }
+        Self {
+            listen,
+            certificate_file: None,
+            key_file: None,
+            behind_proxy: false,
+            require_token: false,
+            idle_timeout_ms: 120_000,
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use tabularaft::text_file;
 use tokio_rustls::rustls::ServerConfig;
@@ -15,6 +15,9 @@ use x509_cert::der::Decode;
 use x509_cert::{Certificate, Version};
 
 const PEM_BYTES_MAX: u64 = 16 << 20;
+
+/// How often servers read their certificates again. Those who renew the files send no signal.
+pub const RENEWAL_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The algorithms of all connections.
 pub fn provider() -> Arc<CryptoProvider> {
@@ -28,8 +31,18 @@ pub fn server_config(
     key_file: &Path,
     clients: Arc<dyn ClientCertVerifier>,
 ) -> Result<Arc<ServerConfig>, String> {
+    config_and_end(certificate_file, key_file, clients).map(|(config, _)| config)
+}
+
+/// The same, and when its certificate ends.
+pub(super) fn config_and_end(
+    certificate_file: &Path,
+    key_file: &Path,
+    clients: Arc<dyn ClientCertVerifier>,
+) -> Result<(Arc<ServerConfig>, SystemTime), String> {
     let chain = certificates(certificate_file)?;
-    chain.iter().take(1).try_for_each(check_own).map_err(in_file(certificate_file))?;
+    let end = check_own(chain.first().expect("a file without one is refused"))
+        .map_err(in_file(certificate_file))?;
     let key = PrivateKeyDer::from_pem_slice(read_pem(key_file)?.as_bytes())
         .map_err(|error| format!("it has no private key as PEM: {error}"))
         .map_err(in_file(key_file))?;
@@ -40,10 +53,10 @@ pub fn server_config(
         .with_single_cert(chain, key);
     let unfit =
         |error| format!("{} cannot be used with {}: {error}", key_file.display(), certificate_file.display());
-    Ok(Arc::new(config.map_err(unfit)?))
+    Ok((Arc::new(config.map_err(unfit)?), end))
 }
 
-fn check_own(certificate: &CertificateDer<'_>) -> Result<(), String> {
+fn check_own(certificate: &CertificateDer<'_>) -> Result<SystemTime, String> {
     let certificate =
         Certificate::from_der(certificate).map_err(|error| format!("it is not a certificate: {error}"))?;
     if certificate.tbs_certificate().version() != Version::V3 {
@@ -55,7 +68,7 @@ fn check_own(certificate: &CertificateDer<'_>) -> Result<(), String> {
     if end.to_system_time() < SystemTime::now() {
         Err(format!("the certificate expired at {end}; renew it"))
     } else {
-        Ok(())
+        Ok(end.to_system_time())
     }
 }
 

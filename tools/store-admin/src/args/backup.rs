@@ -1,4 +1,4 @@
-//! `backup`, `backup-info`, `restore`, `import`
+//! `backup`, `backup-info`, `backup-list`, `restore`, `import`
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,11 +10,11 @@ use tabularaft::{OnExisting, RestoreOptions};
 
 use super::JsonFlag;
 use super::records::ReadChoice;
-use super::values::address;
+use super::values::{address, until};
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
-    /// The file to write, on this machine; it appears under this name only when it is complete
+    /// The file to write, on this machine, or `-` for stdout; it appears under this name only when it is complete
     pub(crate) file: PathBuf,
     /// Replace the file if there is one
     #[arg(long)]
@@ -29,18 +29,51 @@ pub(crate) struct BackupArgs {
     pub(crate) output: JsonFlag,
 }
 
+/// Which backup is read.
+#[derive(Debug, Args)]
+pub(crate) struct SourceArgs {
+    /// A backup on this machine, `-` for stdin, or a folder or `s3://BUCKET/PREFIX` with scheduled backups; all of the backup
+    /// is checked first
+    pub(crate) file: PathBuf,
+    /// Of scheduled backups, those of this cluster: its name, or the beginning of its id
+    #[arg(long, value_name = "NAME|ID")]
+    pub(crate) cluster: Option<String>,
+    /// Of scheduled backups, the newest up to this time or day, such as `2026-03-01T12:00:00Z` [default: the newest]
+    #[arg(long, value_name = "TIME", value_parser = until)]
+    pub(crate) at: Option<u64>,
+    #[command(flatten)]
+    pub(crate) s3: CredentialsFlag,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CredentialsFlag {
+    /// For S3, use the credentials of the machine or the pod if the variables `AWS_*` have none
+    #[arg(long)]
+    pub(crate) instance_credentials: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct BackupListArgs {
+    /// A folder, or `s3://BUCKET/PREFIX`
+    pub(crate) location: String,
+    #[command(flatten)]
+    pub(crate) s3: CredentialsFlag,
+    #[command(flatten)]
+    pub(crate) output: JsonFlag,
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct BackupInfoArgs {
-    /// A backup; all of it is checked
-    pub(crate) file: PathBuf,
+    #[command(flatten)]
+    pub(crate) source: SourceArgs,
     #[command(flatten)]
     pub(crate) output: JsonFlag,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// A backup, on this machine; all of it is checked before anything is done
-    pub(crate) file: PathBuf,
+    #[command(flatten)]
+    pub(crate) source: SourceArgs,
     /// A table to restore; repeat for several tables [default: all tables]
     #[arg(long = "table", value_name = "T")]
     pub(crate) tables: Vec<TableName>,

@@ -1,10 +1,13 @@
 //! `config …`
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
 use super::JsonFlag;
+use super::backup::CredentialsFlag;
+use super::values::span;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -39,4 +42,15 @@ pub(crate) struct SettingsArgs {
     /// `first-seed`, `ordinal`, `expect(N)`
     #[arg(long, value_name = "RULE")]
     pub(crate) form: Option<tabularaft::discovery::Form>,
+    /// Let one member take backups to this folder or `s3://BUCKET/PREFIX`
+    #[arg(long, value_name = "LOCATION")]
+    pub(crate) backup_to: Option<String>,
+    /// How often [default: 1h]
+    #[arg(long, value_name = "TIME", value_parser = span)]
+    pub(crate) backup_every: Option<Duration>,
+    /// How many of them are kept [default: 24]
+    #[arg(long, value_name = "N")]
+    pub(crate) backup_keep: Option<u32>,
+    #[command(flatten)]
+    pub(crate) s3: CredentialsFlag,
 }

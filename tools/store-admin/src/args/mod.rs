@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-pub(crate) use backup::{BackupArgs, BackupInfoArgs, ImportArgs, RestoreArgs};
+pub(crate) use backup::{BackupArgs, BackupInfoArgs, BackupListArgs, ImportArgs, RestoreArgs, SourceArgs};
 pub use cluster::{ClusterCommand, RemoveArgs};
 pub(crate) use cluster::{JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
 pub(crate) use config::{ConfigCommand, SettingsArgs};
@@ -170,6 +170,8 @@ pub(crate) enum Command {
     Backup(BackupArgs),
     /// Checks a backup and prints what it holds; needs no node
     BackupInfo(BackupInfoArgs),
+    /// Lists the scheduled backups in a folder or a bucket; needs no node
+    BackupList(BackupListArgs),
     /// Restores tables of a backup into the cluster; they appear atomically when all are complete
     Restore(RestoreArgs),
     /// Copies a table of another cluster

@@ -2,11 +2,12 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use tabularaft::schema::NodeName;
 
-use super::values::{address, http_address, listen_address};
+use super::values::{address, http_address, listen_address, seconds};
 use super::{LocalDataChoice, SettingsArgs};
 use crate::log_output::LogFormat;
 
@@ -97,7 +98,7 @@ pub(crate) struct HttpArgs {
     /// and --http-certificate or --http-behind-proxy
     #[arg(long, value_name = "[IP:]PORT", num_args = 0..=1, default_missing_value = "7180", value_parser = http_address)]
     pub(crate) http: Option<SocketAddr>,
-    /// The certificate chain for TLS, as PEM; SIGHUP reads it again
+    /// The certificate chain for TLS, as PEM; it is read again every 15 s, and at SIGHUP
     #[arg(long, value_name = "FILE", requires_all = ["http", "http_key"])]
     pub(crate) http_certificate: Option<PathBuf>,
     /// Its private key, as PEM
@@ -109,4 +110,7 @@ pub(crate) struct HttpArgs {
     /// Reads need a token also on loopback
     #[arg(long, requires = "http")]
     pub(crate) http_require_token: bool,
+    /// End a connection without a request after this time; keep it above that of a proxy [default: 120]
+    #[arg(long, value_name = "SECONDS", requires = "http", value_parser = seconds)]
+    pub(crate) http_idle_timeout: Option<Duration>,
 }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::str::FromStr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tabularaft::transport::{check_address, split_address};
 use tabularaft_http::toolkit::check_url;
@@ -47,4 +47,30 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
         Ok(duration) if !duration.is_zero() && seconds <= 86_400.0 => Ok(duration),
         _ => Err("must be more than 0 and at most 86400 seconds".into()),
     }
+}
+
+/// A time with a unit, such as `6h`.
+pub(super) fn span(text: &str) -> Result<Duration, String> {
+    humantime::parse_duration(text)
+        .map_err(|_| "write it with a unit, such as 90s, 30min, 6h or 7days".to_owned())
+}
+
+/// A time of RFC 3339, in milliseconds since 1970. Without an offset it is in UTC.
+fn moment(text: &str) -> Option<u64> {
+    let read = |text: &str| chrono::DateTime::parse_from_rfc3339(text).ok();
+    read(text).or_else(|| read(&format!("{text}Z")))?.timestamp_millis().try_into().ok()
+}
+
+/// The last millisecond of a time or of a day, so that the time which a list shows for a backup chooses that backup.
+pub(super) fn until(text: &str) -> Result<u64, String> {
+    let of_time = moment(text).map(|unix_ms| if text.contains('.') { unix_ms } else { unix_ms + 999 });
+    let last = of_time.or_else(|| moment(&format!("{text}T23:59:59.999")));
+    last.ok_or_else(|| "write a time such as 2026-03-01T12:00:00Z, or a day such as 2026-03-01".to_owned())
+}
+
+/// As [`until`], or a time from now.
+pub(super) fn end(text: &str) -> Result<u64, String> {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let from_now = span(text).ok().and_then(|span| u64::try_from(now.checked_add(span)?.as_millis()).ok());
+    from_now.map_or_else(|| until(text), Ok).map_err(|why| format!("{why}, or a duration such as 30days"))
 }

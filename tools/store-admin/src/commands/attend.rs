@@ -1,11 +1,13 @@
-//! What a program does beside its running node: HTTP, and SIGHUP.
+//! What a program does beside its running node: HTTP, SIGHUP, and backups.
 
 use std::convert::Infallible;
 use std::path::Path;
 
-use tabularaft::{Node, Secret};
+use tabularaft::{BackupLocation, BackupSchedule, Node, Secret};
 use tabularaft_http::Server;
 use tokio::signal::unix::Signal;
+
+use crate::failure::{Failure, Outcome};
 
 /// Serves HTTP, and reads the secret and the certificate again at each SIGHUP.
 ///
@@ -44,4 +46,11 @@ async fn reload_secret(node: &Node, file: &Path) -> Result<(), Box<dyn std::erro
         return Err(format!("{} is no regular file", file.display()).into());
     }
     Ok(node.set_secret(Secret::load(file)?).await?)
+}
+
+/// Refuses a schedule that cannot work, before the node starts and perhaps joins a cluster.
+pub fn check_backups(schedule: Option<&BackupSchedule>) -> Outcome {
+    let Some(schedule) = schedule else { return Ok(()) };
+    schedule.validate().map_err(Failure::new)?;
+    BackupLocation::open(&schedule.to, schedule.instance_credentials).map(drop).map_err(Failure::new)
 }

@@ -1,11 +1,13 @@
-//! `backup`, `backup-info`
+//! `backup`, `backup-info`, `backup-list`
 
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
-use tabularaft::{BackupOptions, BackupReport};
+use tabularaft::{BackupLocation, BackupOptions, BackupReport};
 
-use crate::args::{BackupArgs, BackupInfoArgs, GlobalArgs};
-use crate::failure::{Failure, Outcome};
+use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
+use crate::failure::{Context as _, Failure, Outcome};
+use crate::files::backup_source::{BackupSource, is_url};
 use crate::files::output_file;
 use crate::output;
 use crate::session::connect;
@@ -14,15 +16,23 @@ use super::with_progress;
 
 /// Writes a backup of the connected node's tables to a local file.
 pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
+    let options = BackupOptions { tables: args.tables.clone(), read: args.read.into() };
+    if args.file == Path::new("-") {
+        return to_stdout(global, args, &options).await;
+    }
+    if is_url(&args.file) {
+        return Err(Failure::usage(
+            "a backup goes to a file or to stdout; for S3 pipe `backup -` to a tool that uploads it, or give `node run` --backup-to",
+        ));
+    }
     output_file::check_free(&args.file, args.overwrite)?;
-    if args.file == Path::new("-") || args.file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
+    if args.file.metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(Failure::new(format_args!(
-            "{} is not a file: a backup must be written to a file",
+            "{} is not a file: a backup must be written to a file, or to `-` for stdout",
             args.file.display()
         )));
     }
     let client = connect(global).await?;
-    let options = BackupOptions { tables: args.tables.clone(), read: args.read.into() };
     let report =
         with_progress("backup", global, async |tell| client.backup(&args.file, &options, tell).await)
             .await
@@ -39,14 +49,35 @@ pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
     ))
 }
 
-/// Checks a backup and prints what it holds, without any node.
-pub(super) async fn info(args: &BackupInfoArgs) -> Outcome {
-    let report = read(&args.file).await?;
-    if args.output.json { output::print_json(&report) } else { output::print(&output::backup_text(&report)) }
+/// A reader that closes the pipe early has no backup, so that is a failure here.
+async fn to_stdout(global: &GlobalArgs, args: &BackupArgs, options: &BackupOptions) -> Outcome {
+    if args.output.json || io::stdout().is_terminal() {
+        return Err(Failure::usage(
+            "`backup -` writes the backup itself to stdout; pipe or redirect it, and leave --json out",
+        ));
+    }
+    let client = connect(global).await?;
+    let taken =
+        with_progress("backup", global, async |tell| client.backup_to(io::stdout(), options, tell).await);
+    let (mut stdout, _) = taken.await.map_err(|failure| Failure::of(&failure))?;
+    stdout.flush().context("cannot write the backup to stdout")
 }
 
-async fn read(file: &Path) -> Outcome<BackupReport> {
-    let file = file.to_owned();
+pub(super) async fn list(args: &BackupListArgs) -> Outcome {
+    let location =
+        BackupLocation::open(&args.location, args.s3.instance_credentials).map_err(Failure::new)?;
+    output::show(
+        args.output.json,
+        location.list().await.map_err(Failure::new)?.as_slice(),
+        output::stored_text,
+    )
+}
+
+/// Checks a backup and prints what it holds, without any node.
+pub(super) async fn info(args: &BackupInfoArgs) -> Outcome {
+    let source = BackupSource::open(&args.source).await?;
+    let file = source.file.clone();
     let read = tokio::task::spawn_blocking(move || BackupReport::of_file(&file)).await;
-    read.map_err(Failure::new)?.map_err(|failure| Failure::of(&failure))
+    let report = read.map_err(Failure::new)?.map_err(|failure| source.failure(&failure))?;
+    if args.output.json { output::print_json(&report) } else { output::print(&output::backup_text(&report)) }
 }

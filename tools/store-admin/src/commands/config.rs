@@ -5,10 +5,11 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use tabularaft::NodeConfig;
+use tabularaft::BackupSchedule;
 
 use crate::args::{ConfigCommand, SettingsArgs};
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::node_file::NodeFile;
 use crate::files::{node_file, text_file};
 use crate::output::{self, Columns};
 
@@ -20,26 +21,50 @@ struct Setting {
 }
 
 /// A flag overrides the file, and the file the default.
-pub(super) fn of(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<NodeConfig> {
-    with_flags(read(file)?, flags)
+pub(super) fn of(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<NodeFile> {
+    let settings = with_flags(read(file)?, flags)?;
+    match &settings.backup {
+        Some(backup) => backup.validate().map_err(Failure::new)?,
+        None if flags.backup_every.is_some()
+            || flags.backup_keep.is_some()
+            || flags.s3.instance_credentials =>
+        {
+            return Err(Failure::usage(
+                "scheduled backups need --backup-to, or `to` under [backup] in the settings",
+            ));
+        }
+        None => {}
+    }
+    Ok(settings)
 }
 
-fn read(file: Option<&Path>) -> Outcome<NodeConfig> {
-    file.map_or_else(|| Ok(NodeConfig::default()), node_file::read)
+fn read(file: Option<&Path>) -> Outcome<NodeFile> {
+    file.map_or_else(|| Ok(NodeFile::default()), node_file::read)
 }
 
-fn with_flags(mut config: NodeConfig, flags: &SettingsArgs) -> Outcome<NodeConfig> {
+fn with_flags(NodeFile { mut config, mut backup }: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
     if let Some(flag) = &flags.discovery {
         config.discovery.set_strategy(flag).map_err(Failure::usage)?;
     }
     config.discovery.form = flags.form.or(config.discovery.form);
-    Ok(config)
+    if let Some(to) = &flags.backup_to {
+        backup.get_or_insert_with(|| BackupSchedule::new(to)).to.clone_from(to);
+    }
+    if let Some(backup) = &mut backup {
+        backup.every = flags.backup_every.unwrap_or(backup.every);
+        backup.keep = flags.backup_keep.unwrap_or(backup.keep);
+        backup.instance_credentials |= flags.s3.instance_credentials;
+    }
+    Ok(NodeFile { config, backup })
 }
 
 pub(super) fn run(command: &ConfigCommand) -> Outcome {
     match command {
         ConfigCommand::Check { file, settings } => {
-            of(Some(file), settings)?.validate().context(format_args!("{} is not valid", file.display()))?;
+            of(Some(file), settings)?
+                .config
+                .validate()
+                .context(format_args!("{} is not valid", file.display()))?;
             output::print(&format!("{} is valid\n", file.display()))
         }
         ConfigCommand::Show { file, settings, output } => {
@@ -49,13 +74,15 @@ pub(super) fn run(command: &ConfigCommand) -> Outcome {
 }
 
 fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
-    let config = of(file, flags)?;
+    let NodeFile { config, backup } = of(file, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
     let text = file.map(text_file::read).transpose()?.unwrap_or_default();
     let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
     // A flag may repeat the default, or the value of the file.
     let mut flagged = BTreeMap::new();
-    for base in [NodeConfig::default(), read(file)?] {
+    let unset = NodeFile { backup: Some(BackupSchedule::new("")), ..NodeFile::default() };
+    let from_file = read(file)?;
+    for base in [NodeFile { backup: from_file.backup.or_else(|| unset.backup.clone()), ..from_file }, unset] {
         let (before, after) = (flattened(json!(base)), flattened(json!(with_flags(base, flags)?)));
         flagged.extend(after.into_iter().filter(|(key, value)| before.get(key) != Some(value)));
     }
@@ -67,7 +94,7 @@ fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String
         };
         (key, Setting { value, source })
     };
-    Ok(flattened(json!(config.effective())).into_iter().map(setting).collect())
+    Ok(flattened(json!(NodeFile { config: config.effective(), backup })).into_iter().map(setting).collect())
 }
 
 /// The values by their dotted keys.

@@ -33,8 +33,9 @@ mod watch;
 use clap::CommandFactory as _;
 use tabularaft::admin::protocol::OperationStatus;
 
-use crate::args::{Cli, Command, GlobalArgs, SupportCommand};
+use crate::args::{Cli, Command, GlobalArgs, SourceArgs, SupportCommand};
 use crate::failure::{Failure, Outcome};
+use crate::files::backup_source::BackupSource;
 use crate::output::{self, Bar};
 
 /// Runs the command that the command line names.
@@ -74,9 +75,12 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::Scan(args) => scan::run(&global, &args).await,
         Command::Load(args) => load::run(&global, &args).await,
         Command::Dump(args) => unless_interrupted(dump::run(&global, &args)).await,
+        // It leaves no file, and a write to a full pipe must not hold up a signal.
+        Command::Backup(args) if args.file.as_os_str() == "-" => backup::take(&global, &args).await,
         Command::Backup(args) => unless_interrupted(backup::take(&global, &args)).await,
-        Command::BackupInfo(args) => backup::info(&args).await,
-        Command::Restore(args) => restore::run(&global, &args).await,
+        Command::BackupInfo(args) => reading(&args.source, backup::info(&args)).await,
+        Command::BackupList(args) => backup::list(&args).await,
+        Command::Restore(args) => reading(&args.source, restore::run(&global, &args)).await,
         Command::Import(args) => restore::import(&global, &args).await,
         Command::Verify(args) => verify::run(&global, &args).await,
         Command::Watch(args) => watch::run(&global, &args).await,
@@ -91,6 +95,11 @@ async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
         done = work => done,
         signal = signals.next() => Err(Failure::new(format_args!("{signal} before the end; no file is left"))),
     }
+}
+
+/// A signal leaves no temporary copy of the backup.
+async fn reading(source: &SourceArgs, work: impl Future<Output = Outcome>) -> Outcome {
+    if BackupSource::is_copied(source) { unless_interrupted(work).await } else { work.await }
 }
 
 /// As [`with_progress`], for a change that the node completes by itself. Ctrl-C ends only this command, and it says so.

@@ -4,14 +4,15 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use sd_notify::NotifyState;
-use tabularaft::{Backoff, Node, NodeBuilder, NotReady, StartError};
+use tabularaft::{Backoff, Node, NodeBuilder, NodeConfig, NotReady, StartError};
 use tabularaft_http::{Server, Settings};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::attend::attend;
+use super::attend::{attend, check_backups};
 use super::config;
 use crate::args::{GlobalArgs, HttpArgs, RunArgs};
 use crate::failure::{Context, Failure, Outcome};
+use crate::files::node_file::NodeFile;
 use crate::log_output::{log_as, say};
 use crate::output::escaped;
 use crate::session::read_secret;
@@ -30,19 +31,24 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     if args.join.as_ref().is_some_and(|peer| *peer == args.listen || Some(peer) == args.advertise.as_ref()) {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
+    let NodeFile { config, backup } = config::of(args.config.as_deref(), &args.settings)?;
+    check_backups(backup.as_ref())?;
     let hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
     let (mut signals, http) = (Signals::new()?, bind_http(&args.http).await?);
     let node = tokio::select! {
-        started = start(global, &args) => started?,
+        started = start(global, &args, &config) => started?,
         // Dropping an unfinished start has the effect of a crash at this moment, which a node survives.
         signal = signals.next() => return Err(Failure::new(format_args!("{signal} before the node served"))),
         never = extend_start_timeout() => match never {},
     };
+    if let Some(schedule) = backup {
+        node.schedule_backups(schedule).map_err(Failure::new)?;
+    }
     // systemd does not wait for a quorum: the other machines may boot later.
     tell_systemd(NotifyState::Ready);
     // Both arms may be dropped at any point. Probes are answered until the node has stopped.
     tokio::select! {
-        stopped = run_until_signal(&node, http.as_ref().map(Server::url), signals) => stopped,
+        stopped = run_until_signal(&node, http.as_ref(), signals) => stopped,
         never = attend(&node, http.as_ref(), global.secret_file.as_deref(), hangups) => match never {},
     }
 }
@@ -53,6 +59,8 @@ async fn bind_http(args: &HttpArgs) -> Outcome<Option<Server>> {
     (settings.certificate_file, settings.key_file) = (args.http_certificate.clone(), args.http_key.clone());
     (settings.listen, settings.behind_proxy, settings.require_token) =
         (listen, args.http_behind_proxy, args.http_require_token);
+    settings.idle_timeout_ms =
+        args.http_idle_timeout.map_or(settings.idle_timeout_ms, |time| time.as_millis() as u64);
     let unbound = |error| {
         Failure::new(format_args!("{error}; see the flags under HTTP in `store-admin node run --help`"))
     };
@@ -74,29 +82,37 @@ async fn extend_start_timeout() -> Infallible {
     }
 }
 
-async fn run_until_signal(node: &Node, url: Option<String>, mut signals: Signals) -> Outcome {
+async fn run_until_signal(node: &Node, http: Option<&Server>, mut signals: Signals) -> Outcome {
     let signal = tokio::select! {
         // All arms may be dropped at any point: they only wait, or report the node's state.
         signal = signals.next() => signal,
         cause = node.when_stopped() => return Err(Failure::new(cause)),
-        never = tell_readiness(node, url) => match never {},
+        never = tell_readiness(node, http.map(Server::url)) => match never {},
     };
     tell_systemd(NotifyState::Stopping);
     tracing::info!(signal, "stopping");
     tokio::select! {
-        () = node.shutdown() => Ok(()),
+        () = stop(node, http) => Ok(()),
         signal = signals.next() => Err(Failure::new(format_args!("{signal} while the node was stopping"))),
+    }
+}
+
+/// The node finishes the writes that it has accepted, and then the server sends their answers.
+async fn stop(node: &Node, http: Option<&Server>) {
+    node.shutdown().await;
+    if let Some(server) = http {
+        server.finish().await;
     }
 }
 
 /// Starts the node. While the peer of `--join` is not up yet, or has no leader, the start is retried: nodes may be
 /// started together in any order.
-async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
+async fn start(global: &GlobalArgs, args: &RunArgs, config: &NodeConfig) -> Outcome<Node> {
     let mut backoff = Backoff::new(JOIN_PAUSE_MIN, JOIN_PAUSE_MAX);
     let mut waiting: Option<String> = None;
     let mut reminder = tokio::time::interval(SAY_EVERY);
     loop {
-        let starting = builder(global, args)?.start();
+        let starting = builder(global, args, config)?.start();
         tokio::pin!(starting);
         let started = loop {
             tokio::select! {
@@ -120,10 +136,10 @@ async fn start(global: &GlobalArgs, args: &RunArgs) -> Outcome<Node> {
     }
 }
 
-fn builder(global: &GlobalArgs, args: &RunArgs) -> Outcome<NodeBuilder> {
+fn builder(global: &GlobalArgs, args: &RunArgs, config: &NodeConfig) -> Outcome<NodeBuilder> {
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
-        .config(config::of(args.config.as_deref(), &args.settings)?)
+        .config(config.clone())
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),

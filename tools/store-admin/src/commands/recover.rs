@@ -88,7 +88,7 @@ fn builder(global: &GlobalArgs, args: &RecoverArgs, damaged: &DamagedNode) -> Ou
         Failure::new("the listen address of this node is unknown: give --listen, and --advertise if needed")
     })?;
     let mut config = match &args.config {
-        Some(path) => node_file::read(path)?,
+        Some(path) => node_file::read(path)?.config,
         None => NodeConfig::default(),
     };
     if let (None, Some(cluster)) = (&args.config, damaged.cluster()) {

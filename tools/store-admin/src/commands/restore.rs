@@ -7,6 +7,7 @@ use tabularaft::{BackupReader, RestoreOptions, RestoreReport, Restored};
 
 use crate::args::{GlobalArgs, ImportArgs, RestoreArgs};
 use crate::failure::{Failure, Outcome};
+use crate::files::backup_source::BackupSource;
 use crate::output;
 use crate::session::{connect, read_secret};
 
@@ -15,20 +16,30 @@ use super::with_progress;
 /// Restores tables of a backup into the cluster of the connected node.
 pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
     let options = args.options();
-    if !args.dry_run {
-        return from(global, &args.file, "restore", &options, args.output.json).await;
-    }
+    // Before a long download.
     let client = connect(global).await?;
-    let would =
-        client.restore_dry_run(&args.file, &options).await.map_err(|failure| Failure::of(&failure))?;
-    warn_of_older_tables(&client, &args.file, &would).await?;
-    tell(&would, args.output.json)
+    let source = BackupSource::open(&args.source).await?;
+    let restored = match args.dry_run {
+        true => client.restore_dry_run(&source.file, &options).await,
+        false => {
+            with_progress("restore", global, async |tell| client.restore(&source.file, &options, tell).await)
+                .await
+        }
+    };
+    let report = restored.map_err(|failure| source.failure(&failure))?;
+    if args.dry_run {
+        warn_of_older_tables(&client, &source.file, &report).await?;
+    }
+    tell(&report, args.output.json)?;
+    match source.chosen {
+        Some(name) if !args.output.json => output::print(&format!("in {name}\n")),
+        _ => Ok(()),
+    }
 }
 
 /// Names the tables that would go back to a former record version, or lose an index.
 async fn warn_of_older_tables(client: &AdminClient, file: &Path, would: &RestoreReport) -> Outcome {
-    // A pipe cannot be read twice.
-    let Some(backup) = file.is_file().then(|| BackupReader::open(file).ok()).flatten() else { return Ok(()) };
+    let Ok(backup) = BackupReader::open(file) else { return Ok(()) };
     for (saved, layout) in backup.tables().iter().zip(backup.layouts()) {
         let restored = would.tables.iter().find(|restored| restored.table == saved.def.name);
         let Some(restored) = restored.filter(|restored| restored.outcome == Restored::Replaced) else {

@@ -1,5 +1,6 @@
 //! The files that commands read and write: settings, records, and dumps.
 
+pub(crate) mod backup_source;
 pub(crate) mod lines;
 pub(crate) mod node_file;
 pub(crate) mod output_file;

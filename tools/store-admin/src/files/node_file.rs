@@ -1,30 +1,49 @@
 //! The settings file of `node run --config`.
 //!
-//! Its keys are the fields of [`NodeConfig`], so the one table of defaults serves programs and this command.
+//! Its keys are the table `[backup]` and the fields of [`NodeConfig`], so the one table of defaults serves programs and this command.
 //! An unknown key is an error: a setting that is misspelt and silently ignored is worse than a node that does
 //! not start.
 
 use std::path::Path;
 
-use tabularaft::NodeConfig;
+use serde::de::IntoDeserializer as _;
+use serde::{Deserialize as _, Serialize};
+use tabularaft::{BackupSchedule, NodeConfig};
+use toml::de::DeTable;
 
 use crate::failure::{Failure, Outcome};
 use crate::files::text_file;
 
+#[derive(Debug, Default, PartialEq, Serialize)]
+pub(crate) struct NodeFile {
+    #[serde(flatten)]
+    pub(crate) config: NodeConfig,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) backup: Option<BackupSchedule>,
+}
+
 /// Reads the settings; absent keys have their defaults.
-pub(crate) fn read(path: &Path) -> Outcome<NodeConfig> {
+pub(crate) fn read(path: &Path) -> Outcome<NodeFile> {
     parse(&text_file::read(path)?).map_err(|why| Failure::new(format_args!("{} {why}", path.display())))
 }
 
-pub(crate) fn parse(text: &str) -> Result<NodeConfig, String> {
-    let config: NodeConfig = toml::from_str(text).map_err(|error| {
+pub(crate) fn parse(text: &str) -> Result<NodeFile, String> {
+    let file = split(text).map_err(|error| {
         let place = error.span().map(|span| line_of(text, span.start));
         place.map_or_else(|| error.message().into(), |line| format!("line {line}: {}", error.message()))
     })?;
     // Flags may complete the discovery settings; the start checks those.
-    let checked = NodeConfig { discovery: Default::default(), ..config.clone() }.validate();
+    let checked = NodeConfig { discovery: Default::default(), ..file.config.clone() }.validate();
     checked.map_err(|error| format!("is not valid: {error}"))?;
-    Ok(config)
+    Ok(file)
+}
+
+/// `NodeConfig` cannot grow, and refuses other keys. The parts keep their places in the text, for the errors.
+fn split(text: &str) -> Result<NodeFile, toml::de::Error> {
+    let mut table = DeTable::parse(text)?;
+    let backup =
+        table.get_mut().remove("backup").map(|it| BackupSchedule::deserialize(it.into_deserializer()));
+    Ok(NodeFile { config: NodeConfig::deserialize(table.into_deserializer())?, backup: backup.transpose()? })
 }
 
 fn line_of(text: &str, at: usize) -> usize {
@@ -37,8 +56,8 @@ mod tests {
 
     #[test]
     fn absent_settings_have_their_defaults() {
-        assert_eq!(parse("").unwrap(), NodeConfig::default());
-        let config = parse("cluster_name = \"orders\"\nvoter = false\nheartbeat_ms = 50\n").unwrap();
+        assert_eq!(parse("").unwrap(), NodeFile::default());
+        let config = parse("cluster_name = \"orders\"\nvoter = false\nheartbeat_ms = 50\n").unwrap().config;
         assert_eq!((config.cluster_name.as_str(), config.voter, config.heartbeat_ms), ("orders", false, 50));
         assert_eq!(config.election_ms, NodeConfig::default().election_ms);
     }

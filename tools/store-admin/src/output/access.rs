@@ -3,28 +3,31 @@
 use std::time::{Duration, SystemTime};
 
 use tabularaft::admin::monitoring::Event;
-use tabularaft::admin::protocol::TokenInfo;
+use tabularaft::admin::protocol::ScopedToken;
 
 use super::{Columns, word};
 
 /// The end of the year 9999, after which RFC 3339 has no dates.
 const LAST_UNIX_MS: u64 = 253_402_300_799_000;
 
-fn moment(unix_ms: u64) -> String {
+pub(super) fn moment(unix_ms: u64) -> String {
     humantime::format_rfc3339_seconds(
         SystemTime::UNIX_EPOCH + Duration::from_millis(unix_ms.min(LAST_UNIX_MS)),
     )
     .to_string()
 }
 
-pub(crate) fn tokens_text(tokens: &[TokenInfo]) -> String {
+pub(crate) fn tokens_text(tokens: &[ScopedToken]) -> String {
     if tokens.is_empty() {
         return "no tokens\n".to_owned();
     }
-    let mut lines = Columns::new(["TOKEN", "ROLE", "CREATED"]);
-    tokens.iter().for_each(|token| {
-        lines.row([token.name.clone(), token.role.to_string(), moment(token.created_unix_ms)])
-    });
+    let mut lines = Columns::new(["TOKEN", "ROLE", "CREATED", "EXPIRES", "TABLES"]);
+    for ScopedToken { info, scope, .. } in tokens {
+        let expires = scope.expires_unix_ms.map_or_else(|| "never".to_owned(), moment);
+        let tables: Vec<_> = scope.tables.iter().map(|table| table.as_str()).collect();
+        let tables = if tables.is_empty() { "-".to_owned() } else { tables.join(",") };
+        lines.row([info.name.clone(), info.role.to_string(), moment(info.created_unix_ms), expires, tables]);
+    }
     lines.text()
 }
 

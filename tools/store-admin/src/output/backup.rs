@@ -1,7 +1,8 @@
 //! Backup and restore reports as text.
 
-use tabularaft::{BackupReport, RestoreReport};
+use tabularaft::{BackupReport, RestoreReport, StoredBackup};
 
+use super::access::moment;
 use super::status::word;
 use super::{Columns, bytes, count};
 
@@ -23,6 +24,24 @@ pub(crate) fn backup_text(report: &BackupReport) -> String {
         ]);
     }
     format!("{}\n{}", head.text(), tables.text())
+}
+
+/// The backups in a location.
+pub(crate) fn stored_text(all: &[StoredBackup]) -> String {
+    if all.is_empty() {
+        return "no scheduled backups\n".to_owned();
+    }
+    let mut lines = Columns::new(["TIME", "CLUSTER", "ID", "RECORDS", "SIZE"]).right(&[3, 4]);
+    for it in all {
+        lines.row([
+            moment(it.created_unix_ms),
+            it.cluster.clone(),
+            it.cluster_id.clone(),
+            count(it.records),
+            bytes(it.bytes),
+        ]);
+    }
+    lines.text()
 }
 
 /// The result for each table.

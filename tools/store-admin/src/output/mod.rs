@@ -21,7 +21,7 @@ use serde::Serialize;
 use crate::failure::{Failure, Outcome};
 
 pub(crate) use access::{events_text, tokens_text};
-pub(crate) use backup::{backup_text, restore_text};
+pub(crate) use backup::{backup_text, restore_text, stored_text};
 pub use columns::Columns;
 pub(crate) use coordination::{
     lock_text, locks_text, needs_text, placement_text, providers_text, services_text, singletons_text,

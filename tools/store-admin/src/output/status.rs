@@ -63,6 +63,9 @@ fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
     if let Some(level) = details.feature_level {
         lines.row(["level".into(), feature_level(level, details)]);
     }
+    if let Some(age_ms) = details.last_backup_age_ms {
+        lines.row(["backup".into(), format!("{} ago", duration(Duration::from_millis(age_ms)))]);
+    }
     for warning in &status.warnings {
         lines.row(["warning".into(), warning.clone()]);
     }
@@ -313,6 +316,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             "warnings",
             "feature_level",
             "on_few_disks",
+            "last_backup_age_ms",
         ];
         assert_eq!(names, wanted);
         assert_eq!(json["nodes"][0]["version"], "0.1.0");

@@ -180,7 +180,6 @@ fn what_is_refused_is_named_with_the_way_out() {
             ("load word nosuch", &["cannot read nosuch"]),
             ("table create --from-json nosuch", &["cannot read nosuch"]),
             ("backup nosuch/b", &["nosuch/b"]),
-            ("backup -", &["must be written to a file"]),
             ("backup /dev/null", &["must be written to a file"]),
             ("dump word nosuch/b", &["cannot write nosuch/b"]),
             ("backup-info nosuch", &["nosuch"]),

@@ -1,0 +1,90 @@
+//! Backups in a folder.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::path::PathBuf;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use tabularaft_store::BackupFile;
+
+use super::shelf::{Done, Pieces, Shelf};
+use super::stored::StoredBackup;
+use crate::admin::backup::BackupFailure;
+use crate::admin::backup::feed::blocking;
+use crate::admin::handlers::backups::PART_BYTES;
+
+pub(super) struct Folder(pub(super) PathBuf);
+
+impl Folder {
+    /// Runs blocking work on the folder.
+    async fn with<T: Send + 'static>(
+        &self,
+        verb: &str,
+        work: impl FnOnce(PathBuf) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, BackupFailure> {
+        let folder = self.0.clone();
+        let failed = |error| {
+            BackupFailure::Location(format!("cannot {verb} the folder {}: {error}", self.0.display()))
+        };
+        blocking(move || work(folder)).await?.map_err(failed)
+    }
+
+    /// Deletes what members have left of earlier backups when they died.
+    async fn delete_unfinished(&self, next: &str) -> Result<(), BackupFailure> {
+        let Some(next) = StoredBackup::named(next, 0) else { return Ok(()) };
+        for (name, _) in self.list().await? {
+            let begun = name.strip_suffix(".part").and_then(|name| StoredBackup::named(name, 0));
+            if begun.is_some_and(|begun| begun.precedes(&next)) {
+                // A file that stays is no reason to take no backup.
+                let _ = self.delete(&name).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Shelf for Folder {
+    fn list(&self) -> Done<'_, Vec<(String, u64)>> {
+        Box::pin(self.with("list", |folder| {
+            let entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
+            // Another cluster may delete one of its files meanwhile.
+            let sized = |entry: &fs::DirEntry| {
+                Some((entry.file_name().into_string().ok()?, entry.path().metadata().ok()?.len()))
+            };
+            Ok(entries.iter().filter_map(sized).collect())
+        }))
+    }
+
+    fn write<'a>(&'a self, name: &'a str, mut pieces: Pieces<'a>) -> Done<'a> {
+        Box::pin(async move {
+            self.with("create", fs::create_dir_all).await?;
+            // First, since they may have filled the volume.
+            self.delete_unfinished(name).await?;
+            let path = self.0.join(name);
+            let mut file = blocking(move || BackupFile::create(&path)).await??;
+            while let Some(piece) = pieces.try_next().await? {
+                file = self.with("write to", move |_| file.write_all(&piece).map(|()| file)).await?;
+            }
+            Ok(blocking(move || file.finish()).await??)
+        })
+    }
+
+    fn read<'a>(&'a self, name: &'a str) -> Done<'a, Pieces<'a>> {
+        let path = self.0.join(name);
+        let next = move |file: File| {
+            self.with("read from", move |_| {
+                let mut piece = Vec::with_capacity(PART_BYTES);
+                let bytes = (&file).take(PART_BYTES as u64).read_to_end(&mut piece)?;
+                Ok((bytes > 0).then(|| (piece.into(), file)))
+            })
+        };
+        Box::pin(async move {
+            Ok(stream::try_unfold(self.with("read from", |_| File::open(path)).await?, next).boxed())
+        })
+    }
+
+    fn delete<'a>(&'a self, name: &'a str) -> Done<'a> {
+        let path = self.0.join(name);
+        Box::pin(self.with("delete from", |_| fs::remove_file(path)))
+    }
+}

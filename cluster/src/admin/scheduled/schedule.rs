@@ -1,0 +1,73 @@
+//! The settings of scheduled backups.
+
+use std::time::Duration;
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::location::Place;
+use crate::admin::backup::BackupFailure;
+
+const EVERY_MIN: Duration = Duration::from_secs(1);
+const EVERY_MAX: Duration = Duration::from_secs(366 * 86_400);
+
+/// What [`Node::schedule_backups`](crate::Node::schedule_backups) does. In a settings file it is the table `[backup]`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct BackupSchedule {
+    /// A folder, or `s3://BUCKET/PREFIX`.
+    pub to: String,
+    /// A backup is due at each multiple of this since 1970. From 1 s to 366 days; default 1 h. In a file it is text, such as `"6h"`.
+    #[serde(default = "hourly", serialize_with = "to_text", deserialize_with = "from_text")]
+    pub every: Duration,
+    /// How many of this cluster's backups are kept. Default 24.
+    #[serde(default = "for_a_day")]
+    pub keep: u32,
+    /// Without credentials in the variables `AWS_*`, those of the machine or the pod are asked for. Default false.
+    #[serde(default)]
+    pub instance_credentials: bool,
+}
+
+const fn hourly() -> Duration {
+    Duration::from_secs(3_600)
+}
+
+const fn for_a_day() -> u32 {
+    24
+}
+
+fn to_text<S: Serializer>(every: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(&humantime::format_duration(*every))
+}
+
+fn from_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    let every = String::deserialize(deserializer).ok().and_then(|text| humantime::parse_duration(&text).ok());
+    every.ok_or_else(|| {
+        D::Error::custom(r#"write `every` as text with a unit, such as "30min", "6h" or "1day""#)
+    })
+}
+
+impl BackupSchedule {
+    /// Hourly backups to this location, of which 24 are kept.
+    pub fn new(to: impl Into<String>) -> Self {
+        Self { to: to.into(), every: hourly(), keep: for_a_day(), instance_credentials: false }
+    }
+
+    /// Checks the values, but not the credentials.
+    ///
+    /// # Errors
+    /// [`BackupFailure::Setting`] names the value and its range.
+    pub fn validate(&self) -> Result<(), BackupFailure> {
+        if !(EVERY_MIN..=EVERY_MAX).contains(&self.every) {
+            let every = humantime::format_duration(self.every);
+            return Err(BackupFailure::Setting(format!(
+                "backup.every is {every}, it must be from 1s to 366days"
+            )));
+        }
+        if self.keep == 0 {
+            return Err(BackupFailure::Setting("backup.keep is 0, it must be at least 1".to_owned()));
+        }
+        Place::parse(&self.to).map(drop)
+    }
+}

@@ -1,0 +1,192 @@
+//! The connections of a server.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Router;
+use axum::extract::ConnectInfo;
+use futures::TryFutureExt as _;
+use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, Id, JoinSet};
+use tokio_io_timeout::TimeoutWriter;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+
+use crate::flow::holding;
+use crate::shared::REQUESTS_MAX;
+use crate::system;
+
+/// Half of the usual limit of file descriptors. Beyond it a new connection replaces the one that has been idle longest.
+const CONNECTIONS_MAX: usize = 512;
+/// The time that a new connection has for its first request in any case.
+const IDLE_MIN: Duration = Duration::from_millis(250);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+const HEAD_BYTES_MAX: usize = 64 << 10;
+/// A connection ends if its client has read nothing for this long.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// `None` while a request is served.
+type IdleSince = Arc<Mutex<Option<Instant>>>;
+
+/// Dropping this ends all of them.
+pub(super) struct Connections {
+    routes: Router,
+    idle_timeout: Duration,
+    tasks: JoinSet<()>,
+    open: HashMap<Id, (AbortHandle, IdleSince)>,
+}
+
+impl Connections {
+    pub(super) fn new(routes: Router, idle_timeout: Duration) -> Self {
+        Self { routes, idle_timeout, tasks: JoinSet::new(), open: HashMap::new() }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.open.len()
+    }
+
+    /// Waits until one has ended; `None` if there is none. Cancel-safe.
+    pub(super) async fn ended(&mut self) -> Option<()> {
+        let id = self.tasks.join_next_with_id().await?.map_or_else(|error| error.id(), |(id, ())| id);
+        self.open.remove(&id);
+        Some(())
+    }
+
+    /// The connection holds `closing` until it ends.
+    pub(super) async fn add(
+        &mut self,
+        stream: TcpStream,
+        peer: SocketAddr,
+        tls: Option<Arc<ServerConfig>>,
+        closing: watch::Receiver<bool>,
+    ) {
+        self.make_room().await;
+        let idle_since = Arc::new(Mutex::new(Some(Instant::now())));
+        let client = Client {
+            peer,
+            routes: self.routes.clone(),
+            // The last connections serve one request each, so that busy clients do not keep probes out.
+            is_kept_alive: self.count() < REQUESTS_MAX,
+            idle_timeout: self.idle_timeout,
+            idle_since: Arc::clone(&idle_since),
+            closing,
+        };
+        let task = self.tasks.spawn(connection(stream, tls, client));
+        self.open.insert(task.id(), (task, idle_since));
+    }
+
+    /// It does not wait long, since fewer requests are served at once than there are connections.
+    async fn make_room(&mut self) {
+        while self.count() >= CONNECTIONS_MAX {
+            let idle = self.open.values().filter_map(|(task, since)| Some((task, (*since.lock())?)));
+            if let Some((task, since)) = idle.min_by_key(|(_, since)| *since)
+                && since.elapsed() >= IDLE_MIN
+            {
+                task.abort();
+            }
+            let _ = tokio::time::timeout(IDLE_MIN / 10, self.ended()).await;
+        }
+    }
+}
+
+/// Marks a connection as not idle.
+struct Serving(IdleSince);
+
+impl Serving {
+    fn begin(idle_since: &IdleSince) -> Self {
+        *idle_since.lock() = None;
+        Self(Arc::clone(idle_since))
+    }
+}
+
+impl Drop for Serving {
+    fn drop(&mut self) {
+        *self.0.lock() = Some(Instant::now());
+    }
+}
+
+struct Client {
+    peer: SocketAddr,
+    routes: Router,
+    is_kept_alive: bool,
+    idle_timeout: Duration,
+    idle_since: IdleSince,
+    closing: watch::Receiver<bool>,
+}
+
+async fn connection(stream: TcpStream, tls: Option<Arc<ServerConfig>>, client: Client) {
+    // A connection works without this option.
+    let _ = stream.set_nodelay(true);
+    let stream = match system::limit_stall(&stream, STALL_TIMEOUT) {
+        Ok(()) => Box::new(stream),
+        Err(_) => with_write_timeout(stream),
+    };
+    let Some(tls) = tls else { return requests(stream, client).await };
+    match tokio::time::timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(tls).accept(stream)).await {
+        Ok(Ok(stream)) => requests(Box::new(stream), client).await,
+        failed => {
+            tracing::debug!(peer = %client.peer, error = ?failed.map(Result::err), "a TLS handshake has failed")
+        }
+    }
+}
+
+fn with_write_timeout(stream: impl Stream + 'static) -> Box<dyn Stream> {
+    let mut stream = TimeoutWriter::new(stream);
+    stream.set_timeout(Some(STALL_TIMEOUT));
+    Box::new(Box::pin(stream))
+}
+
+/// A connection with or without TLS.
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+async fn requests(stream: Box<dyn Stream>, client: Client) {
+    let Client { peer, routes, is_kept_alive, idle_timeout, idle_since, mut closing } = client;
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(move |mut request: hyper::Request<_>| {
+        request.extensions_mut().insert(ConnectInfo(peer));
+        let serving = Serving::begin(&idle_since);
+        routes.call(request).map_ok(|response| holding(response, serving))
+    });
+    let mut builder = http1::Builder::new();
+    builder
+        .keep_alive(is_kept_alive)
+        .timer(TokioTimer::new())
+        .header_read_timeout(idle_timeout)
+        .max_buf_size(HEAD_BYTES_MAX);
+    let mut serving = pin!(builder.serve_connection(TokioIo::new(stream), service));
+    // The connection is polled in place, and the other arm only waits.
+    let served = tokio::select! {
+        served = &mut serving => served,
+        _ = closing.changed() => {
+            serving.as_mut().graceful_shutdown();
+            serving.await
+        }
+    };
+    if let Err(error) = served {
+        tracing::debug!(%peer, %error, "an HTTP connection has failed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_client_is_dropped_without_the_help_of_the_kernel() {
+        let (stream, _client) = tokio::io::duplex(1);
+        let error = super::with_write_timeout(stream).write_all(b"unread").await.unwrap_err();
+        assert_eq!(error.kind(), std::io::ErrorKind::TimedOut);
+    }
+}

@@ -1,0 +1,108 @@
+//! The file of a backup that a command reads. A restore checks all of it before it loads any, so one from a pipe or from S3 is
+//! first copied to a temporary folder.
+
+use std::fs::{File, Permissions};
+use std::io::{self, IsTerminal as _};
+use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use tabularaft::{BackupFailure, BackupLocation};
+use tempfile::TempDir;
+
+use crate::args::SourceArgs;
+use crate::failure::{Context as _, Failure, Outcome};
+
+const NO_ROOM: &str = "cannot copy the backup to a temporary folder; TMPDIR names one with room for it";
+
+pub(crate) struct BackupSource {
+    pub(crate) file: PathBuf,
+    /// The name of the backup, if it was chosen among scheduled ones.
+    pub(crate) chosen: Option<String>,
+    copy: Option<TempDir>,
+}
+
+pub(crate) fn is_url(path: &Path) -> bool {
+    path.to_string_lossy().contains("://")
+}
+
+fn is_pipe(path: &Path) -> bool {
+    path == Path::new("-") || path.metadata().is_ok_and(|it| it.file_type().is_fifo())
+}
+
+impl BackupSource {
+    pub(crate) fn is_copied(args: &SourceArgs) -> bool {
+        is_url(&args.file) || is_pipe(&args.file)
+    }
+
+    pub(crate) async fn open(args: &SourceArgs) -> Outcome<Self> {
+        if is_url(&args.file) || args.file.is_dir() {
+            return Self::scheduled(args).await;
+        }
+        if args.cluster.is_some() || args.at.is_some() {
+            return Err(Failure::usage(format_args!(
+                "--cluster and --at choose among scheduled backups, and {} is neither a folder nor s3://BUCKET/PREFIX",
+                args.file.display()
+            )));
+        }
+        if is_pipe(&args.file) {
+            Self::piped(args.file.clone()).await
+        } else {
+            Ok(Self { file: args.file.clone(), chosen: None, copy: None })
+        }
+    }
+
+    async fn scheduled(args: &SourceArgs) -> Outcome<Self> {
+        let failed = |failure: BackupFailure| Failure::of(&failure);
+        let location = BackupLocation::open(&args.file.to_string_lossy(), args.s3.instance_credentials)
+            .map_err(failed)?;
+        let backup = location.newest(args.cluster.as_deref(), args.at).await.map_err(failed)?;
+        let copy = is_url(&args.file).then(temporary_folder).transpose()?;
+        let file = match &copy {
+            Some(folder) => location.fetch(&backup, folder.path()).await.map_err(failed)?,
+            None => args.file.join(&backup.name),
+        };
+        Ok(Self { file, chosen: Some(backup.name), copy })
+    }
+
+    async fn piped(pipe: PathBuf) -> Outcome<Self> {
+        let is_stdin = pipe == Path::new("-");
+        if is_stdin && io::stdin().is_terminal() {
+            return Err(Failure::usage("stdin is a terminal; pipe a backup in, or name its file"));
+        }
+        let folder = temporary_folder()?;
+        let file = folder.path().join("the piped backup");
+        let mut out = File::create(&file).context(NO_ROOM)?;
+        let mut copy = move || {
+            if is_stdin {
+                io::copy(&mut io::stdin(), &mut out)
+            } else {
+                io::copy(&mut File::open(&pipe)?, &mut out)
+            }
+        };
+        // The runtime would wait for a blocking task at a signal, and so for the end of the pipe.
+        let (done, copied) = tokio::sync::oneshot::channel();
+        std::thread::spawn(move || done.send(copy()));
+        copied.await.map_err(Failure::new)?.context(NO_ROOM)?;
+        Ok(Self { file, chosen: None, copy: Some(folder) })
+    }
+
+    /// Without the path of the copy, and with the way out.
+    pub(crate) fn failure(&self, failure: &BackupFailure) -> Failure {
+        let mut message = Failure::of(failure).message().to_owned();
+        if let Some(folder) = &self.copy {
+            message = message.replace(&format!("{}/", folder.path().display()), "");
+        }
+        if self.chosen.is_some() && matches!(failure, BackupFailure::File(_)) {
+            message += "; --at chooses an earlier backup";
+        }
+        Failure::Said(message)
+    }
+}
+
+fn temporary_folder() -> Outcome<TempDir> {
+    tempfile::Builder::new()
+        .prefix("store-admin-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir()
+        .context(NO_ROOM)
+}
