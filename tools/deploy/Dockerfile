@@ -14,6 +14,8 @@ LABEL org.opencontainers.image.title="Tabularaft" \
       org.opencontainers.image.licenses="MIT OR Apache-2.0" \
       org.opencontainers.image.revision="$COMMIT"
 COPY --from=build /source/target/release/store-admin /usr/local/bin/store-admin
+# The authorities for backups to S3.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 RUN install --directory --owner 10001 --group 10001 --mode 0700 /data
 USER 10001:10001
 VOLUME /data

@@ -173,3 +173,36 @@ tests:
             exp_annotations:
               summary: "n1 has been drained for an hour."
               runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdrainedforlong
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_quorum_reachable{job="tabularaft",instance="n1"}', values: 1x5 stale}
+    alert_rule_test:
+      - alertname: TabularaftClusterDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "No node of the cluster reports a quorum."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftclusterdown
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_backup_failing{job="tabularaft",instance="n1"}', values: 1x200}
+    alert_rule_test:
+      - alertname: TabularaftBackupFails
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft}
+            exp_annotations:
+              summary: "Scheduled backups fail."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftbackupfails
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_http_certificate_expiry_timestamp_seconds{job="tabularaft",instance="n1"}', values: 86400x200}
+    alert_rule_test:
+      - alertname: TabularaftCertificateExpires
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft, instance: n1}
+            exp_annotations:
+              summary: "The certificate of n1 ends within a week."
+              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftcertificateexpires

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. They expect one job for each cluster, and the first one expects it to be called tabularaft.
+# Alert rules for Prometheus. They expect one job for each cluster, and those that name it expect it to be called tabularaft.
 # alerts.test.yaml has a scenario for each: `promtool test rules alerts.test.yaml`.
 groups:
   - name: tabularaft
@@ -103,3 +103,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been drained for an hour."
           runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdrainedforlong
+      - alert: TabularaftClusterDown
+        expr: absent(tabularaft_quorum_reachable{job="tabularaft"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of the cluster reports a quorum."
+          runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftclusterdown
+      - alert: TabularaftBackupFails
+        expr: max by (job) (tabularaft_backup_failing) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled backups fail."
+          runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftbackupfails
+      - alert: TabularaftCertificateExpires
+        expr: tabularaft_http_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} ends within a week."
+          runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftcertificateexpires
