@@ -1,7 +1,7 @@
 // The screens about the cluster. Each names the documents that it needs, and draws them with the overview.
 
 import { empty, facts, h, heading, matches, muted, progress, prose, search, state, svg, table, tag } from "./dom.js";
-import { NONE, age, bytes, count, moment, plural, seconds, sentence } from "./format.js";
+import { NONE, age, bytes, count, moment, plural, seconds, sentence, span } from "./format.js";
 import { plots } from "./plots.js";
 import { tableLink } from "./tables.js";
 
@@ -15,7 +15,7 @@ const sum = (items, value) => items.reduce((total, item) => total + value(item),
 const best = (nodes, field, sign) =>
   nodes.filter((node) => (node[field] ?? null) !== null).sort((a, b) => sign * (b[field] - a[field]))[0];
 
-function notes(status) {
+function notes(status, short) {
   const troubled = status.nodes.filter((node) => node.state !== "joining" && (node.state !== "running" || node.fsync_pending_ms));
   const lines = [
     ...status.warnings.map(sentence),
@@ -23,44 +23,45 @@ function notes(status) {
     ...status.nodes.filter((node) => node.oldest_view).map((node) => `${node.name} has held a view for ${seconds(node.oldest_view.held_ms / 1000)}.`),
   ];
   const more = lines.length > NOTES_MAX && h("li", {}, h("a", { href: "#/members" }, `${lines.length - NOTES_MAX} more`));
-  return h("ul", { class: "notes warn" }, lines.slice(0, NOTES_MAX).map((line) => h("li", {}, prose(line))), more);
+  return h("ul", { class: "notes warn" }, lines.slice(0, NOTES_MAX).map((line) => h("li", {}, prose(short(line)))), more);
 }
 
-function copies(status) {
+function copies(status, short) {
   const rows = status.nodes.flatMap((node) => Object.entries(node.copying ?? {}).map(([name, done]) => ({ node, name, done })));
-  const columns = [["Table", (row) => tableLink(row.name)], ["To", (row) => row.node.name], ["Records", (row) => progress(row.done)]];
+  const columns = [["Table", (row) => tableLink(row.name)], ["To", (row) => short(row.node.name)], ["Records", (row) => progress(row.done)]];
   return h("section", {}, rows.length > 0 && [h("div"), heading("h2", "Copies in progress"), table("Copies in progress", columns, rows)]);
 }
 
 export const overview = {
   needs: () => ({ history: "history.json" }),
-  draw({ level, sentence: verdict, status, tables }, { history }) {
+  draw({ level, sentence: verdict, status, tables, short }, { history }, view) {
     const [slowest, fullest] = [best(status.nodes, "lag", 1), best(status.nodes, "disk_free_bytes", -1)];
     const voters = status.nodes.filter((node) => node.role === "voter").length;
     const detail = status.not_ready ? `This node is not ready: ${status.not_ready.why}.` : `Cluster ${status.cluster}, at log index ${count(status.committed)}`;
     return [
-      h("div", { class: `verdict ${level}` }, h("div", {}, h("h1", { tabindex: -1 }, verdict), h("p", {}, prose(detail)))),
-      notes(status),
+      h("div", { class: `verdict ${level}` }, h("div", {}, h("h1", { tabindex: -1 }, short(verdict)), h("p", {}, prose(short(detail))))),
+      notes(status, short),
       facts([
-        ["Leader", status.leader ?? "none", `term ${count(status.term)}`, "#/events"],
+        ["Leader", short(status.leader) ?? "none", `term ${count(status.term)}`, "#/events"],
         ["Members", count(status.nodes.length), plural(voters, "voter"), "#/members"],
-        ["Largest lag", count(slowest?.lag), slowest?.lag ? `entries, on ${slowest.name}` : "entries", "#/members"],
+        ["Largest lag", count(slowest?.lag), slowest?.lag ? `entries, on ${short(slowest.name)}` : "entries", "#/members"],
         ["Tables", count(tables.length), `${plural(sum(tables, (it) => it.copies.records), "record")}, ${bytes(sum(tables, (it) => it.copies.bytes))}`, "#/tables"],
-        ["Least free disk", bytes(fullest?.disk_free_bytes), fullest ? `on ${fullest.name}` : "no data directories", "#/members"],
+        ["Least free disk", bytes(fullest?.disk_free_bytes), fullest ? `on ${short(fullest.name)}` : "no data directories", "#/members"],
+        ["Last backup", span(status.last_backup_age_ms), Number.isFinite(status.last_backup_age_ms) ? "ago" : "none by a schedule"],
       ]),
-      copies(status),
+      copies(status, short),
       heading("h2", "The last ten minutes"),
-      history.problem ? empty(history.problem) : plots(history),
+      history.problem ? empty(history.problem) : plots(history, view.pointer),
     ];
   },
 };
 
 /** A row for each observer, and a mark for each member that it probes. */
-function matrix(nodes, observers) {
+function matrix(nodes, observers, short) {
   const names = nodes.map((node) => node.name);
   const isSmall = names.length <= 30;
   const [size, gap] = isSmall ? [30, 3] : [9, 1];
-  const left = isSmall ? Math.min(36, Math.max(...names.map((name) => name.length))) * 7 + 40 : 36;
+  const left = isSmall ? Math.min(36, Math.max(...names.map((name) => short(name).length))) * 7 + 40 : 36;
   const place = new Map(names.map((name, at) => [name, at * size]));
   const isLabelled = (at) => isSmall || at % 10 === 0;
   const cell = (observer, subject, answers) => {
@@ -79,14 +80,19 @@ function matrix(nodes, observers) {
       svg("rect", { class: "ground", x: left, y: 22, width: side - gap, height: side - gap, rx: 5 }),
       names.map((name, at) => isLabelled(at) && [
         svg("text", { x: left + at * size + (size - gap) / 2, y: 13, "text-anchor": "middle" }, at + 1),
-        svg("text", { x: left - 10, y: 26 + at * size + (size - gap) / 2, "text-anchor": "end" }, `${isSmall ? `${name.slice(0, 36)}\u2003` : ""}${at + 1}`),
+        svg("text", { x: left - 10, y: 26 + at * size + (size - gap) / 2, "text-anchor": "end" }, `${isSmall ? `${short(name).slice(0, 36)}\u2003` : ""}${at + 1}`),
       ]),
       shown.map((link) => cell(...link))));
 }
 
+function fsync(node) {
+  if (node.fsync_pending_ms) return h("strong", { class: "toned bad" }, `> ${seconds(node.fsync_pending_ms / 1e3)}`);
+  return seconds(node.last_fsync_us && node.last_fsync_us / 1e6);
+}
+
 export const members = {
   needs: () => ({}),
-  draw({ status, members: infos, reachability }, _, view) {
+  draw({ status, members: infos, reachability, short }, _, view) {
     const known = new Map(infos.map((info) => [info.name, info]));
     const rows = status.nodes.map((node, at) => ({ ...known.get(node.name), ...node, number: at + 1 }));
     const marks = (row) => [
@@ -96,21 +102,21 @@ export const members = {
     ];
     const columns = [
       ["#", (row) => muted(row.number), "right"],
-      ["Member", (row) => [h("strong", {}, row.name), h("small", {}, row.address, row.name === status.node && " · this node")]],
-      ["State", (row) => state(STATE_TONES[row.state] ?? "plain", row.state)],
-      ["Role", marks],
-      ["Zone", (row) => row.zone ?? muted(NONE)],
-      ["Version", (row) => row.version ?? muted(NONE)],
-      ["Applied", (row) => count(row.applied), "right"],
-      ["Lag", (row) => count(row.lag), "right"],
+      ["Member", (row) => [h("strong", { class: "cut", title: row.name }, short(row.name)), h("small", { class: "cut", title: row.address }, row.address)]],
+      ["State", (row) => [state(STATE_TONES[row.state] ?? "plain", row.state), h("small", {}, row.name === status.node && "this node")]],
+      ["Role", (row) => [marks(row), h("small", { class: "cut" }, row.zone)]],
+      ["Uptime", (row) => [span(row.uptime_ms), h("small", {}, row.version && `v${row.version}`)], "right"],
+      ["Lag", (row) => [count(row.lag), h("small", {}, row.applied && `at ${count(row.applied)}`)], "right"],
+      ["Memory", (row) => bytes(row.resident_bytes), "right"],
+      ["Last fsync", fsync, "right"],
       ["Free disk", (row) => bytes(row.disk_free_bytes), "right"],
-      ["Note", (row) => muted(prose(row.note)), "wrap"],
+      ["Note", (row) => muted(prose(short(row.note))), "wrap"],
     ];
     return [
       heading("h1", "Members", "Lag is the number of committed log entries that a member has not applied.", search("filter", "Filter by name", view)),
       table("Members", columns, rows.filter((row) => matches(row.name, view.filter)), "No members."),
       heading("h2", "Who reaches whom", "Each row probes up to nine of the columns. An empty row has not reported to this node."),
-      rows.length > 1 ? matrix(status.nodes, reachability.observers) : empty("There is no other member."),
+      rows.length > 1 ? matrix(status.nodes, reachability.observers, short) : empty("There is no other member."),
     ];
   },
 };
@@ -125,31 +131,31 @@ export const coordination = {
     const query = new URLSearchParams({ prefix: view.prefix ?? "", limit: LISTED_MAX });
     return Object.fromEntries(["services", "locks", "singletons"].map((name) => [name, `../api/v1/${name}?${query}`]));
   },
-  draw(_, { services, locks, singletons }, view) {
+  draw({ short }, { services, locks, singletons }, view) {
     const name = (title) => [title, (row) => h("strong", {}, row.name), "wrap"];
     const some = (names) => (names.length > 3 ? `${names.slice(0, 3).join(", ")} and ${names.length - 3} more` : names.join(", ") || muted(NONE));
     return [
       heading("h1", "Coordination", "As far as this node has applied the log.", search("prefix", "Names that begin with", view)),
       listing("Services", services, [
         name("Service"),
-        ["Node", (row) => row.node],
+        ["Node", (row) => short(row.node)],
         ["State", (row) => state(row.state === "available" ? "good" : "warn", row.state)],
         ["Kind", (row) => [tag("plain", row.unique ? "unique" : "group"), !row.callable && tag("plain", "offer")]],
         ["Registered for", (row) => age(row.since_unix_ms), "right"],
       ], "No services."),
       listing("Locks", locks, [
         name("Lock"),
-        ["Holder", (row) => row.holder],
+        ["Holder", (row) => short(row.holder)],
         ["Lease", (row) => state(row.lease === "active" ? "good" : "warn", row.lease)],
-        ["Waiters", (row) => some(row.waiters), "wrap"],
+        ["Waiters", (row) => some(row.waiters.map(short)), "wrap"],
         ["Fencing token", (row) => h("code", {}, JSON.stringify(row.token)), "right"],
         ["Held for", (row) => age(row.since_unix_ms), "right"],
       ], "No locks are held."),
       listing("Singletons", singletons, [
         name("Singleton"),
-        ["Runs on", (row) => (row.running ? state("good", row.running.holder) : state("bad", "no node"))],
-        ["Eligible", (row) => some(row.eligible), "wrap"],
-        ["Placement", (row) => (row.pinned ? `pinned to ${row.pinned}` : muted(row.on_leader ? "on the leader" : "any eligible node"))],
+        ["Runs on", (row) => (row.running ? state("good", short(row.running.holder)) : state("bad", "no node"))],
+        ["Eligible", (row) => some(row.eligible.map(short)), "wrap"],
+        ["Placement", (row) => (row.pinned ? `pinned to ${short(row.pinned)}` : muted(row.on_leader ? "on the leader" : "any eligible node"))],
         ["Running for", (row) => (row.running ? age(row.running.since_unix_ms) : NONE), "right"],
       ], "No singletons."),
     ];
@@ -158,13 +164,13 @@ export const coordination = {
 
 export const events = {
   needs: () => ({ all: "../api/v1/events" }),
-  draw({ status }, { all }, view) {
+  draw({ status, short }, { all }, view) {
     const columns = [
       ["Time", (row) => muted(moment(row.unix_ms))],
       ["Kind", (row) => tag(EVENT_TONES[row.kind] ?? "plain", row.kind)],
-      ["Event", (row) => [row.who ? h("code", {}, row.what) : row.what, row.error && h("small", { class: "toned bad" }, `Failed: ${row.error}`)], "wrap"],
+      ["Event", (row) => [row.who ? h("code", {}, row.what) : short(row.what), row.error && h("small", { class: "toned bad" }, `Failed: ${row.error}`)], "wrap"],
       ["By", (row) => row.who && [row.who, h("small", {}, `from ${row.from}`)]],
-      ["Node", (row) => muted(row.node ?? status.node)],
+      ["Node", (row) => muted(short(row.node ?? status.node))],
     ];
     const isWanted = (row) => matches([row.kind, row.what, row.who, row.from].join(" "), view.filter);
     return [

@@ -15,7 +15,7 @@ export const h = (tag, attributes = {}, ...children) => build(document.createEle
 export const svg = (tag, attributes = {}, ...children) =>
   build(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 
-/** Changes the children in place, so that focus, selection and scrolling outlast a refresh. */
+/** Changes the children in place, so that focus, selection, scrolling and opened details outlast a refresh. */
 export function patch(parent, wanted) {
   const present = [...parent.childNodes];
   present.slice(wanted.length).forEach((node) => node.remove());
@@ -24,7 +24,7 @@ export function patch(parent, wanted) {
     if (!node) return parent.append(next);
     if (node.isEqualNode(next)) return;
     if (node.nodeName !== next.nodeName || node.nodeType === Node.TEXT_NODE || node.id !== next.id) return node.replaceWith(next);
-    node.getAttributeNames().filter((name) => !next.hasAttribute(name)).forEach((name) => node.removeAttribute(name));
+    node.getAttributeNames().filter((name) => name !== "open" && !next.hasAttribute(name)).forEach((name) => node.removeAttribute(name));
     for (const { name, value } of next.attributes) node.setAttribute(name, value);
     patch(node, [...next.childNodes]);
   });

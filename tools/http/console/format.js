@@ -23,11 +23,13 @@ export const seconds = known((value) => {
   return `${rounded.format(value)} s`;
 });
 
-export function age(unixMs) {
-  const passed = Math.max(0, Date.now() - unixMs) / 1000;
+export const span = known((ms) => {
+  const passed = Math.max(0, ms) / 1000;
   const [unit, size] = [["d", 86400], ["h", 3600], ["min", 60]].find(([, size]) => passed >= 2 * size) ?? ["s", 1];
   return `${Math.floor(passed / size)} ${unit}`;
-}
+});
+
+export const age = (unixMs) => span(Date.now() - unixMs);
 
 /** The local time, with the date unless it is today. */
 export function moment(unixMs) {

@@ -3,6 +3,8 @@
 import { coordination, events, members, overview } from "./cluster.js";
 import { h, patch } from "./dom.js";
 import { moment, sentence } from "./format.js";
+import { shortener } from "./names.js";
+import { pointerOf } from "./plots.js";
 import { oneTable, tables } from "./tables.js";
 
 const REFRESH_MS = 2000;
@@ -40,10 +42,11 @@ function announce(tone, text) {
 
 function draw() {
   const { screen, view, cluster, documents } = current;
-  patch(main, screen.draw(cluster, documents, view).flat(Infinity));
+  const short = shortener(cluster.status);
+  patch(main, screen.draw({ ...cluster, short }, documents, view).flat(Infinity));
   main.classList.remove("stale");
-  announce(cluster.level, screen !== overview && cluster.level !== "good" && cluster.sentence);
-  source.textContent = `${cluster.status.node} · ${cluster.status.version}`;
+  announce(cluster.level, screen !== overview && cluster.level !== "good" && short(cluster.sentence));
+  source.textContent = `${short(cluster.status.node)} · ${cluster.status.version}`;
   document.title = `${current.title} · ${cluster.status.cluster}`;
   if (current.takesFocus) main.querySelector("h1").focus({ preventScroll: true });
   current.takesFocus = false;
@@ -108,6 +111,17 @@ main.addEventListener("click", ({ target }) => {
   current.view.cursors = target.id === "next" ? [...cursors, target.dataset.cursor] : cursors.slice(0, -1);
   refresh();
 });
+
+function point(event) {
+  const pointer = pointerOf(event);
+  // Drawing would hide that the node does not answer.
+  if (!current.cluster || pointer === current.view.pointer || main.classList.contains("stale")) return;
+  current.view.pointer = pointer;
+  draw();
+}
+
+main.addEventListener("pointermove", point);
+main.addEventListener("pointerleave", point);
 
 main.addEventListener("submit", (event) => {
   event.preventDefault();

@@ -1,7 +1,7 @@
 // The last ten minutes as plots.
 
 import { h, svg } from "./dom.js";
-import { bytes, count, rate, seconds } from "./format.js";
+import { bytes, count, moment, rate, seconds } from "./format.js";
 
 const SPAN_MS = 600_000;
 const [WIDTH, LEFT, TOP, BOTTOM] = [340, 52, 8, 88];
@@ -33,7 +33,18 @@ function runs(samples, field) {
   return all.filter((run) => run.length > 0);
 }
 
-function plot([title, scope, format, fields], samples) {
+/** How many milliseconds before the end of a plot the pointer is, if it is over one. */
+export function pointerOf({ target, clientX }) {
+  const box = target.closest(".plot svg")?.getBoundingClientRect();
+  return box && (((box.right - clientX) / box.width) * WIDTH * SPAN_MS) / (WIDTH - LEFT);
+}
+
+function nearest(samples, agoMs) {
+  const distance = (sample) => Math.abs(samples.at(-1).unix_ms - agoMs - sample.unix_ms);
+  return [...samples].sort((a, b) => distance(a) - distance(b))[0];
+}
+
+function plot([title, scope, format, fields], samples, chosen) {
   const last = samples.at(-1);
   const values = samples.flatMap((sample) => fields.map(([field]) => sample[field] ?? 0));
   const top = ceiling(Math.max(format === seconds ? 1e-3 : 2, ...values));
@@ -51,12 +62,17 @@ function plot([title, scope, format, fields], samples) {
   const times = [["−10 min", LEFT, "start"], ["−5", (LEFT + WIDTH) / 2, "middle"], ["now", WIDTH, "end"]];
   const label = `${title} over ten minutes, at most ${format(Math.max(0, ...values))}`;
   return h("figure", { class: "card plot" },
-    h("figcaption", {}, h("span", {}, title), h("span", {}, scope)),
-    h("div", { class: "legend" }, fields.map(([field, name], at) => h("span", { class: INKS[at] }, h("strong", {}, format(last?.[field])), name))),
+    h("figcaption", {}, h("span", {}, title), h("span", {}, scope, chosen && `, at ${moment(chosen.unix_ms)}`)),
+    h("div", { class: "legend" }, fields.map(([field, name], at) => h("span", { class: INKS[at] }, h("strong", {}, format((chosen ?? last)?.[field])), name))),
     svg("svg", { viewBox: `0 0 ${WIDTH} ${BOTTOM + 20}`, role: "img", "aria-label": label },
       axis,
       times.map(([text, left, anchor]) => svg("text", { x: left, y: BOTTOM + 16, "text-anchor": anchor }, text)),
-      fields.map(curve).reverse()));
+      fields.map(curve).reverse(),
+      chosen && svg("path", { class: "pointer", d: `M${x(chosen)} ${TOP}V${BOTTOM}` })));
 }
 
-export const plots = (samples) => h("div", { class: "plots" }, PLOTS.map((each) => plot(each, samples)));
+/** All plots show the values of the sample under the pointer, or else the newest. */
+export function plots(samples, pointer) {
+  const chosen = pointer === undefined ? undefined : nearest(samples, pointer);
+  return h("div", { class: "plots" }, PLOTS.map((each) => plot(each, samples, chosen)));
+}

@@ -4,10 +4,12 @@ import { empty, facts, h, heading, matches, muted, progress, search, state, tabl
 import { NONE, bytes, count, plural } from "./format.js";
 
 const PAGE_RECORDS = 25;
-const CELL_CHARS_MAX = 300;
+const CELL_CHARS_MAX = 120;
 const COPY_TONES = { ready: "good", loading: "busy", waiting: "warn", unknown: "bad" };
 
 export const tableLink = (name) => h("a", { href: `#/tables/${encodeURIComponent(name)}` }, h("strong", {}, name));
+
+const isSystem = (row) => row.name.startsWith("tabularaft_");
 
 export const tables = {
   needs: () => ({}),
@@ -26,9 +28,12 @@ export const tables = {
       ["Records", (row) => count(row.copies.records), "right"],
       ["Size", (row) => bytes(row.copies.bytes), "right"],
     ];
+    const found = all.filter((row) => matches(row.name, view.filter));
+    const system = found.filter(isSystem);
     return [
       heading("h1", "Tables", `${plural(all.length, "table")}. The size is that of the keys and records of one copy.`, search("filter", "Filter by name", view)),
-      table("Tables", columns, all.filter((row) => matches(row.name, view.filter)), "No tables."),
+      table("Tables", columns, found.filter((row) => !isSystem(row)), "No tables."),
+      system.length > 0 ? [heading("h2", "System tables", "The store keeps its own state in these."), table("System tables", columns, system)] : [],
     ];
   },
 };
@@ -36,7 +41,9 @@ export const tables = {
 function shown(value) {
   if (value === null) return muted("null");
   const text = typeof value === "string" ? value : JSON.stringify(value);
-  return h("code", {}, text.slice(0, CELL_CHARS_MAX), text.length > CELL_CHARS_MAX && muted(`… ${count(text.length)} characters`));
+  const whole = h("code", { class: "value" }, text);
+  if (text.length <= CELL_CHARS_MAX) return whole;
+  return h("details", {}, h("summary", {}, h("code", {}, text.slice(0, CELL_CHARS_MAX), "… "), muted(`${count(text.length)} characters`)), whole);
 }
 
 function browser(page, view) {
@@ -63,28 +70,35 @@ export const oneTable = {
     const given = Object.entries({ limit: PAGE_RECORDS, from: view.from, cursor: view.cursors?.at(-1) }).filter(([, value]) => value);
     return { info: path, page: `${path}/records?${new URLSearchParams(given)}` };
   },
-  draw({ status }, { info, page }, view) {
+  draw({ status, short }, { info, page }, view) {
     if (info.problem) return [heading("h1", view.name), empty(info.problem)];
     const { def, copies } = info;
     const most = (field) => Math.max(0, ...copies.map((copy) => copy[field] ?? 0));
     const limit = (value, format) => (value ? `of at most ${format(value)}` : "no limit");
     const copying = (copy) => status.nodes.find((node) => node.name === copy.node)?.copying?.[view.name];
     const columns = [
-      ["Node", (row) => h("strong", {}, row.node)],
+      ["Node", (row) => h("strong", { title: row.node }, short(row.node))],
       ["Mode", (row) => tag("plain", row.mode)],
       ["State", (row) => (copying(row) ? progress(copying(row)) : state(COPY_TONES[row.state] ?? "plain", row.state))],
       ["Records", (row) => count(row.records), "right"],
       ["Size", (row) => bytes(row.bytes), "right"],
     ];
+    const fields = def.layout?.fields ?? def.shape.fields;
+    const fieldColumns = [
+      ["Field", (row) => [h("strong", {}, row.name), " ", def.key.includes(row.name) && tag("busy", "key")]],
+      ["Type", (row) => shown(row.type), "wrap"],
+    ];
     return [
       heading("h1", view.name),
       facts([
         ["Kind", def.kind, `by default ${def.copy}`],
-        ["Key", def.key.join(", "), `of ${plural(def.shape.fields.length, "field")}`],
+        ["Key", def.key.join(", "), `of ${plural(fields.length, "field")}`],
         ["Records", count(most("records")), limit(def.options?.records_max, count)],
         ["Size", bytes(most("bytes")), limit(def.options?.bytes_max, bytes)],
         ["Indexes", count(def.indexes?.length ?? 0), def.indexes?.map((index) => index.name).join(", ") || NONE],
       ]),
+      heading("h2", "Fields"),
+      table("Fields", fieldColumns, fields, "No fields."),
       heading("h2", "Copies"),
       table("Copies", columns, copies, "No member holds this table."),
       browser(page, view),

@@ -91,7 +91,7 @@ async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_e
         );
     browser.open(&http.url());
     browser.shows(" of 200");
-    visit_all(&mut browser, &http, "copying", "n4@localhost is copying tables");
+    visit_all(&mut browser, &http, "copying", "n4 is copying tables");
     cluster.heal();
     copying.await.unwrap().unwrap();
 
@@ -143,7 +143,7 @@ async fn the_console_works_by_keyboard_with_a_token_500_tables_and_100_members()
 
     browser.tab_to("nav a[href='#/members']");
     browser.enter();
-    browser.shows("n99@host");
+    browser.shows("n99");
     browser.evaluate("scrollTo(0, 1e6)");
     browser.screenshot("hundred-members");
     browser.tab_to("nav a[href='#/tables']");
@@ -161,5 +161,61 @@ async fn the_console_works_by_keyboard_with_a_token_500_tables_and_100_members()
     node.table::<DiscWord>().unwrap().insert(&DiscWord::new("key30", "a new word")).await.unwrap();
     browser.shows("a new word");
     assert_eq!(browser.evaluate("document.activeElement.id"), "next");
+    assert_eq!(browser.complaints, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
+async fn the_console_shows_a_hung_disk_beside_the_long_names_of_a_stateful_set() {
+    if !has_program("chromium") {
+        return;
+    }
+    let mut cluster = TestCluster::builder(0).idle();
+    for at in 0..3 {
+        cluster.add(&format!("tabularaft-{at}@tabularaft-{at}.tabularaft-peers.default.svc.cluster.local"));
+        match at {
+            0 => cluster.start_alone(0).await.unwrap(),
+            _ => cluster.start_joining(at, 0).await.unwrap(),
+        }
+    }
+    cluster.create::<DiscWord>().await;
+    let node = cluster.handles().remove(0);
+    token(&node, TokenRole::Read).await;
+    let http = Http::serving(&node, |_| {}).await;
+    let mut browser = Chromium::start();
+    browser.open(&http.url());
+    browser.shows("one voter may fail");
+    let _held = cluster[2].disk().hold_syncs();
+    let long = format!("{}\n  the end", "word ".repeat(200));
+    node.table::<DiscWord>().unwrap().insert(&DiscWord::new("k", long)).await.unwrap();
+    browser.shows("tabularaft-2 is running: ");
+    let plot = browser.evaluate("document.querySelector('.plot svg').getBoundingClientRect().toJSON()");
+    let inside = |side: &str| plot[side].as_f64().unwrap() - 30.0;
+    browser.call(
+        "Input.dispatchMouseEvent",
+        json!({ "type": "mouseMoved", "x": inside("right"), "y": inside("bottom") }),
+    );
+    browser.shows("this node, at ");
+    browser.screenshot("hung-overview");
+
+    browser.open(&format!("{}/console/#/members", http.url()));
+    browser.shows("Last fsync");
+    browser.screenshot("hung-members");
+    assert_eq!(browser.evaluate("document.querySelectorAll('td .toned.bad').length"), 1);
+    assert_eq!(
+        browser.evaluate("(it => it.scrollWidth - it.clientWidth)(document.querySelector('.scroll'))"),
+        0
+    );
+    browser.open(&format!("{}/console/#/tables", http.url()));
+    browser.shows("System tables");
+    browser.screenshot("hung-tables");
+    browser.open(&format!("{}/console/#/tables/disc_word", http.url()));
+    browser.shows("string");
+    browser.evaluate("document.querySelector('summary').click()");
+    // The value stays open while the page changes.
+    node.table::<DiscWord>().unwrap().insert(&DiscWord::new("l", "a later word")).await.unwrap();
+    browser.shows("a later word");
+    browser.shows("  the end");
+    browser.screenshot("hung-table");
     assert_eq!(browser.complaints, [""; 0]);
 }

@@ -16,13 +16,14 @@ use crate::problem::Answer;
 use crate::shared::Shared;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
-const FILES: [(&str, &str, &str); 9] = [
+const FILES: [(&str, &str, &str); 10] = [
     ("", "text/html; charset=utf-8", include_str!("../../console/index.html")),
     ("console.css", "text/css; charset=utf-8", include_str!("../../console/console.css")),
     ("icon.svg", "image/svg+xml", include_str!("../../console/icon.svg")),
     ("main.js", SCRIPT, include_str!("../../console/main.js")),
     ("dom.js", SCRIPT, include_str!("../../console/dom.js")),
     ("format.js", SCRIPT, include_str!("../../console/format.js")),
+    ("names.js", SCRIPT, include_str!("../../console/names.js")),
     ("plots.js", SCRIPT, include_str!("../../console/plots.js")),
     ("cluster.js", SCRIPT, include_str!("../../console/cluster.js")),
     ("tables.js", SCRIPT, include_str!("../../console/tables.js")),
