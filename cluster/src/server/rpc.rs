@@ -48,8 +48,17 @@ impl CallsSession {
 }
 
 impl Session for CallsSession {
+    /// A call of a service has the limit of that service. The request's name follows the few bytes of `Call::Admin`.
+    fn may_be_large(&self, head: &[u8]) -> bool {
+        const NAME: &[u8] = b"\x0ccoordination";
+        head.windows(NAME.len()).take(14).any(|bytes| bytes == NAME)
+    }
+
     fn request(&mut self, payload: Bytes, reply: Reply) {
-        if self.peer.role == Role::Client && payload.len() > ADMIN_REQUEST_BYTES_MAX {
+        if self.peer.role == Role::Client
+            && payload.len() > ADMIN_REQUEST_BYTES_MAX
+            && !self.may_be_large(&payload)
+        {
             let why = format!(
                 "the request has more than {ADMIN_REQUEST_BYTES_MAX} bytes; split it into smaller ones"
             );

@@ -11,9 +11,10 @@ use axum::response::Response;
 use axum::routing::get;
 use tabularaft::Node;
 use tabularaft::admin::gateway::is_leaving;
+use tokio::sync::Semaphore;
 
 use crate::access::{self, Gate};
-use crate::figures::Figures;
+
 use crate::monitoring::{probes, scrape};
 use crate::problem::Problem;
 use crate::shared::{Access, Shared};
@@ -28,12 +29,12 @@ const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; f
 /// # Panics
 /// Outside of a tokio runtime: it starts a task that samples the node for the console's plots, until the router is dropped.
 pub fn router(node: &Node, access: Access) -> Router {
-    routes(node, access, Arc::default(), Router::new())
+    routes(Shared::new(node, Arc::default(), Semaphore::MAX_PERMITS), access, Router::new())
 }
 
 /// `rest` has the fallback.
-pub(crate) fn routes(node: &Node, access: Access, figures: Arc<Figures>, rest: Router<Shared>) -> Router {
-    let shared = Shared::new(node, figures);
+pub(crate) fn routes(shared: Shared, access: Access, rest: Router<Shared>) -> Router {
+    let node = &shared.node;
     let gate = Gate::new(node, access);
     // Each layer applies to the routes above it, and the last one runs first.
     rest.nest("/api/v1", api::routes())

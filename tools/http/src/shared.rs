@@ -9,7 +9,7 @@ use crate::figures::Figures;
 
 /// Watches at once. With half of the connections they leave room for other requests.
 pub(crate) const STREAMS_MAX: usize = 256;
-/// Requests and watches at once. The other connections are left for health checks and metrics.
+/// Requests and watches at once on a [`Server`](crate::Server). The other connections are left for health checks and metrics.
 pub(crate) const REQUESTS_MAX: usize = 448;
 
 /// Who may read. Health checks are open in each case, and each change needs a token.
@@ -29,17 +29,19 @@ pub(crate) struct Shared {
     pub(crate) node: Node,
     pub(crate) streams: Arc<Semaphore>,
     pub(crate) requests: Arc<Semaphore>,
+    pub(crate) requests_max: usize,
     pub(crate) figures: Arc<Figures>,
     /// Scrapes take turns.
     pub(crate) scraping: Arc<Mutex<()>>,
 }
 
 impl Shared {
-    pub(crate) fn new(node: &Node, figures: Arc<Figures>) -> Self {
+    pub(crate) fn new(node: &Node, figures: Arc<Figures>, requests_max: usize) -> Self {
         Self {
             node: node.clone(),
             streams: Semaphore::new(STREAMS_MAX).into(),
-            requests: Semaphore::new(REQUESTS_MAX).into(),
+            requests: Semaphore::new(requests_max).into(),
+            requests_max,
             figures,
             scraping: Arc::default(),
         }

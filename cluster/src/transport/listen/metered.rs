@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::session::Session;
 use crate::base::budget::{Budget, Part, Share};
 use crate::transport::Closed;
 use crate::transport::wire::frame::{Frame, FrameKind};
@@ -14,22 +15,32 @@ pub(super) struct Metered {
     budget: Arc<Budget>,
     /// For the request that arrives in parts.
     share: Share,
+    /// The most bytes of it that are kept.
+    limit: usize,
     /// Its id, and its bytes so far.
     unfinished: Option<(u64, usize)>,
 }
 
 impl Metered {
     pub(super) fn new(budget: &Arc<Budget>) -> Self {
-        Self { budget: Arc::clone(budget), share: budget.share(Part::Bodies), unfinished: None }
+        Self { budget: Arc::clone(budget), share: budget.share(Part::Bodies), limit: 0, unfinished: None }
     }
 
-    pub(super) async fn next(&mut self, reader: &mut FrameReader) -> Result<Frame, Closed> {
+    pub(super) async fn next(
+        &mut self,
+        reader: &mut FrameReader,
+        session: &mut dyn Session,
+    ) -> Result<Frame, Closed> {
         let mut frame = self.share.unless_stalled(reader.next()).await.ok_or(Closed::Here)??;
         if frame.kind == FrameKind::Part {
+            if self.unfinished.is_none() {
+                self.limit =
+                    if session.may_be_large(&frame.payload) { usize::MAX } else { ADMIN_REQUEST_BYTES_MAX };
+            }
             // The size is not announced.
-            self.share.wait_for(ADMIN_REQUEST_BYTES_MAX).await;
+            self.share.wait_for(self.limit).await;
             let (_, bytes) = self.unfinished.get_or_insert((frame.id, 0));
-            if *bytes > ADMIN_REQUEST_BYTES_MAX {
+            if *bytes > self.limit {
                 frame.payload.clear();
             }
             *bytes += frame.payload.len();

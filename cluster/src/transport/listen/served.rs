@@ -70,7 +70,7 @@ async fn take_requests(
     loop {
         outbox.room(Order::Any).await;
         let frame = match &mut metered {
-            Some(metered) => metered.next(reader).await,
+            Some(metered) => metered.next(reader, session).await,
             None => reader.next().await,
         };
         let taken = match frame {

@@ -20,6 +20,11 @@ pub(crate) trait Session: Send + 'static {
     /// MUST NOT block: hand work that takes time to a bounded channel or a task, and the [`Reply`] with it.
     fn request(&mut self, payload: Bytes, reply: Reply);
 
+    /// Whether the request of an administrative client that begins with these bytes may exceed the usual limit.
+    fn may_be_large(&self, _head: &[u8]) -> bool {
+        false
+    }
+
     /// Is called once, after the last request. Replies sent from now on are dropped.
     fn closed(&mut self, why: &Closed) {
         let _ = why;

@@ -21,7 +21,7 @@ use tabularaft::admin::monitoring::{MetricFamily, MetricValue};
 use tabularaft::admin::{AdminError, TokenRole};
 
 use crate::problem::Answer;
-use crate::shared::{REQUESTS_MAX, STREAMS_MAX, Shared};
+use crate::shared::{STREAMS_MAX, Shared};
 use crate::system;
 
 pub(crate) async fn metrics(
@@ -33,7 +33,7 @@ pub(crate) async fn metrics(
     // Listing the descriptors of a process with many connections takes a while.
     let text = tokio::task::spawn_blocking(move || {
         let _turn = turn;
-        let in_flight = REQUESTS_MAX - shared.requests.available_permits();
+        let in_flight = shared.requests_max - shared.requests.available_permits();
         let watches = STREAMS_MAX - shared.streams.available_permits();
         prometheus_text(&shared.node.metrics())
             + &encoded(&shared.figures.registry(in_flight, watches))

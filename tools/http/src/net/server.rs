@@ -18,6 +18,7 @@ use super::tls::{RENEWAL_INTERVAL, config_and_end};
 use crate::figures::Figures;
 use crate::problem::Problem;
 use crate::routes::routes;
+use crate::shared::{REQUESTS_MAX, Shared};
 use crate::system;
 
 /// A configuration, and the end of its certificate.
@@ -96,8 +97,11 @@ impl Server {
     pub async fn serve(&self, node: &Node) -> Infallible {
         let unknown =
             async || Problem::not_found("route", "there is no such route; /api/v1/openapi.json lists them");
-        let routes =
-            routes(node, self.settings.access(), Arc::clone(&self.figures), Router::new().fallback(unknown));
+        let routes = routes(
+            Shared::new(node, Arc::clone(&self.figures), REQUESTS_MAX),
+            self.settings.access(),
+            Router::new().fallback(unknown),
+        );
         // Neither arm ends.
         tokio::select! {
             never = self.accept(routes) => never,
