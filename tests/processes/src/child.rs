@@ -50,6 +50,14 @@ impl OwnedChild {
         Pid::from_child(&self.child)
     }
 
+    /// The most memory that it has had resident, in MiB.
+    pub fn peak_mib(&self) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid().as_raw_nonzero()))
+            .expect("it runs");
+        let kib = status.split_whitespace().skip_while(|word| *word != "VmHWM:").nth(1);
+        kib.and_then(|kib| kib.parse::<u64>().ok()).expect("it runs") >> 10
+    }
+
     /// Sends a signal.
     pub fn signal(&self, signal: Signal) {
         kill_process(self.pid(), signal).expect("the process has not been waited for");

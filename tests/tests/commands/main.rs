@@ -5,5 +5,6 @@ mod bad_input;
 mod binary;
 mod conveniences;
 mod http;
+mod s3;
 mod scheduled_backups;
 mod service_commands;

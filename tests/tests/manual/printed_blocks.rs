@@ -115,6 +115,8 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
                 }
                 // A diagram.
                 "text" => {}
+                // `commands/http/nginx.rs` runs these.
+                "js" | "nginx" if page.ends_with("http-api.md") => {}
                 // Settings for a user's manifest are those that this workspace is built with, in some profile.
                 "toml" => {
                     for line in text.lines().map(|line| line.split("  #").next().unwrap().trim_end()) {

@@ -162,3 +162,34 @@ fn after_the_level_has_risen_the_release_is_refused_as_a_peer_and_refuses_the_da
     nodes[2].done(r#"put item {"id":1}"#);
     assert_whole(&nodes, 1);
 }
+
+#[test]
+#[ignore = "`cargo xtask upgrade` runs it"]
+fn a_node_of_the_release_takes_no_narrow_token_for_a_wide_one() {
+    let mut node = NodeProcess::new(1);
+    node.program = released();
+    node.restart(&[]);
+    // Release 0.1.0 has no tokens.
+    if node.json::<Value>("cluster status")["version"] == "0.1.0" {
+        return;
+    }
+    create_table(&node);
+    node.stop();
+    node.program = todays();
+    node.restart(&[]);
+    let kinds = [
+        "wide --role write",
+        "a --role metrics",
+        "b --role write --table other",
+        "c --role write --expires 1h",
+    ];
+    let tokens = kinds.map(|kind| node.done(&format!("token create {kind}")));
+    node.stop();
+    node.program = released();
+    node.restart(&["--http", "0", "--http-require-token"]);
+    let line = node.first_line();
+    let scan = format!("scan item --node {}", line.rsplit_once("http=").unwrap().1);
+    let opens = tokens
+        .map(|token| node.command(&scan).env("STORE_TOKEN", token.trim()).output().unwrap().status.success());
+    assert_eq!(opens, [true, false, false, false]);
+}

@@ -80,9 +80,9 @@ def events(stream: http.client.HTTPResponse) -> Iterator[dict[str, str]]:
 
 def write_and_read(cluster: Cluster, table: str, count: int) -> None:
     for number in range(count):
-        path, record = f"tables/{table}/records/{number}", {"id": number, "text": f"record {number}"}
+        path, record = f"tables/{table}/records?key={number}", {"id": number, "text": f"record {number}"}
         cluster.call(path, "PUT", record)
-        read = cluster.call(f"{path}?read=linearizable")["records"][0]["record"]
+        read = cluster.call(f"{path}&read=linearizable")["records"][0]["record"]
         if read != record:
             sys.exit(f"wrote {record}, and read {read}")
 

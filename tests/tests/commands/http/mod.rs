@@ -8,6 +8,8 @@ mod console;
 mod deployment;
 mod fleet;
 mod limits;
+mod memory;
 mod monitoring;
+mod nginx;
 mod openapi;
 mod support;

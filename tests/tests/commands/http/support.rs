@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::Arc;
 
 use serde_json::Value;
 use tabularaft::Node;
@@ -91,15 +92,21 @@ impl Http {
 
     /// Sends a request, and reads nothing.
     pub(super) fn begin(&self, method: &str, path: &str, body: &[u8]) -> TcpStream {
+        self.try_begin(method, path, body).unwrap()
+    }
+
+    pub(super) fn try_begin(&self, method: &str, path: &str, body: &[u8]) -> std::io::Result<TcpStream> {
         let mut head = format!("{method} {path} HTTP/1.0\r\n");
         head.extend(self.headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
         if !head.contains("content-length") {
             head += &format!("content-length: {}\r\n", body.len());
         }
-        let mut stream = TcpStream::connect(&self.address).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.write_all(&[head.as_bytes(), b"\r\n", body].concat()).unwrap();
-        stream
+        let mut stream = TcpStream::connect(&self.address)?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        let (first, rest) = body.split_at(body.len().min(1 << 20));
+        stream.write_all(&[head.as_bytes(), b"\r\n", first].concat())?;
+        stream.write_all(rest)?;
+        Ok(stream)
     }
 
     pub(super) fn send(&self, method: &str, path: &str, body: impl AsRef<[u8]>) -> Reply {
@@ -134,6 +141,17 @@ impl Events {
             head: head.to_lowercase(),
             lines,
         }
+    }
+
+    /// The id and the data of each event that has an id, until the stream ends or breaks.
+    pub(super) fn until_end(mut self) -> impl Iterator<Item = (String, Value)> {
+        std::iter::from_fn(move || {
+            let mut text = String::new();
+            while self.lines.read_line(&mut text).ok()? > 1 {}
+            let whole = text.strip_suffix("\n\n")?;
+            let field = |name: &str| whole.lines().find_map(|line| line.strip_prefix(name));
+            Some((field("id: ")?.to_owned(), field("data: ")?.parse().unwrap()))
+        })
     }
 
     /// The id and the data of the next event, which must have this name. Positions are skipped.
@@ -172,4 +190,22 @@ pub(super) const WORDS: &str = "/api/v1/tables/disc_word/records";
 
 pub(super) fn put_word(http: &Http, key: &str, word: &str) -> Reply {
     http.send("PUT", &format!("{WORDS}/{key}"), serde_json::json!({ "key": key, "word": word }).to_string())
+}
+
+/// Runs `work` while each of `count` threads repeats `step` with its number.
+pub(super) fn under_load(count: usize, step: impl Fn(usize) + Sync, work: impl FnOnce()) {
+    std::thread::scope(|scope| {
+        // It is dropped at a panic too.
+        let working = Arc::new(());
+        for number in 0..count {
+            let working = Arc::downgrade(&working);
+            let step = &step;
+            scope.spawn(move || {
+                while working.strong_count() > 0 {
+                    step(number);
+                }
+            });
+        }
+        work();
+    });
 }

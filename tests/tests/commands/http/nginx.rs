@@ -1,0 +1,167 @@
+//! The guide's nginx block and its JavaScript example.
+
+use std::fs;
+use std::net::TcpStream;
+use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use serde_json::json;
+use tabularaft_processes::network::reserved_port::ReservedPort;
+use tabularaft_processes::{
+    NodeProcess, OwnedChild, await_one_cluster, has_program, on_loopback, static_seeds,
+};
+use tabularaft_tests::{PATIENCE, wait_for_blocking};
+
+use super::chromium::Chromium;
+use super::support::{Http, succeeds, under_load};
+
+const USERS: &str = "/store/api/v1/tables/user";
+
+fn block_of_the_guide(language: &str) -> &'static str {
+    let guide = include_str!("../../../../docs/guide/http-api.md");
+    guide.split("```").find_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).unwrap()
+}
+
+/// Three nodes with the table `user`, behind nginx.
+struct Proxied {
+    _nginx: OwnedChild,
+    nodes: Vec<NodeProcess>,
+    http: Http,
+    token: String,
+    _ports: [ReservedPort; 4],
+}
+
+impl Proxied {
+    fn start() -> Self {
+        let ports = [(); 4].map(|()| ReservedPort::take().unwrap());
+        let front = ports[3].address().to_string();
+        let mut block = block_of_the_guide("nginx").replace("8080", &front);
+        let mut nodes = on_loopback(3);
+        let seeds = static_seeds(&nodes);
+        for (at, node) in nodes.iter_mut().enumerate() {
+            let address = ports[at].address().to_string();
+            block = block.replace(&format!("10.0.0.{}:7180", at + 1), &address);
+            node.start_with(&[&seeds, "--form=first-seed", "--http", &address, "--http-behind-proxy"], "");
+        }
+        assert!(!block.contains("10.0.0."), "{block}");
+        await_one_cluster(&nodes);
+        nodes[0].done(
+            "table create user --kind ordered-set --copy disc --field id:u64 --field name:string --key id",
+        );
+        let token = nodes[0].done("token create shop --role write").trim().to_owned();
+
+        let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+            .map(|it| format!("{it}_temp_path {it};"))
+            .concat();
+        let settings = format!(
+            "daemon off; master_process off; pid pid; events {{}} http {{ access_log off; {folders} {block} }}"
+        );
+        fs::write(nodes[0].dir().join("nginx.conf"), settings).unwrap();
+        let nginx = OwnedChild::spawn(
+            Command::new("nginx").args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(nodes[0].dir()),
+        )
+        .unwrap();
+        wait_for_blocking("nginx listens", PATIENCE, || TcpStream::connect(&front).is_ok());
+        Self { _nginx: nginx, nodes, http: Http::at(&front).token(&token), token, _ports: ports }
+    }
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn the_javascript_example_and_the_console_work_behind_nginx() {
+    if !["nginx", "node", "chromium"].into_iter().all(has_program) {
+        return;
+    }
+    let proxied = Proxied::start();
+    let url = format!("{}/store", proxied.http.url());
+    let mut script = Command::new("node");
+    script.args(["--input-type=module", "--eval", block_of_the_guide("js")]);
+    let printed = succeeds(script.env("STORE_URL", &url).env("STORE_TOKEN", &proxied.token));
+    assert!(block_of_the_guide("js").ends_with(&format!("// {printed}")), "{printed}");
+
+    let mut browser = Chromium::start();
+    browser.open(&format!("{url}/console#/tables/user"));
+    browser.shows("This node needs a token");
+    browser.type_text(&proxied.token);
+    browser.enter();
+    browser.shows("9007199254740993");
+}
+
+/// The keys of the changes before that of key 0.
+fn follow(http: &Http, mut after: String) -> Vec<u64> {
+    let mut keys = Vec::new();
+    loop {
+        let events = http.watch(&format!("{USERS}/watch?from={after}"));
+        assert_eq!(events.status, 200);
+        for (id, event) in events.until_end() {
+            after = id;
+            match event["key"].as_u64() {
+                Some(0) => return keys,
+                key => keys.extend(key),
+            }
+        }
+    }
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn a_drained_rolling_restart_behind_nginx_fails_no_write_and_misses_no_change() {
+    if !has_program("nginx") {
+        return;
+    }
+    let mut proxied = Proxied::start();
+    let http = proxied.http.clone();
+    let page = http.get(&format!("{USERS}/records?read=linearizable")).ok();
+    let watch = std::thread::spawn(move || follow(&http, page["position"].as_str().unwrap().to_owned()));
+    // A write that nginx has sent twice would fail its condition.
+    let writer = proxied.http.with("if-none-match", "*");
+    let put = |id: u64| {
+        writer
+            .send("PUT", &format!("{USERS}/records?key={id}"), json!({ "id": id, "name": "" }).to_string())
+            .ok();
+    };
+    let next = AtomicU64::new(1);
+    let await_writes = || {
+        let before = next.load(Ordering::Relaxed);
+        wait_for_blocking("writes continue", PATIENCE, || next.load(Ordering::Relaxed) > before + 100);
+    };
+    under_load(
+        16,
+        |_| put(next.fetch_add(1, Ordering::Relaxed)),
+        || {
+            for node in &mut proxied.nodes {
+                await_writes();
+                node.done("node drain");
+                node.done("node await-safe-to-stop --timeout 60");
+                node.stop();
+                await_writes();
+                node.start();
+                node.await_line("ready name=");
+            }
+        },
+    );
+    put(0);
+    let mut keys = watch.join().unwrap();
+    keys.sort_unstable();
+    eprintln!("{} changes", keys.len());
+    assert!(keys.into_iter().eq(1..next.into_inner()));
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn each_node_behind_nginx_resumes_a_watch_from_before_its_restart() {
+    if !has_program("nginx") {
+        return;
+    }
+    let mut proxied = Proxied::start();
+    let page = proxied.http.get(&format!("{USERS}/records?read=linearizable")).ok();
+    for id in [2, 1, 0] {
+        proxied.nodes[0].done(&format!(r#"put user {{"id":{id},"name":""}}"#));
+    }
+    proxied.nodes[0].stop();
+    proxied.nodes[0].start();
+    proxied.nodes[0].await_line("ready name=");
+    for _ in &proxied.nodes {
+        assert_eq!(follow(&proxied.http, page["position"].as_str().unwrap().to_owned()), [2, 1]);
+    }
+}
