@@ -34,3 +34,23 @@ fn a_new_cluster_leaves_the_backups_that_restore_it_and_a_failure_is_in_the_stat
     new.done(&restore);
     assert_eq!(new.done("scan item"), "{\"id\":7}\n");
 }
+
+#[test]
+fn a_setting_or_a_backup_that_is_probably_not_meant_is_refused() {
+    let mut node = NodeProcess::launch("n1@localhost", &[]);
+    for (setting, way_out) in [("to = '~/b'", "whole path"), ("to = 'b'\nevery = '5M'", "30min")] {
+        std::fs::write(node.dir().join("wrong.toml"), format!("[backup]\n{setting}")).unwrap();
+        let output = node.admin("config check wrong.toml");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(way_out), "{output:?}");
+    }
+    assert_eq!(node.admin("token create t --role read --expires 15M").status.code(), Some(2));
+    node.restart(&["--backup-to", "b", "--backup-every", "1s"]);
+    create_table(&node);
+    for (change, records) in [(r#"put item {"id":7}"#, 1), ("delete item 7", 0)] {
+        node.done(change);
+        node.await_json("backup-list b", |all: &Vec<Value>| {
+            all.last().is_some_and(|it| it["records"] == records)
+        });
+    }
+    assert!(node.refused("restore b").contains("--at"));
+}

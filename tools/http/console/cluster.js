@@ -47,7 +47,7 @@ export const overview = {
         ["Largest lag", count(slowest?.lag), slowest?.lag ? `entries, on ${short(slowest.name)}` : "entries", "#/members"],
         ["Tables", count(tables.length), `${plural(sum(tables, (it) => it.copies.records), "record")}, ${bytes(sum(tables, (it) => it.copies.bytes))}`, "#/tables"],
         ["Least free disk", bytes(fullest?.disk_free_bytes), fullest ? `on ${short(fullest.name)}` : "no data directories", "#/members"],
-        ["Last backup", span(status.last_backup_age_ms), Number.isFinite(status.last_backup_age_ms) ? "ago" : "none by a schedule"],
+        ["Last backup", span(status.last_backup_age_ms), Number.isFinite(status.last_backup_age_ms) ? "ago" : "none is known"],
       ]),
       copies(status, short),
       heading("h2", "The last ten minutes"),

@@ -14,7 +14,9 @@ use crate::admin::handlers::server::await_restart;
 use crate::admin::handlers::watch::Form;
 use crate::admin::handlers::{records, scans, watch_elsewhere};
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{PAGE_BYTES_MAX, ReadMode, WatchPage, WatchRecords, WatchRequest, WatchScope};
+use crate::admin::protocol::{
+    PAGE_BYTES_MAX, ReadMode, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedKind,
+};
 use crate::base::budget::{Part, Share};
 use crate::data::events::ClusterPosition;
 use crate::data::query::key_order::stored_at;
@@ -134,6 +136,17 @@ impl Session {
         let form = Form { bytes: Part::Changes.small() * 3 / 4, integers };
         let page = watch_elsewhere::page(&self.node, request, form, &mut share).await?;
         check_watched(&self.node, &self.caller, &page)?;
+        // A restore fills a table under another name, and then gives it this one.
+        if let WatchScope::Table { table, .. } = &request.scope
+            && page.changes.iter().any(|change| {
+                change.kind == WatchedKind::Created && change.table.as_ref() != Some(&table.name)
+            })
+        {
+            return Err(AdminError::refused(format!(
+                "another table has taken the name {} since that position; read it again, and watch from the position of its first page",
+                table.name
+            )));
+        }
         Ok((page, share))
     }
 }
@@ -248,6 +261,9 @@ fn value_bounds(index: &IndexView, values: &KeyRange) -> Result<IndexBounds, Adm
     values.bounds(
         |value| keys.parse(value).map_err(|why| invalid(&why)),
         |prefix| {
+            if keys.parts().len() > 1 && serde_json::from_str::<Vec<serde::de::IgnoredAny>>(prefix).is_ok() {
+                return keys.parse(prefix).map_err(|why| invalid(&why));
+            }
             let start = text.and_then(|first| first.stored().key_prefix_of_text(prefix));
             start
                 .map(|start| keys.bound(start))

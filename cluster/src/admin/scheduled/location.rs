@@ -36,6 +36,11 @@ impl<'t> Place<'t> {
         let is_name = |name: &str| {
             !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it))
         };
+        if text.starts_with('~') {
+            return Err(BackupFailure::Setting(
+                "`~` is not expanded in the location of backups; write the whole path".to_owned(),
+            ));
+        }
         match text.strip_prefix("s3://").map(|rest| rest.split_once('/').unwrap_or((rest, ""))) {
             Some((name, prefix)) if is_name(name) && !prefix.contains('?') => Ok(Self::Bucket { name, prefix }),
             None if !text.is_empty() && !text.contains("://") && !text.starts_with("s3:") => Ok(Self::Folder(text.into())),
@@ -119,13 +124,23 @@ impl BackupLocation {
                 self.text
             )));
         }
+        // Ram tables are empty after a stop of all nodes.
+        let ends_empty = until_unix_ms.is_none() && all.last().is_some_and(|it| it.records == 0);
+        if let Some(full) = all.iter().rfind(|it| it.records > 0).filter(|_| ends_empty) {
+            return Err(BackupFailure::Setting(format!(
+                "the newest backup in {} has no records, and that of {} has {}; choose one with --at",
+                self.text,
+                time_text(full.created_unix_ms),
+                full.records
+            )));
+        }
         all.into_iter().rfind(|it| until_unix_ms.is_none_or(|until| it.created_unix_ms <= until)).ok_or_else(
             || {
                 let of = cluster.map(|cluster| format!(" of the cluster {cluster}")).unwrap_or_default();
                 let until =
                     until_unix_ms.map(|until| format!(" up to {}", time_text(until))).unwrap_or_default();
                 BackupFailure::Setting(format!(
-                    "{} has no scheduled backup{of}{until}; `store-admin backup-list` lists what it has",
+                    "{} has no scheduled backup{of}{until}; `store-admin backup-list` lists what it has, and any other backup is given by its file",
                     self.text
                 ))
             },

@@ -42,7 +42,11 @@ fn to_text<S: Serializer>(every: &Duration, serializer: S) -> Result<S::Ok, S::E
 }
 
 fn from_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    let every = String::deserialize(deserializer).ok().and_then(|text| humantime::parse_duration(&text).ok());
+    // `M` would be months.
+    let every = String::deserialize(deserializer)
+        .ok()
+        .filter(|text| !text.contains('M'))
+        .and_then(|text| humantime::parse_duration(&text).ok());
     every.ok_or_else(|| {
         D::Error::custom(r#"write `every` as text with a unit, such as "30min", "6h" or "1day""#)
     })

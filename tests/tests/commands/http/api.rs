@@ -139,3 +139,20 @@ async fn the_routes_work_under_a_path_of_the_application() {
     );
     assert_eq!(client.unwrap().status().await.unwrap().node, *node.name());
 }
+
+#[test]
+fn a_prefix_of_an_index_may_be_an_array_and_no_watch_resumes_across_a_restore() {
+    let node = tabularaft_processes::NodeProcess::launch("n1@localhost", &["--http", "0"]);
+    let http = Http::at(node.first_line().rsplit_once("http=").unwrap().1);
+    node.done("table create t --kind set --copy ram --field a:string --field b:string --key a");
+    node.done("index add t both --on a,b");
+    node.done(r#"put t {"a":"x","b":"y"}"#);
+    assert_eq!(keys(&http.get("/api/v1/tables/t/records?index=both&prefix=%5B%22x%22%5D").ok()), ["x"]);
+    let (_, before) = http.watch("/api/v1/tables/t/watch").next("position");
+    node.done("backup t.backup");
+    node.done("restore t.backup --replace");
+    assert_eq!(
+        http.watch(&format!("/api/v1/tables/t/watch?from={}", before["position"].as_str().unwrap())).status,
+        409
+    );
+}

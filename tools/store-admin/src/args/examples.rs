@@ -21,7 +21,7 @@ const EXAMPLES: &[&str] = &[
     "config show node.toml --discovery static:a:7100,b:7100",
     "secret new cluster.secret",
     "secret begin-rotation cluster.secret",
-    "token create prometheus --role read",
+    "token create prometheus --role metrics",
     "token revoke prometheus",
     "support gather report.json",
     "completion bash",

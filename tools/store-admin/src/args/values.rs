@@ -51,8 +51,11 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
 
 /// A time with a unit, such as `6h`.
 pub(super) fn span(text: &str) -> Result<Duration, String> {
+    // `M` would be months.
     humantime::parse_duration(text)
-        .map_err(|_| "write it with a unit, such as 90s, 30min, 6h or 7days".to_owned())
+        .ok()
+        .filter(|_| !text.contains('M'))
+        .ok_or_else(|| "write it with a unit, such as 90s, 30min, 6h or 7days".to_owned())
 }
 
 /// A time of RFC 3339, in milliseconds since 1970. Without an offset it is in UTC.
