@@ -12,8 +12,8 @@ pub use crate::data::events::{InvalidPosition, SubscribeError};
 pub use crate::data::table::{BulkError, InvalidCursor};
 pub use crate::data::transaction::{TransactionError, TxError};
 pub use crate::engine::error::{
-    FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, StartError,
-    TableError, TooLarge, WriteError,
+    FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, RemoteError,
+    StartError, TableError, TooLarge, WriteError,
 };
 pub use crate::engine::write::{DuplicateValue, Rejection, TableLimit};
 pub use crate::membership::recover::RecoverError;
@@ -122,6 +122,7 @@ fn is_other_retryable(error: &(dyn std::error::Error + 'static)) -> bool {
     let of_bulk = |error: &BulkError| error.done == 0 && error.cause.is_retryable();
     error.downcast_ref().is_some_and(of_admin)
         || error.downcast_ref().is_some_and(of_backup)
+        || error.downcast_ref().is_some_and(RemoteError::is_retryable)
         || error.downcast_ref().is_some_and(of_bulk)
         || error.downcast_ref().is_some_and(ConnectError::is_retryable)
         || error.downcast_ref().is_some_and(IndexReadError::is_retryable)
@@ -149,6 +150,7 @@ impl_others!(
     crate::transport::Refusal,
     crate::transport::SecretError,
     crate::transport::TransportError,
+    crate::engine::error::RemoteError,
     crate::engine::error::TooLarge,
     tabularaft_discovery::DiscoveryError,
     tabularaft_schema::Error,

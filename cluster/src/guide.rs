@@ -15,6 +15,7 @@
 //! [events.md]: crate::guide::events
 //! [backup.md]: crate::guide::backup
 //! [membership.md]: crate::guide::membership
+//! [learners-and-clients.md]: crate::guide::learners_and_clients
 //! [forming.md]: crate::guide::forming
 //! [member-events.md]: crate::guide::member_events
 //! [drain.md]: crate::guide::drain
@@ -90,6 +91,9 @@ pub mod backup {}
 ///
 #[doc = include_str!("../guide/membership.md")]
 pub mod membership {}
+
+#[doc = include_str!("../guide/learners-and-clients.md")]
+pub mod learners_and_clients {}
 
 /// [configuration.md#discovery]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md#discovery
 ///

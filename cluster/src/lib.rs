@@ -55,6 +55,7 @@
 //! | filter and sort | [`Table::query`] | [`query`] |
 //! | change several records at once | [`Node::transaction`] | [`transaction`] |
 //! | follow changes | [`Table::subscribe`] | [`events`] |
+//! | use a table without a copy, or without a node | [`Node::remote_table`], [`remote::Client`] | [`remote`] |
 //! | let each part of a program declare its tables | [`Module`] | [`guide::modules`], [`lifecycle`] |
 //! | form a cluster, and watch its members | [`NodeBuilder::join`], [`Node::membership`] | [`discovery`], [`membership`] |
 //! | call a service by its name | [`Node::serve`], [`Node::proxy`] | [`services`], [`calls`], [`needs`] |
@@ -117,6 +118,8 @@ mod server;
 mod topics;
 pub mod transport;
 
+#[doc(inline)]
+pub use admin::remote;
 pub use coordination::{calls, locks, needs, registry as system_tables, services, singletons};
 pub use data::query;
 pub use tabularaft_schema as schema;

@@ -9,6 +9,8 @@ pub(crate) mod handlers;
 mod local;
 pub mod monitoring;
 pub mod protocol;
+#[doc(hidden)]
+pub mod remote;
 pub(crate) mod scheduled;
 mod state;
 #[cfg(test)]

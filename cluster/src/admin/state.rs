@@ -12,6 +12,7 @@ use super::handlers::operations::Operations;
 use crate::base::budget::Share;
 use crate::base::executor::Executor;
 use crate::base::runtime;
+use crate::engine::transfer::stride::Stride;
 use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.
@@ -87,4 +88,7 @@ pub(crate) struct HeldBackup {
     pub(super) next: u64,
     /// The previous part, in case it did not arrive and is requested again.
     pub(super) last: Option<BackupPart>,
+    pub(super) stride: Stride,
+    /// When the last answer left.
+    pub(super) answered_at: Instant,
 }

@@ -7,7 +7,7 @@ use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{IndexState, View};
 
 use crate::base::runtime::{self, Boxed};
-use crate::engine::error::NotReady;
+use crate::engine::error::{NotReady, ReadError};
 use crate::engine::raft::Hearing;
 use crate::engine::replica::Replica;
 use crate::node::health::{self, Verdict};
@@ -40,7 +40,7 @@ pub(crate) fn wait<'a>(
                 let (tables, why, presence) = match &node.replica() {
                     Some(replica) => (
                         not_loaded(replica, tables),
-                        reason(&health::of(node), replica).await,
+                        why_missing(node, replica, tables).await,
                         presence(replica).await,
                     ),
                     None => (Vec::new(), node.why_no_replica(), VoterCount::default()),
@@ -104,6 +104,17 @@ pub(crate) fn not_loaded(replica: &Replica, tables: &[&str]) -> Vec<TableName> {
     }
     let is_ready = |name: &TableName| view.table_named(name).is_some_and(|copy| copy.is_ready());
     tables.iter().filter_map(|name| TableName::new(name).ok()).filter(|name| !is_ready(name)).collect()
+}
+
+async fn why_missing(node: &NodeShared, replica: &Replica, tables: &[&str]) -> String {
+    let verdict = health::of(node);
+    let schema = Arc::clone(replica.store.view().schema());
+    let lacked = tables.iter().find(|table| schema.mode_on(table, &node.name).is_none());
+    match lacked.filter(|_| verdict.why_not_current().is_none()).and_then(|name| TableName::new(name).ok()) {
+        Some(name) if schema.table(name.as_str()).is_some() => ReadError::NoCopy(name).to_string(),
+        Some(name) => ReadError::NoSuchTable(name).to_string(),
+        None => reason(&verdict, replica).await,
+    }
 }
 
 /// Why a node is not ready, with more detail than its health may show.

@@ -1,5 +1,6 @@
 //! Describing a node and starting it.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -7,7 +8,7 @@ use std::sync::atomic::Ordering;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
-use tabularaft_schema::NodeName;
+use tabularaft_schema::{NodeName, TableName};
 
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
@@ -70,6 +71,7 @@ pub struct NodeBuilder {
     pub(super) seams: StorageSeams,
     pub(super) discovery: Option<Arc<dyn Discovery>>,
     pub(super) join_checks: Vec<JoinCheck>,
+    pub(super) held_tables: Option<BTreeSet<TableName>>,
     form: Option<Form>,
     lease: Option<Arc<dyn Lease>>,
     shutdown_hooks: Vec<ShutdownHook>,
@@ -96,6 +98,7 @@ impl NodeBuilder {
             seams: StorageSeams::default(),
             discovery: None,
             join_checks: Vec::new(),
+            held_tables: None,
             form: None,
             lease: None,
             shutdown_hooks: Vec::new(),
@@ -165,6 +168,12 @@ impl NodeBuilder {
     )]
     pub fn join(mut self, peer: impl Into<String>) -> Self {
         self.join = Some(peer.into());
+        self
+    }
+
+    /// The node is a learner that holds only these tables, and those with local content. [`Node::remote_table`] reads the others.
+    pub fn hold_only(mut self, tables: impl IntoIterator<Item = TableName>) -> Self {
+        self.held_tables = Some(tables.into_iter().collect());
         self
     }
 
@@ -314,6 +323,7 @@ impl NodeBuilder {
 
     async fn open(mut self) -> Result<Starting, StartError> {
         self.config.discovery.form = self.form.or(self.config.discovery.form);
+        self.config.voter &= self.held_tables.is_none();
         self.config.validate()?;
 
         if self.lease.is_none() && self.config.downing.strategy == DowningStrategy::LeaseMajority {

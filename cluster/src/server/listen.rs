@@ -62,7 +62,7 @@ pub(crate) async fn listen(
         listen_address,
         advertise: Mutex::new(advertise),
         wiring: &WIRING,
-        membership: MembershipState::new(formation, join_checks),
+        membership: MembershipState::new(formation, join_checks, builder.held_tables.clone()),
         coordination,
         stopped: watch::Sender::new(None),
         tasks: Tasks::new(runtimes),

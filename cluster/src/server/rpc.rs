@@ -12,15 +12,16 @@ use crate::admin::handlers::watch_elsewhere;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::AdminReply;
 use crate::base::executor::Executor;
-use crate::engine::replica::Replica;
 use crate::engine::replica::description::describe;
 use crate::engine::replica::read_index::read_index;
+use crate::engine::replica::{Replica, informants};
 use crate::engine::rpc::learned_addresses::{ADDRESSES_MAX, NodeAddress};
 use crate::engine::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
 use crate::engine::write::{Work, lock_local};
 use crate::membership::changes::leader_answer::answer_of;
 use crate::membership::changes::removal_watch::{accept_removal, other_members};
 use crate::membership::changes::{self, incarnation_check};
+use crate::membership::failure_detector::prober;
 use crate::membership::roster::details;
 use crate::node::shared::NodeShared;
 use crate::transport::fault_log::PeerFaults;
@@ -86,12 +87,22 @@ impl Session for CallsSession {
                     }
                 });
             }
+            Call::Remote(request) => {
+                let Some(node) = self.node.upgrade() else { return };
+                self.executor
+                    .spawn(async move { reply.send(crate::admin::remote::serve(&node, request).await) });
+            }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
                 let from = self.peer.identity.node_id;
                 self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
-                        reply.send_encoded(&answer(&node, cluster_id, from, call).await);
+                        let awaits_log = matches!(call, Call::ReadIndex { .. } | Call::Lock { .. });
+                        let answer = answer(&node, cluster_id, from, call).await;
+                        if let Some(replica) = node.replica_for(cluster_id) {
+                            hurry(&replica, from, awaits_log);
+                        }
+                        reply.send_encoded(&answer);
                     }
                 });
             }
@@ -110,12 +121,25 @@ async fn forward(
     while let Some((batch, reply)) = waiting.recv().await {
         let Some(replica) = node.upgrade().and_then(|node| node.replica_for(cluster_id)) else { continue };
         let (answered, answer) = oneshot::channel();
+        let from = batch.incarnation.node;
+        let asked = Arc::downgrade(&replica);
         if replica.work.send(Work::Batch { batch, reply: answered }).await.is_err() {
             continue;
         }
         replica.peers.runtimes().own.spawn(async move {
-            reply.send_encoded(&Answer::Write(that_fit(answer.await.unwrap_or_default())));
+            let outcomes = answer.await.unwrap_or_default();
+            if let Some(replica) = asked.upgrade() {
+                hurry(&replica, from, true);
+            }
+            reply.send_encoded(&Answer::Write(that_fit(outcomes)));
         });
+    }
+}
+
+/// A learner that calls is alive. If it now waits for the log, it does not wait for its turn too.
+fn hurry(replica: &Replica, from: NodeId, awaits_log: bool) {
+    if let Some(raft) = replica.raft() {
+        raft.pacing.hurry(from, replica.last_position().filter(|_| awaits_log).map_or(0, |last| last.index));
     }
 }
 
@@ -129,7 +153,8 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         },
         Call::JoinCheck(request) => changes::check_joiner(node, &replica, &request).await,
         Call::FindCluster(theirs) => crate::membership::formation::probe::answer(node, &theirs),
-        Call::Probe(matrix) => crate::membership::failure_detector::prober::answer(node, &replica, matrix),
+        Call::Probe(matrix) => prober::answer(node, &replica, matrix),
+        Call::ShortProbe { news, digest } => prober::answer_short(node, &replica, news, digest),
         Call::BeginLeave(of) => as_leader(changes::begin_leave(&replica, of, node.is_stopping()).await),
         Call::TransferLeader { term, to } => {
             crate::membership::roster::leadership::answer(&replica, term, to).await
@@ -182,7 +207,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         | Call::ReadIndex { group }
         | Call::Lock { group, .. }
         | Call::Unlock { group, .. } => Answer::Failed(format!("no raft group {group} here")),
-        Call::Admin(_) => {
+        Call::Admin(_) | Call::Remote(_) => {
             Answer::Failed("an administrative request was nested inside another one".to_owned())
         }
     }
@@ -232,7 +257,9 @@ fn may_rejoin(replica: &Replica, node: NodeId, name: &NodeName, address: &str, a
 /// Exchanges addresses: afterwards each side knows those of both.
 fn addresses(replica: &Replica, reported: &[NodeAddress]) -> Vec<NodeAddress> {
     reported.iter().take(ADDRESSES_MAX).for_each(|address| replica.peers.learn(address));
-    let mut known = replica.peers.addresses();
+    // Only a joiner reports none, and it needs all.
+    let mut known =
+        if reported.is_empty() { replica.peers.addresses() } else { informants::addresses(replica) };
     known.push(replica.own_address());
     known
 }

@@ -50,7 +50,7 @@ pub struct IndexKeys {
     /// What the values mean; of an index over several fields, what each of them means.
     parts: Vec<LogicalType>,
     /// The table's layout and a record type, if the values are those that this type reads.
-    read_by: Option<(Arc<Layout>, &'static Declaration)>,
+    read_by: Option<(Arc<Layout>, Arc<Layout>, RecordShape)>,
 }
 
 #[derive(Clone, Debug)]
@@ -124,12 +124,8 @@ impl IndexKeys {
 
     /// The values of an index as a program finds them in the records that it reads from a table with this layout.
     #[doc(hidden)]
-    pub fn of_program(
-        own: &'static Declaration,
-        index: &IndexDef,
-        table: &Arc<Layout>,
-    ) -> Result<Self, IndexError> {
-        let read_by = (Arc::clone(table), own);
+    pub fn of_program(own: &Declaration, index: &IndexDef, table: &Arc<Layout>) -> Result<Self, IndexError> {
+        let read_by = (Arc::clone(table), Arc::clone(&own.layout), own.def.shape.clone());
         Ok(Self { read_by: Some(read_by), ..Self::with_layout(&own.def, &own.layout, index)? })
     }
 
@@ -241,10 +237,10 @@ impl IndexKeys {
     ) -> Result<(), RecordError> {
         values.clear();
         let gathered = match &self.read_by {
-            Some((table, own)) => {
+            Some((table, own, shape)) => {
                 // A record that the program cannot read as a whole is found, so that reading it gives the error.
-                let read = own.layout.convert_only(record, table, |place| self.source.reads(place));
-                read.and_then(|read| self.gather(&own.def.shape, &read, values))
+                let read = own.convert_only(record, table, |place| self.source.reads(place));
+                read.and_then(|read| self.gather(shape, &read, values))
             }
             None => self.gather(shape, record, values),
         };

@@ -86,6 +86,22 @@ impl Declaration {
         }
     }
 
+    /// The declaration of another program's type. It encodes and decodes nothing.
+    #[must_use]
+    pub fn foreign(def: TableDef, layout: Arc<Layout>) -> Self {
+        Self {
+            declared: Arc::new((*layout).clone().with_history(History::of(&def))),
+            bare: Arc::new(layout.without_details()),
+            reader: None,
+            has_derived: false,
+            def,
+            layout,
+            is_postcard: false,
+            by_hand: None,
+            converted: AtomicU64::new(0),
+        }
+    }
+
     /// The declaration of a type that implements [`Record`] by hand.
     pub(crate) fn by_hand<R: Record>() -> &'static Self {
         static ALL: RwLock<BTreeMap<TypeId, &'static Declaration>> = RwLock::new(BTreeMap::new());

@@ -48,7 +48,7 @@ impl<'a> IndexEntry<'a> {
 }
 
 /// A range of an index, given by the bytes of its entries.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct IndexBounds {
     /// Where they begin.
     pub low: Bound<Vec<u8>>,

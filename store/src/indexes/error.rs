@@ -3,7 +3,8 @@
 use tabularaft_schema::TableName;
 
 /// A read through a secondary index that this node cannot serve, at the moment or at all.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
+// Wire format: add, never change or reuse a variant.
 #[non_exhaustive]
 pub enum IndexReadError {
     /// The table has no index of this name.

@@ -141,16 +141,7 @@ fn encode_call(request: &AdminRequest) -> Bytes {
 
 fn open<'a>(address: &'a str, config: &'a TransportConfig) -> BoxFuture<'a, Result<Connection, AdminError>> {
     Box::pin(async move {
-        let hello = Hello {
-            feature_level: config.feature_level.into(),
-            // An operator's tool belongs to no cluster and talks to any.
-            cluster_name: String::new(),
-            cluster_id: None,
-            from: PeerIdentity::client(),
-            role: Role::Client,
-            lane: Lane::Calls,
-            wants: None,
-        };
+        let hello = hello(config.feature_level);
         let host = Host::for_tasks();
         let mut opening = pin!(Connection::open(address, hello, config));
         poll_fn(|context| host.enter(|| opening.as_mut().poll(context)))
@@ -166,4 +157,17 @@ fn unreachable(error: &ConnectError) -> AdminError {
     };
     let cause = std::error::Error::source(error).map(|cause| format!(" ({cause})")).unwrap_or_default();
     AdminError::unreachable(format!("{error}{cause}{hint}"))
+}
+
+pub(crate) fn hello(feature_level: u8) -> Hello {
+    Hello {
+        feature_level: feature_level.into(),
+        // A client belongs to no cluster and talks to any.
+        cluster_name: String::new(),
+        cluster_id: None,
+        from: PeerIdentity::client(),
+        role: Role::Client,
+        lane: Lane::Calls,
+        wants: None,
+    }
 }

@@ -15,10 +15,11 @@ use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableS
 use crate::admin::state::HeldBackup;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
+use crate::engine::transfer::stride::Stride;
 use crate::engine::write::{Guard, Op, Request};
 use crate::node::shared::NodeShared;
 
-/// The approximate size of one part.
+/// The approximate size of one part, unless the client is far away.
 pub(crate) const PART_BYTES: usize = 1 << 20;
 
 /// A backup of the newest view.
@@ -42,7 +43,16 @@ pub(crate) async fn source(
         created_unix_ms: runtime::unix_ms(),
         written_by: concat!("tabularaft ", env!("CARGO_PKG_VERSION")).to_owned(),
     };
-    let source = BackupSource::new(view, &header, tables).map_err(refused)?;
+    let schema = Arc::clone(view.schema());
+    let source = BackupSource::new(view, &header, tables).map_err(|error| match error {
+        BackupError::Store(StoreError::NotHeld { table }) => {
+            let name = schema.table_by_id(table).map_or("", |table| table.def.name.as_str());
+            AdminError::refused(format!(
+                "this node holds no copy of table {name}; ask a voter, or leave the table out"
+            ))
+        }
+        other => refused(other),
+    })?;
     Ok((header, source))
 }
 
@@ -54,6 +64,8 @@ pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: 
         has_all_tables: tables.is_empty(),
         next: 0,
         last: None,
+        stride: Stride::new(PART_BYTES),
+        answered_at: runtime::now(),
     });
     let busy = || AdminError::not_ready("too many backups are under way on this node; try again later");
     let backup = node.admin.backups.hold(Arc::new(held)).ok_or_else(busy)?;
@@ -97,11 +109,14 @@ impl HeldBackup {
             return Err(out_of_order());
         }
         let source = self.source.as_mut().ok_or_else(out_of_order)?;
-        let part = source.next_part(PART_BYTES).map_err(refused)?.ok_or_else(out_of_order)?;
+        self.stride
+            .note(self.last.take().map_or(0, |last| last.bytes.len()), runtime::now() - self.answered_at);
+        let part = source.next_part(self.stride.bytes()).map_err(refused)?.ok_or_else(out_of_order)?;
         if part.end.is_some() {
             self.source = None;
         }
         (self.next, self.last) = (number + 1, Some(part.clone()));
+        self.answered_at = runtime::now();
         Ok(part)
     }
 }
@@ -111,9 +126,7 @@ fn refused(error: BackupError) -> AdminError {
     match error {
         BackupError::NoSuchTable { .. } => AdminError::not_found(message),
         BackupError::Store(StoreError::TableLoading { .. }) => AdminError::not_ready(message),
-        BackupError::Store(StoreError::NotHeld { .. }) => {
-            AdminError::refused(format!("{message}; ask another node, or leave the table out"))
-        }
+
         _ => AdminError::internal(message),
     }
 }

@@ -126,21 +126,25 @@ pub(super) fn bytes_of(page: &WatchPage) -> usize {
 }
 
 /// The changes of a page, which still share their records with the history.
-struct Gathered {
-    changes: Vec<(SelectedChange, ClusterPosition)>,
+pub(crate) struct Gathered {
+    pub(crate) changes: Vec<(SelectedChange, ClusterPosition)>,
     bytes: usize,
-    next: WatchCursor,
+    pub(crate) next: WatchCursor,
     ended: bool,
 }
 
 impl Gathered {
+    pub(crate) fn after(next: WatchCursor) -> Self {
+        Self { changes: Vec::new(), bytes: 0, next, ended: false }
+    }
+
     fn shown(self, integers: Integers) -> Result<WatchPage, AdminError> {
         let changes = self.changes.iter().map(|(given, position)| watched(given, *position, integers));
         Ok(WatchPage { changes: changes.collect::<Result<_, _>>()?, next: self.next, ended: self.ended })
     }
 
     /// Waits for a first change and adds those that are available without waiting, up to the size of a page.
-    async fn fill(&mut self, feed: &mut Feed, bytes_max: usize) -> Result<(), SubscribeError> {
+    pub(crate) async fn fill(&mut self, feed: &mut Feed, bytes_max: usize) -> Result<(), SubscribeError> {
         feed.skip(self.next.given as usize).await?;
         let mut next = feed.next().await?;
         while let Some(given) = next {
@@ -172,7 +176,7 @@ async fn gather(
         (Feed::new(&replica, selector(&replica.store.view(), scope)), Arc::clone(&replica.store))
     };
     feed.resume(cursor.position, deadline).await?;
-    let mut gathered = Gathered { changes: Vec::new(), bytes: 0, next: cursor, ended: false };
+    let mut gathered = Gathered::after(cursor);
     match runtime::until(deadline, gathered.fill(&mut feed, form.bytes)).await {
         // After a stop the client needs the last position, since the next history begins there.
         None | Some(Err(SubscribeError::Read(ReadError::Stopped))) => {
@@ -252,7 +256,7 @@ fn watched(
     Ok(WatchedChange { position, index: index.0, more, kind, table, key, old, new, version, member })
 }
 
-fn watched_kind(kind: ChangeKind) -> (WatchedKind, Option<WatchedMember>) {
+pub(crate) fn watched_kind(kind: ChangeKind) -> (WatchedKind, Option<WatchedMember>) {
     match kind {
         ChangeKind::Put => (WatchedKind::Put, None),
         ChangeKind::Delete => (WatchedKind::Delete, None),

@@ -12,11 +12,11 @@ use crate::engine::error::StartError;
 use crate::node::shared::NodeShared;
 
 /// The tables of all boot hooks. From now on the program may open them, also before they are expanded.
-pub(crate) fn wanted(node: &NodeShared) -> Result<Vec<Wanted>, StartError> {
+pub(crate) fn wanted(node: &NodeShared) -> Result<Vec<Wanted<'static>>, StartError> {
     let boot = tabularaft_schema::__private::boot_all()
         .map_err(|error| StartError::Boot { module: "boot".to_owned(), why: error.to_string() })?;
     let wanted = boot.tables().map(|def| Wanted { def: def.clone(), own: boot.declaration(&def.name) });
-    let declare = |wanted: &Wanted| {
+    let declare = |wanted: &Wanted<'static>| {
         wanted.own.into_iter().for_each(|own| node.record_types.declare(&wanted.def.name, own))
     };
     Ok(wanted.inspect(declare).collect())
@@ -34,7 +34,7 @@ pub(crate) async fn create_tables(node: &Arc<NodeShared>) -> Result<(), StartErr
 ///
 /// The schema on this node's disk may be behind, so a program that is newer than it is judged only after the node has
 /// caught up. Without a leader it starts, and its handles report what is wrong.
-pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted]) -> Result<(), StartError> {
+pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted<'static>]) -> Result<(), StartError> {
     let Some(replica) = node.replica() else { return Ok(()) };
     for wanted in wanted {
         let obstacle = |view: &View| wanted.missing(view).err().filter(|_| !wanted.awaits_migration(view));
@@ -59,11 +59,11 @@ pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted]) -> Result
 /// has changed, or after a join: any other start does not wait for a leader. Fails if a table refuses a new version meanwhile.
 pub(crate) async fn update_tables(
     node: &Arc<NodeShared>,
-    wanted: Vec<Wanted>,
+    wanted: Vec<Wanted<'static>>,
     has_joined: bool,
 ) -> Result<(), StartError> {
     let Some(view) = node.replica().map(|replica| replica.store.view()) else { return Ok(()) };
-    let is_needed = |wanted: &Wanted| match wanted.missing(&view) {
+    let is_needed = |wanted: &Wanted<'static>| match wanted.missing(&view) {
         Ok(Missing::Table) => has_joined,
         Ok(missing) => missing == Missing::Expansion || !wanted.missing_indexes(&view).is_empty(),
         Err(_) => false,
@@ -80,7 +80,7 @@ pub(crate) async fn update_tables(
     }
 }
 
-async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted>) -> Result<(), StartError> {
+async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted<'static>>) -> Result<(), StartError> {
     let mut outcome = Ok(());
     for wanted in wanted {
         while let Some(node) = node.upgrade() {
@@ -103,6 +103,6 @@ async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted>) -> Resul
     outcome
 }
 
-fn failed(wanted: &Wanted, why: &str) -> StartError {
+fn failed(wanted: &Wanted<'static>, why: &str) -> StartError {
     StartError::Boot { module: format!("table {}", wanted.def.name), why: why.to_owned() }
 }

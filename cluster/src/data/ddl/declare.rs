@@ -27,7 +27,7 @@ pub(super) fn view_of(node: &NodeShared) -> Result<Arc<View>, WriteError> {
 }
 
 /// Waits until this node has applied all that is committed.
-pub(super) async fn catch_up(node: &NodeShared) -> Result<(), WriteError> {
+pub(crate) async fn catch_up(node: &NodeShared) -> Result<(), WriteError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let read_index = replica.read_index().ok_or(WriteError::NoLeader)?;
     read_index.wait(runtime::after(node.config.write_timeout())).await.map_err(|_| WriteError::NoLeader)?;
@@ -47,7 +47,7 @@ pub(super) fn is_refusal(error: &TableError) -> bool {
 /// Brings the table to where the program can use it, and warns of what the declaration does not change.
 pub(crate) fn ensure<'a>(
     node: &'a Arc<NodeShared>,
-    wanted: &'a Wanted,
+    wanted: &'a Wanted<'_>,
 ) -> BoxFuture<'a, Result<Attempt, TableError>> {
     Box::pin(async move {
         let name = &wanted.def.name;
@@ -77,7 +77,7 @@ pub(crate) fn ensure<'a>(
 }
 
 /// Creates or expands the table.
-async fn declare(node: &Arc<NodeShared>, wanted: &Wanted, own: &Declaration) -> Result<(), TableError> {
+async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration) -> Result<(), TableError> {
     let name = &wanted.def.name;
     // Only this program knows its migrations and all about its type, so it judges before the leader does.
     if own.layout.version() > 1 || wanted.missing(&*view_of(node)?).is_err() {
@@ -123,7 +123,7 @@ pub(super) async fn follow_copy_mode(node: &NodeShared, before: &Table) -> Resul
 /// Adds the missing indexes that are `chosen`. One that is refused does not keep the others from being added.
 async fn add_indexes(
     node: &Arc<NodeShared>,
-    wanted: &Wanted,
+    wanted: &Wanted<'_>,
     chosen: fn(&IndexDef) -> bool,
 ) -> Result<(), TableError> {
     let name = &wanted.def.name;

@@ -60,7 +60,7 @@ pub(crate) async fn renew(node: &Arc<NodeShared>) -> bool {
 /// on this one too.
 pub(super) fn update<'a>(
     node: &'a Arc<NodeShared>,
-    wanted: &'a Wanted,
+    wanted: &'a Wanted<'static>,
     was_usable: bool,
 ) -> BoxFuture<'a, Result<(), TableError>> {
     Box::pin(async move {

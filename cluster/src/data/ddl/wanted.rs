@@ -11,10 +11,10 @@ use crate::base::text::joined;
 
 /// A table that a program wants.
 #[derive(Clone)]
-pub(crate) struct Wanted {
+pub(crate) struct Wanted<'d> {
     pub(crate) def: TableDef,
     /// `None` for a definition that was made at run time.
-    pub(crate) own: Option<&'static Declaration>,
+    pub(crate) own: Option<&'d Declaration>,
 }
 
 /// What is still to be done for a wanted table.
@@ -27,8 +27,8 @@ pub(crate) enum Missing {
     Expansion,
 }
 
-impl Wanted {
-    pub(crate) fn named(table: &TableName, own: &'static Declaration) -> Self {
+impl<'d> Wanted<'d> {
+    pub(crate) fn named(table: &TableName, own: &'d Declaration) -> Self {
         Self { def: TableDef { name: table.clone(), ..own.def.clone() }, own: Some(own) }
     }
 

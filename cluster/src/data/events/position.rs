@@ -61,6 +61,15 @@ impl ClusterPosition {
         }
     }
 
+    /// The compact form for messages.
+    pub(crate) fn to_parts(self) -> (u16, Position, u128) {
+        (self.recoveries, self.entry(), self.cluster_id)
+    }
+
+    pub(crate) fn from_parts((recoveries, entry, cluster_id): (u16, Position, u128)) -> Self {
+        Self { recoveries, index: entry.log_index(), term: entry.term, cluster_id }
+    }
+
     /// The same cluster, at another entry.
     pub(super) fn at(self, entry: Option<Position>) -> Self {
         let entry = entry.unwrap_or_default();
@@ -82,7 +91,7 @@ impl ClusterPosition {
         self.cluster_id
     }
 
-    pub(super) fn entry(&self) -> Position {
+    pub(crate) fn entry(&self) -> Position {
         Position::new(self.term, self.index.0)
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn in_table<'c>(
 /// The entries of the index that a program calls by this name. `value` is the only one that it looks for.
 pub(crate) fn entries<'c>(
     copy: &'c TableView,
-    own: &'static Declaration,
+    own: &'c Declaration,
     name: &str,
     value: Option<&Value>,
 ) -> Result<Entries<'c>, ReadError> {

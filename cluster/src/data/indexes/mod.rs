@@ -16,6 +16,7 @@ mod info;
 mod lead;
 mod report;
 mod scan;
+pub(crate) mod walk;
 
 pub(crate) use add::add;
 pub use info::IndexInfo;

@@ -41,7 +41,7 @@ use crate::engine::error::ReadError;
 #[must_use]
 pub struct Query<'t, R> {
     pub(super) table: &'t Table<R>,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: Wanted<'static>,
     pub(super) tests: Vec<Test<'t, R>>,
     pub(super) on_progress: Option<Box<OnProgress<'t>>>,
 }
@@ -53,7 +53,7 @@ impl_debug!(Query<'t, R>);
 #[must_use]
 pub struct ReadQuery<'t, R> {
     reading: Reading<'t>,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: Wanted<'static>,
     pub(super) tests: Vec<Test<'t, R>>,
 }
 

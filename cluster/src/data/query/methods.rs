@@ -111,8 +111,8 @@ macro_rules! query_methods {
             self.read(|reading| {
                 let passes =
                     |record: &[u8]| Ok(self.tests.is_empty() || self.passes(&decode(reading.copy, record)?));
-                let Page { records, next } = self.wanted.page(reading, cursor, limit, &passes)?;
-                let records = records.iter().map(|record| decode(reading.copy, record));
+                let Page { records, next } = self.wanted.page(reading, cursor, limit, usize::MAX, &passes)?;
+                let records = records.iter().map(|(_, record)| decode(reading.copy, record));
                 Ok(Page { records: records.collect::<Result<_, _>>()?, next })
             })
         }
@@ -124,7 +124,7 @@ macro_rules! query_methods {
         /// As [`Query::records`].
         pub fn count(&self) -> Result<u64, ReadError> {
             if self.tests.is_empty() {
-                return self.count_encoded();
+                return self.read(|reading| self.wanted.count(reading));
             }
             self.fold(0, |count, _| count + 1)
         }
@@ -156,25 +156,9 @@ macro_rules! query_methods {
             self.tests.iter().all(|test| test(record))
         }
 
-        /// Counts the records without decoding them as `R`.
-        fn count_encoded(&self) -> Result<u64, ReadError> {
-            let limit = self.wanted.limit.unwrap_or(usize::MAX) as u64;
-            self.read(|reading| {
-                let mut count = 0;
-                let prepared = self.wanted.prepare(reading.copy)?;
-                if limit > 0 {
-                    prepared.visit(reading, &mut |_| {
-                        count += 1;
-                        Ok(if count == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-                    })?;
-                }
-                Ok(count)
-            })
-        }
-
         fn visit(
             &self,
-            wanted: &Wanted,
+            wanted: &Wanted<'_>,
             visit: &mut dyn FnMut(R) -> ControlFlow<()>,
         ) -> Result<(), ReadError> {
             let mut left = wanted.limit.unwrap_or(usize::MAX);

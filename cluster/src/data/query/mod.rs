@@ -32,4 +32,5 @@ mod run;
 
 pub use builder::{Query, ReadQuery};
 pub use plan::{Access, Plan};
+pub(crate) use run::Wanted;
 pub use tabularaft_schema::{Condition, Filter, by_index, field};

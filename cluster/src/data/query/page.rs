@@ -8,21 +8,23 @@ use tabularaft_store::{IndexBounds, TableView};
 
 use super::as_read::QueriedField;
 use super::run::{Wanted, order_path};
-use crate::data::table::{Cursor, Page};
+use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::Reading;
 use crate::engine::error::ReadError;
 
-impl Wanted {
+impl Wanted<'_> {
     /// The *place* of a record is the value by which it is ordered, encoded as a key, followed by its storage key.
-    pub(super) fn page(
+    /// A page has at most `bytes_max`, or one record.
+    pub(crate) fn page(
         &self,
         reading: Reading<'_>,
         cursor: Option<&Cursor>,
         limit: usize,
+        bytes_max: usize,
         passes: &dyn Fn(&[u8]) -> Result<bool, ReadError>,
-    ) -> Result<Page<Vec<u8>>, ReadError> {
+    ) -> Result<Page<Placed>, ReadError> {
         let copy = reading.copy;
-        let limit = limit.max(1);
+        let mut limit = limit.max(1);
         let order = self.order.as_ref().map(|name| order_path(copy, self.own, name)).transpose()?;
         // A field of another type has other places.
         let typed_name = order.as_ref().map(|order| format!("{}:{}", order.name, order.of()));
@@ -39,6 +41,7 @@ impl Wanted {
         let prepared = rest.prepare(copy)?;
         let is_sorted = if order.is_some() { !prepared.needs_sort() } else { prepared.is_in_key_order(copy) };
         let mut found = BTreeMap::new();
+        let mut bytes = 0;
         let mut has_more = false;
         let mut last_value = Vec::new();
         prepared.visit_unsorted(reading, &mut |key, record| {
@@ -50,11 +53,15 @@ impl Wanted {
             let place = [&value, key].concat();
             last_value = value;
             if places.contain(&place) && passes(record)? {
+                bytes += place.len() + record.len();
                 found.insert(place, record.to_vec());
             }
-            if found.len() > limit {
+            while found.len() > limit || (bytes > bytes_max && found.len() > 1) {
                 has_more = true;
-                drop(if self.reverse { found.pop_first() } else { found.pop_last() });
+                let dropped = if self.reverse { found.pop_first() } else { found.pop_last() };
+                bytes -= dropped.map_or(0, |(place, record)| place.len() + record.len());
+                // No smaller record from behind the dropped one may take its room.
+                limit = found.len();
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -64,7 +71,7 @@ impl Wanted {
         }
         let last = found.last().filter(|_| has_more).map(|(place, _)| place.clone());
         let next = last.map(|key| Cursor { table: copy.id(), reversed: self.reverse, index, key });
-        Ok(Page { records: found.into_iter().map(|(_, record)| record).collect(), next })
+        Ok(Page { records: found, next })
     }
 
     /// Lets the planner skip the earlier pages. `None` if the place is not of this order.

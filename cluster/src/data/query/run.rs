@@ -16,15 +16,15 @@ use crate::engine::error::ReadError;
 
 /// What a query asks of a table, without the caller's closures.
 #[derive(Debug, Clone)]
-pub(super) struct Wanted {
+pub(crate) struct Wanted<'d> {
     /// The record type, in whose terms the rest is meant.
-    pub(super) own: &'static Declaration,
-    pub(super) filter: Filter,
+    pub(crate) own: &'d Declaration,
+    pub(crate) filter: Filter,
     /// Bounds on the storage keys.
-    pub(super) keys: IndexBounds,
-    pub(super) order: Option<String>,
-    pub(super) reverse: bool,
-    pub(super) limit: Option<usize>,
+    pub(crate) keys: IndexBounds,
+    pub(crate) order: Option<String>,
+    pub(crate) reverse: bool,
+    pub(crate) limit: Option<usize>,
 }
 
 /// An access path, and the conditions that are still to be checked on each record.
@@ -42,8 +42,8 @@ type Next = Result<ControlFlow<()>, ReadError>;
 /// It gets a storage key and its record.
 type Visit<'v> = &'v mut dyn FnMut(&[u8], &[u8]) -> Next;
 
-impl Wanted {
-    pub(super) fn all(own: &'static Declaration) -> Self {
+impl<'d> Wanted<'d> {
+    pub(super) fn all(own: &'d Declaration) -> Self {
         Self {
             own,
             filter: Filter::All(Vec::new()),
@@ -72,6 +72,20 @@ impl Wanted {
             sort,
             reverse: self.reverse,
         })
+    }
+
+    /// Counts the records without decoding them.
+    pub(crate) fn count(&self, reading: Reading<'_>) -> Result<u64, ReadError> {
+        let limit = self.limit.unwrap_or(usize::MAX) as u64;
+        let mut count = 0;
+        let prepared = self.prepare(reading.copy)?;
+        if limit > 0 {
+            prepared.visit_unsorted(reading, &mut |_, _| {
+                count += 1;
+                Ok(if count == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            })?;
+        }
+        Ok(count)
     }
 
     pub(super) fn plan(&self, copy: &TableView) -> Result<Plan, ReadError> {

@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 
+use bytes::Bytes;
 use tabularaft_schema::Record;
 
 use super::Table;
@@ -44,16 +45,31 @@ impl<R: Record> Table<R> {
         let (mut records, mut done) = (records.into_iter().peekable(), 0);
         while records.peek().is_some() {
             let failed = |error: WriteError| BulkError { done, cause: error.into() };
-            let (target, mut ops, mut bytes) = (self.target().map_err(failed)?, Vec::new(), 0);
-            while let Some(record) = records.next_if(|_| ops.len() < STEP_RECORDS && bytes < STEP_BYTES) {
-                let (key, value) = parts(record.borrow()).map_err(failed)?;
-                bytes += key.len() + value.len();
-                ops.push(Op::Put { table: target.id, key, value });
-            }
+            let target = self.target().map_err(failed)?;
+            let step = next_step(&mut records).map_err(failed)?;
+            let ops: Vec<_> =
+                step.into_iter().map(|(key, value)| Op::Put { table: target.id, key, value }).collect();
             let count = ops.len() as u64;
             self.send(Request::transaction(Vec::new(), ops, None), target).await.map_err(failed)?;
             done += count;
         }
         Ok(done)
     }
+}
+
+/// The keys and the bytes of the records of the next step.
+pub(crate) fn next_step<R: Record>(
+    records: &mut impl Iterator<Item = impl Borrow<R>>,
+) -> Result<Vec<(Bytes, Bytes)>, WriteError> {
+    let mut step = Vec::new();
+    let mut bytes = 0;
+    while step.len() < STEP_RECORDS
+        && bytes < STEP_BYTES
+        && let Some(record) = records.next()
+    {
+        let (key, value) = parts(record.borrow())?;
+        bytes += key.len() + value.len();
+        step.push((key, value));
+    }
+    Ok(step)
 }

@@ -2,9 +2,14 @@
 
 use bytes::Bytes;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tabularaft_schema::__private::{Declaration, FieldChange, FieldPath, LogicalType};
-use tabularaft_schema::{FieldUpdate, Layout, Record, RecordError, Value};
+use tabularaft_schema::{FieldUpdate, Layout, Record, RecordError, TableDef, Value};
+use tabularaft_store::OpResult;
 
+use super::write::write_error;
+use crate::data::transaction::{TransactionError, TxError};
+use crate::engine::error::WriteError;
 use crate::engine::write::functions::Function;
 use crate::engine::write::{Combine, Delta, Rejection, Update, appendix, not_applicable};
 
@@ -115,5 +120,61 @@ pub(crate) fn call<R: Record, A: Serialize, V>(
     match postcard::to_stdvec(argument) {
         Ok(argument) => Ok(Update::Call { function, argument: argument.into() }),
         Err(error) => Err(Rejection::Function { function, why: error.to_string() }),
+    }
+}
+
+/// What a function has returned.
+pub(crate) fn returned<V: DeserializeOwned>(result: Option<OpResult>) -> Result<V, WriteError> {
+    let value = match result {
+        Some(OpResult::Value(value)) => value,
+        _ => Bytes::new(),
+    };
+    // The call has happened, but its result is lost: any other error would mean that it had not happened.
+    let lost = |_| WriteError::Unknown { why: "what the function returned cannot be read".to_owned() };
+    postcard::from_bytes(&value).map_err(lost)
+}
+
+/// The bytes of a record that is to be replaced by another.
+pub(crate) fn replaced<R: Record>(expected: &R, record: &R) -> Result<Bytes, WriteError> {
+    if expected.key() != record.key() {
+        return Err(not_applicable(
+            &R::declaration().def,
+            "a record can only be replaced by one with the same key",
+        )
+        .into());
+    }
+    Ok(expected.encode()?.into())
+}
+
+/// A change that the caller computes, because only it can check the outcome. The records are in the table's shape.
+pub(crate) fn computed<R: Record>(
+    def: &TableDef,
+    layout: &Layout,
+    key: &[u8],
+    change: &Update,
+    before: Option<&Bytes>,
+) -> Result<(Option<Bytes>, OpResult), Rejection> {
+    let (after, result) = change.apply_as(def, layout, Layout::of::<R>(), before)?;
+    let changed = after.as_ref().map(|value| layout.decode::<R>(def, value)).transpose();
+    if changed
+        .map_err(|error| not_applicable(def, error))?
+        .is_some_and(|changed| changed.key().as_bytes() != key)
+    {
+        return Err(not_applicable(def, "the change makes a record with another key"));
+    }
+    Ok((after, result))
+}
+
+/// Why a change has failed that the caller has computed in a transaction.
+pub(crate) fn failed_change(def: &TableDef, error: TransactionError) -> WriteError {
+    match error {
+        TransactionError::Write(error) => error,
+        TransactionError::Closure(TxError::Read(error)) => write_error(error),
+        TransactionError::Closure(TxError::Refused(rejection)) => rejection.into(),
+        TransactionError::Closure(TxError::Record(error)) => error.into(),
+        other => {
+            let rejection = other.aborted_with::<Rejection>().cloned();
+            rejection.unwrap_or_else(|| not_applicable(def, other.to_string())).into()
+        }
     }
 }

@@ -129,6 +129,9 @@ pub struct Page<R> {
     pub next: Option<Cursor>,
 }
 
+/// An encoded record after its place in the order of a scan, which is what a cursor holds.
+pub(crate) type Placed = (Vec<u8>, Vec<u8>);
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,7 +5,7 @@ mod basics;
 
 mod read;
 
-mod write;
+pub(crate) mod write;
 
 mod update;
 
@@ -14,18 +14,19 @@ mod index;
 mod walk;
 
 mod bounds;
-mod bulk;
+pub(crate) mod bulk;
 pub(crate) mod changes;
 mod cursor;
 mod handle;
 mod no_wait;
 mod open;
 pub(crate) mod record_iter;
-mod sum;
+pub(crate) mod sum;
 mod table_id_cache;
 
 pub(crate) use bounds::key_bounds;
 pub use bulk::BulkError;
+pub(crate) use cursor::Placed;
 pub use cursor::{Cursor, InvalidCursor, Page};
 pub use handle::{Table, Versioned};
 pub use index::{Index, TypedIndex};

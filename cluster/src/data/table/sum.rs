@@ -6,7 +6,7 @@ use std::fmt;
 use tabularaft_store::OpResult;
 
 /// The new value of a numeric field.
-pub(super) fn sum(result: Option<OpResult>) -> Sum {
+pub(crate) fn sum(result: Option<OpResult>) -> Sum {
     match result {
         Some(OpResult::Unsigned(value) | OpResult::Count(value)) => Sum::Unsigned(value),
         Some(OpResult::Integer(value)) => Sum::Integer(value),

@@ -10,15 +10,15 @@ use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::Table;
-use super::changes::{Checker, append, call, checker, combine, typed};
+use super::changes::{Checker, append, call, checker, combine, failed_change, replaced, returned, typed};
 use super::sum::{Sum, sum};
-use super::write::{bytes, is_decided_at, parts, write_error};
+use super::write::{bytes, is_decided_at, parts};
 use crate::base::example::example;
 use crate::base::runtime::Boxed;
 use crate::data::transaction::{TransactionError, TransactionOptions, TxError, TxTable};
 use crate::engine::error::WriteError;
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Guard, Op, Rejection, Request, Update, not_applicable};
+use crate::engine::write::{Combine, Delta, Guard, Op, Request, Update};
 use crate::node::handle::Node;
 
 /// # Changing a record in place
@@ -92,7 +92,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::NotApplicable`] if the new value is outside of the field's range, [`Rejection::NoSuchRecord`] if
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the new value is outside of the field's range, [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if
     /// there is no record and `otherwise` is `None`; else as [`Table::insert`].
     ///
     /// # Cancel safety
@@ -113,7 +113,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::Function`] with the function's reason if it refuses, [`Rejection::NoSuchFunction`] if the
+    /// [`Rejection::Function`](crate::Rejection::Function) with the function's reason if it refuses, [`Rejection::NoSuchFunction`](crate::Rejection::NoSuchFunction) if the
     /// leader's program does not have it; else as [`Table::insert`].
     ///
     /// # Cancel safety
@@ -126,20 +126,14 @@ impl<R: Record> Table<R> {
         argument: &A,
     ) -> Result<V, WriteError> {
         let change = call(function, argument)?;
-        let value = match self.change(bytes(key.to_key()), change).await? {
-            Some(OpResult::Value(value)) => value,
-            _ => Bytes::new(),
-        };
-        // The call has happened, but its result is lost: any other error would mean that it had not happened.
-        let lost = |_| WriteError::Unknown { why: "what the function returned cannot be read".to_owned() };
-        postcard::from_bytes(&value).map_err(lost)
+        returned(self.change(bytes(key.to_key()), change).await?)
     }
 
     /// Replaces the record if there is one under its key. Returns the new version.
     ///
     /// # Errors
     ///
-    /// [`Rejection::NoSuchRecord`] if there is none; else as [`Table::insert`].
+    /// [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if there is none; else as [`Table::insert`].
     ///
     /// # Cancel safety
     ///
@@ -152,18 +146,14 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::ValueDiffers`] if the stored record differs, or there is none; else as [`Table::insert`].
+    /// [`Rejection::ValueDiffers`](crate::Rejection::ValueDiffers) if the stored record differs, or there is none; else as [`Table::insert`].
     ///
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
-        let ((key, before), (other_key, value)) = (parts(expected)?, parts(record)?);
-        if key != other_key {
-            let why = "a record can only be replaced by one with the same key".to_owned();
-            return Err(not_applicable(&self.own.def, why).into());
-        }
-        self.put_if((key, value), |table, key| Guard::Value { table, key, record: before }).await
+        let before = replaced(expected, record)?;
+        self.put_if(parts(record)?, |table, key| Guard::Value { table, key, record: before }).await
     }
 
     async fn combine(
@@ -212,15 +202,7 @@ impl<R: Record> Table<R> {
                 outcome => outcome,
             }
         });
-        changed.await.map_err(|error| match error {
-            TransactionError::Write(error) => error,
-            TransactionError::Closure(TxError::Read(error)) => write_error(error),
-            TransactionError::Closure(TxError::Record(error)) => error.into(),
-            other => {
-                let rejection = other.aborted_with::<Rejection>().cloned();
-                rejection.unwrap_or_else(|| not_applicable(&self.own.def, other.to_string())).into()
-            }
-        })
+        changed.await.map_err(|error| failed_change(&self.own.def, error))
     }
 }
 
@@ -234,8 +216,8 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::NotApplicable`] if the field is not a number or the sum
-    /// is outside of its type's range, [`Rejection::NoSuchRecord`] if there
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is not a number or the sum
+    /// is outside of its type's range, [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if there
     /// is no record and `otherwise` is `None`; else as [`Table::insert`].
     ///
     /// # Cancel safety
@@ -297,7 +279,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// [`Rejection::NotApplicable`] if the field is not a list of such items, [`Rejection::NoSuchRecord`] if
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable) if the field is not a list of such items, [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if
     /// there is no record and `otherwise` is `None`; else as [`Table::insert`].
     ///
     /// # Cancel safety

@@ -167,33 +167,35 @@ pub(super) struct Target {
 }
 
 /// Why a write has not happened, if a read has failed on its way.
-pub(super) fn write_error(error: ReadError) -> WriteError {
+pub(crate) fn write_error(error: ReadError) -> WriteError {
     match error {
         ReadError::NoSuchTable(name) => WriteError::NoSuchTable(name),
         ReadError::Definition { table, differences } => WriteError::Definition { table, differences },
         ReadError::Record(error) => WriteError::Record(error),
         ReadError::Refused(rejection) => WriteError::Rejected(rejection),
+        ReadError::Remote(error) => WriteError::Remote(error),
+        ReadError::NoLeader | ReadError::Behind { .. } => WriteError::NoLeader,
         ReadError::Stopped => WriteError::Stopped,
         other => WriteError::Store(other.to_string()),
     }
 }
 
-pub(super) fn parts<R: Record>(record: &R) -> Result<(Bytes, Bytes), WriteError> {
+pub(crate) fn parts<R: Record>(record: &R) -> Result<(Bytes, Bytes), WriteError> {
     Ok((bytes(record.key()), record.encode()?.into()))
 }
 
-pub(super) fn bytes(key: Key) -> Bytes {
+pub(crate) fn bytes(key: Key) -> Bytes {
     key.into_bytes().into()
 }
 
-pub(super) fn version(committed: Committed) -> u64 {
+pub(crate) fn version(committed: Committed) -> u64 {
     match committed.results.first() {
         Some(OpResult::Version(version)) => *version,
         _ => 0,
     }
 }
 
-pub(super) fn count(committed: Committed) -> u64 {
+pub(crate) fn count(committed: Committed) -> u64 {
     match committed.results.first() {
         Some(OpResult::Count(count)) => *count,
         _ => 0,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
-use tabularaft_schema::TableKind;
+use tabularaft_schema::{Layout, TableDef, TableKind};
 use tabularaft_store::{TableView, View, key_of_storage_key};
 
 use crate::base::runtime;
@@ -73,32 +73,37 @@ impl Conflict {
     /// spread out.
     pub(super) async fn wait(&self, replica: &Replica, attempts: u32, deadline: Instant) {
         wait_for_version(replica, self.version, deadline).await;
-        let pause_ms_max = 1_u64.checked_shl(attempts.saturating_sub(1)).map_or(PAUSE_MS_MAX, |ms| ms - 1);
-        let pause_ms = runtime::random_u64() % (pause_ms_max.min(PAUSE_MS_MAX) + 1);
-        if pause_ms > 0 {
-            runtime::sleep(runtime::ms(pause_ms)).await;
-        }
+        pause(attempts).await;
     }
 
     /// The error that the caller receives in the end.
     pub(super) fn error(&self, view: &View, attempts: u32) -> TransactionError {
-        let key = self.key.as_deref().zip(self.copy(view)).map(|(key, copy)| key_as_text(copy, key));
+        let key = self
+            .key
+            .as_deref()
+            .zip(self.copy(view))
+            .map(|(key, copy)| key_as_text(copy.def(), copy.layout(), key));
         let (table, key) = (self.table.clone(), key.unwrap_or_else(|| "*".to_owned()));
         TransactionError::Conflict { table, key, attempts }
     }
 }
 
 /// Waits a moment until this node has applied what the leader has decided.
-pub(super) async fn wait_for_version(replica: &Replica, version: u64, deadline: Instant) {
+pub(crate) async fn wait_for_version(replica: &Replica, version: u64, deadline: Instant) {
     let limit = deadline.saturating_duration_since(runtime::now()).min(WAIT_MAX);
     replica.wait_until(limit, |view| view.last_version() >= version).await;
 }
 
-fn key_as_text(copy: &TableView, storage_key: &[u8]) -> String {
-    let def = copy.def();
+pub(crate) fn key_as_text(def: &TableDef, layout: &Layout, storage_key: &[u8]) -> String {
     let key = key_of_storage_key(def, storage_key);
-    copy.layout()
-        .key_to_json(def, key)
-        .unwrap_or_else(|_| Json::from(key.escape_ascii().to_string()))
-        .to_string()
+    layout.key_to_json(def, key).unwrap_or_else(|_| Json::from(key.escape_ascii().to_string())).to_string()
+}
+
+/// A random pause, which grows with the attempts.
+pub(crate) async fn pause(attempts: u32) {
+    let pause_ms_max = 1_u64.checked_shl(attempts.saturating_sub(1)).map_or(PAUSE_MS_MAX, |ms| ms - 1);
+    let pause_ms = runtime::random_u64() % (pause_ms_max.min(PAUSE_MS_MAX) + 1);
+    if pause_ms > 0 {
+        runtime::sleep(runtime::ms(pause_ms)).await;
+    }
 }

@@ -19,7 +19,7 @@
 // The API pages list methods in this order. The empty lines keep rustfmt from sorting.
 mod write_table;
 
-mod conflict;
+pub(crate) mod conflict;
 mod error;
 mod node;
 mod options;
@@ -38,8 +38,9 @@ mod writes;
 pub use error::{TransactionError, TxError};
 pub use options::{Transacted, TransactionOptions};
 pub use read_table::ReadTable;
-pub(crate) use reading::{Reading, Span};
+pub(crate) use reading::{Next, Reading, Span};
 pub use scan::Scan;
+pub(crate) use state::{check_size, read_after};
 pub use tx::Tx;
 pub use view::ReadView;
 pub use write_table::TxTable;

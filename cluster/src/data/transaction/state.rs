@@ -1,17 +1,19 @@
 //! What a transaction collects while its closure runs.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::{LogIndex, View};
+use tabularaft_store::{LogIndex, TableView, View};
 
+use super::Reading;
 use crate::data::transaction::reads::Reads;
 use crate::data::transaction::writes::Writes;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::ReadError;
 use crate::engine::error::TooLarge;
-use crate::engine::write::{Durability, RecordKey};
+use crate::engine::write::{Durability, Guard, Op, RecordKey};
 
 /// What was read and written so far, and the limits for it.
 #[derive(Debug)]
@@ -62,14 +64,10 @@ impl TxState {
     }
 
     pub(super) fn check_size(&self) -> Result<(), TooLarge> {
-        let check = |what, found, setting, limit| match found > limit {
-            true => Err(TooLarge { what, found, setting, limit }),
-            false => Ok(()),
-        };
-        let records = self.reads.count() + self.writes.count();
-        check("reads and writes", records, "transaction_records_max", self.records_max)?;
-        let bytes = self.reads.bytes() + self.writes.bytes();
-        check("bytes of reads and writes", bytes, "transaction_bytes_max", self.bytes_max)
+        check_size(
+            (self.reads.count() + self.writes.count(), self.records_max),
+            (self.reads.bytes() + self.writes.bytes(), self.bytes_max),
+        )
     }
 
     /// The new contents of the leased records that the transaction changes.
@@ -83,4 +81,30 @@ impl TxState {
         }
         Ok(left)
     }
+}
+
+/// One read of a transaction that runs elsewhere, and has `written` to the table. Returns the guards of what it has looked at.
+pub(crate) fn read_after<T>(
+    config: &NodeConfig,
+    view: &View,
+    copy: &TableView,
+    written: &[Op],
+    read: impl FnOnce(Reading<'_>) -> T,
+) -> (T, Vec<Guard>) {
+    let state = RefCell::new(TxState::new(config, view, BTreeMap::new()));
+    for op in written {
+        state.borrow_mut().writes.push(op.clone(), copy.def().kind);
+    }
+    let found = read(Reading { copy, state: Some(&state) });
+    (found, state.into_inner().reads.into_guards(view.last_version()))
+}
+
+/// Each pair is what a transaction has read and written, and its limit.
+pub(crate) fn check_size(records: (usize, usize), bytes: (usize, usize)) -> Result<(), TooLarge> {
+    let check = |what, setting, (found, limit)| match found > limit {
+        true => Err(TooLarge { what, found, setting, limit }),
+        false => Ok(()),
+    };
+    check("reads and writes", "transaction_records_max", records)?;
+    check("bytes of reads and writes", "transaction_bytes_max", bytes)
 }

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use serde::Serialize;
-use tabularaft_schema::{FieldUpdate, KeyFor, Layout, Record};
+use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
 
 use super::error::TxError;
 use super::write_table::TxTable;
-use crate::data::table::changes::{Checker, append, call, checker, combine, typed};
+use crate::data::table::changes::{Checker, append, call, checker, combine, computed, typed};
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Op, Update, not_applicable};
+use crate::engine::write::{Combine, Delta, Op, Update};
 
 /// # Changing a record in place
 impl<R: Record> TxTable<'_, R> {
@@ -153,12 +153,8 @@ impl<R: Record> TxTable<'_, R> {
             self.want(key);
         }
         let before = self.stored_bytes(key)?.map(Bytes::from);
-        let (after, result) = change.apply_as(def, layout, Layout::of::<R>(), before.as_ref())?;
+        let (after, result) = computed::<R>(def, layout, key, change, before.as_ref())?;
         if let Some(value) = after {
-            let changed = layout.decode::<R>(def, &value).map_err(|error| not_applicable(def, error))?;
-            if changed.key().as_bytes() != &key[..] {
-                return Err(not_applicable(def, "the change makes a record with another key").into());
-            }
             self.push(Op::Put { table: self.id(), key: key.clone(), value })?;
         }
         Ok(result)

@@ -4,6 +4,7 @@
 use tabularaft_schema::{Difference, KeyError, RecordError, SchemaError, TableName};
 use tabularaft_store::{IndexReadError, LogIndex, StoreError};
 
+use super::RemoteError;
 use crate::base::text::joined;
 use crate::engine::write::Rejection;
 
@@ -61,6 +62,9 @@ pub enum WriteError {
     /// It did not happen: this node's disk failed.
     #[error("this node's store failed: {0}")]
     Store(String),
+    /// A remote table has not got the write to a node, or the node has refused it.
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
 }
 
 impl WriteError {
@@ -69,6 +73,7 @@ impl WriteError {
     pub fn is_retryable(&self) -> bool {
         match self {
             WriteError::NoLeader | WriteError::Overloaded { .. } | WriteError::Stopped => true,
+            WriteError::Remote(error) => error.is_retryable(),
             WriteError::Rejected(rejection) => rejection.is_retryable(),
             _ => false,
         }
@@ -109,7 +114,9 @@ pub enum ReadError {
     #[error("there is no table {0}; `store-admin table list` lists them")]
     NoSuchTable(TableName),
     /// This node holds no copy of the table.
-    #[error("this node holds no copy of table {0}; `store-admin copy-table` makes one")]
+    #[error(
+        "this node holds no copy of table {0}; `Node::remote_table` reads it on other nodes, and `store-admin copy-table` makes one"
+    )]
     NoCopy(TableName),
     /// The copy is being loaded.
     #[error("the copy of table {0} is still being loaded; wait_for_tables waits for it")]
@@ -171,6 +178,9 @@ pub enum ReadError {
     /// An earlier change in the same transaction does not fit the record.
     #[error(transparent)]
     Refused(Rejection),
+    /// No node has served the read of a remote table.
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
 }
 
 impl From<StoreError> for ReadError {
@@ -192,6 +202,7 @@ impl ReadError {
             ReadError::Loading(_) | ReadError::NoLeader | ReadError::Behind { .. } | ReadError::Stopped => {
                 true
             }
+            ReadError::Remote(error) => error.is_retryable(),
             ReadError::Index(error) => error.is_retryable(),
             _ => false,
         }

@@ -19,6 +19,7 @@ use super::disk_times::DiskTimes;
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
 use super::intake::Intake;
+use super::pacing::Pacing;
 use super::restored_log::RestoredLogCheck;
 use super::state_machine::StateMachine;
 use super::streams::Streams;
@@ -75,6 +76,7 @@ pub(crate) struct RaftHandle {
     pub(super) confirmations: Arc<Confirmations>,
     pub(super) lag: Arc<Mutex<CommitLag>>,
     pub(crate) times: Arc<DiskTimes>,
+    pub(crate) pacing: Arc<Pacing>,
     /// Held from the check until the apply, both by a change of voters and by the deletion of a copy. So no learner
     /// loses a table while it gets a vote.
     pub(crate) placement: Arc<tokio::sync::Mutex<()>>,
@@ -183,6 +185,7 @@ impl RaftHandle {
         let is_in = move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
         let _ = self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added").await;
         let newest = self.metrics.borrow_watched().last_log_index;
+        self.pacing.hurry(node, newest.unwrap_or(0));
         let acknowledged = move |metrics: &Metrics| {
             let replicated = metrics.replication.as_ref();
             replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
@@ -398,6 +401,7 @@ impl RaftHandle {
     }
 
     pub(crate) async fn stop(&self) {
+        self.pacing.close();
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "raft did not stop cleanly");
         }

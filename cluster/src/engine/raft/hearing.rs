@@ -53,6 +53,16 @@ impl MajorityWatch {
         let _ = self.metrics.set(metrics);
     }
 
+    /// How many learners there are, unless this node votes.
+    pub(super) fn learners_with(&self, node: u64) -> Option<u32> {
+        let metrics = self.metrics.get()?.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        let sets = membership.get_joint_config();
+        let voters = sets.first()?.len();
+        let is_learner = !sets.iter().any(|voters| voters.contains(&node));
+        is_learner.then(|| membership.nodes().size_hint().0.saturating_sub(voters) as u32)
+    }
+
     pub(super) fn report_for(&self, follower: u64) -> LeaderReport {
         let Some(metrics) = self.metrics.get() else { return LeaderReport::default() };
         let (is_answered, acknowledged) = {

@@ -18,6 +18,7 @@ mod log_store;
 mod message;
 mod network;
 mod offline_apply;
+mod pacing;
 mod pipeline;
 mod restored_log;
 mod runtime;

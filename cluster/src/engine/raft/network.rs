@@ -22,6 +22,7 @@ use super::confirmations::Confirmations;
 use super::disk_times::DiskTimes;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
+use super::pacing::{Gate, Pacing};
 use super::pipeline;
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
@@ -55,6 +56,7 @@ pub(crate) struct Network {
     pub(super) streams: Arc<Streams>,
     pub(super) confirmations: Arc<Confirmations>,
     pub(super) times: Arc<DiskTimes>,
+    pub(super) pacing: Arc<Pacing>,
 }
 
 /// Sends to one peer.
@@ -65,17 +67,26 @@ pub(crate) struct Link {
     address: String,
     /// The lane that its appends use.
     appends: Lane,
+    gate: Arc<Gate>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Link;
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> Link {
-        Link { network: self.clone(), target, address: node.address.clone(), appends: Lane::Raft }
+        Link {
+            network: self.clone(),
+            target,
+            address: node.address.clone(),
+            appends: Lane::Raft,
+            gate: self.pacing.gate(target),
+        }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Link {
-        Link { network: self.clone(), target, address: node.address.clone(), appends: Lane::Heartbeats }
+        let mut link = self.new_client(target, node).await;
+        link.appends = Lane::Heartbeats;
+        link
     }
 }
 
@@ -153,12 +164,21 @@ impl RaftNetworkV2<TypeConfig> for Link {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let connection = match self.connection(self.appends).await {
+            let has_entries = self.appends == Lane::Raft;
+            let gate = &*self.gate;
+            if !has_entries && !gate.admits_heartbeat().await {
+                return Ok(futures::stream::empty().boxed());
+            }
+            let connected = self.connection(self.appends).await;
+            gate.note_dial(connected.is_ok());
+            let connection = match connected {
                 Ok(connection) => connection,
+                Err(error) if !has_entries => return Err(error),
                 Err(error) => {
                     // openraft backs off between requests of a stream, not between attempts to open one.
                     crate::base::runtime::sleep(RECONNECT_PAUSE).await;
-                    return Err(error);
+                    // The longer pause is part of the stream, which openraft drops when this node stops leading.
+                    return Ok(gate.await_redial().map(|()| Err(error)).into_stream().boxed());
                 }
             };
             let (majority, target) = (self.network.majority.clone(), self.target);
@@ -169,14 +189,15 @@ impl RaftNetworkV2<TypeConfig> for Link {
                 let on_accepted = move || confirmations.note(target, sent);
                 append(connection.clone(), request, majority.report_for(target), on_accepted).boxed()
             };
-            let answers = pipeline::answers(input, send, self.appends == Lane::Raft);
+
             let streams = &self.network.streams;
-            if self.appends == Lane::Raft {
+            if has_entries {
+                let answers = pipeline::answers(Box::pin(gate.paced(input)), send, true);
                 let ended = || Err(unreachable_because("the stream was ended"));
                 return Ok(streams.open(target, answers, ended).boxed());
             }
             // The follower has lost entries. openraft would still count an answer that it gave before.
-            let answers = answers.inspect(move |answer| {
+            let answers = pipeline::answers(input, send, false).inspect(move |answer| {
                 if matches!(answer, Ok(Err(StreamAppendError::Conflict(_)))) {
                     streams.end(|follower| follower == target);
                 }

@@ -19,6 +19,7 @@ use super::leadership::{self, Leadership};
 use super::log_filter;
 use super::log_store::{LogStore, saved_vote};
 use super::network::Network;
+use super::pacing::Pacing;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
 use super::state_machine::StateMachine;
@@ -62,7 +63,9 @@ pub(crate) async fn start(
     let times = Arc::clone(&log_store.times);
     let streams = Arc::new(Streams::default());
     let confirmations = Arc::new(Confirmations::default());
+    let pacing = Pacing::new(majority.clone(), runtime::ms(parts.config.heartbeat_ms));
     let network = Network {
+        pacing: Arc::clone(&pacing),
         peers: Arc::clone(&parts.peers),
         offering: parts.offering,
         majority: majority.clone(),
@@ -100,6 +103,7 @@ pub(crate) async fn start(
         streams,
         confirmations,
         times,
+        pacing,
         placement: Arc::default(),
     };
     Ok((handle, watch))

@@ -76,6 +76,7 @@ async fn lead(
     // A process that was paused hears from its followers at the next heartbeat, so one missed check is not enough.
     let mut missed_before = false;
     loop {
+        raft.pacing.beat();
         raft.raft.trigger().heartbeat().await?;
         runtime::sleep(look_every).await;
         let Some(ago) = raft.majority_heard_ago(term, began) else { return Ok(()) };

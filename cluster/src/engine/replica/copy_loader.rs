@@ -1,28 +1,32 @@
 //! Loads the copies that a restart or a change of the schema left without content: ram tables, and new copies.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures::StreamExt as _;
+use futures::future::join_all;
 use tabularaft_schema::{CopyMode, NodeId, Table, TableId};
 use tabularaft_store::{CopyState, LogIndex, MemberStatus};
 
 use super::Replica;
 use super::copy_sources::{Source, why_waiting};
+use super::informants;
 use super::reconcile::{Next, Reconcile};
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
 use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
+use crate::engine::rpc::client::KnownMember;
 
 use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
 use crate::engine::write::{Op, Request};
 use crate::transport::fault_log::Report;
 
 const POLL_MS: u64 = 50;
-/// All members are asked at once. While none has the wanted tables, the interval doubles, up to this.
+/// The members are asked at once. While none has the wanted tables, the interval doubles, up to this.
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
 
 /// A copy that has to be loaded.
@@ -38,6 +42,14 @@ impl Wanted {
     fn key(&self) -> (TableId, LogIndex) {
         (self.table.id, self.floor)
     }
+}
+
+/// A wanted copy, and the members that may give it, the best one first.
+struct Task<'a> {
+    wanted: &'a Wanted,
+    /// The index that a source must have applied.
+    needed: LogIndex,
+    holders: VecDeque<&'a KnownMember>,
 }
 
 #[derive(Default)]
@@ -69,11 +81,15 @@ impl Reconcile for CopyLoader {
             return Next::Soon;
         }
         if self.asking.is_due(runtime::now(), wanted.iter().map(|wanted| wanted.table.id).collect()) {
-            let sources = Source::ask_all(replica).await;
+            // A voter may have to take a table from any member, or to declare it lost.
+            let asks_all = replica.electorate().has(replica.node());
+            let sources =
+                if asks_all { Source::ask_all(replica).await } else { ask_some(replica, &wanted).await };
             self.explain(replica, &wanted, &sources).await;
-            for wanted in &wanted {
-                self.load(replica, wanted, &sources).await;
+            if asks_all {
+                self.restart_lost(replica, &wanted, &sources).await;
             }
+            self.load(replica, &wanted, &sources).await;
         }
         Next::Soon
     }
@@ -112,57 +128,89 @@ impl CopyLoader {
         self.unchanged_since.extend(found);
     }
 
-    async fn load(&mut self, replica: &Arc<Replica>, wanted: &Wanted, sources: &[Source]) {
-        let table = &wanted.table;
-        let mut holders: Vec<&Source> = sources.iter().filter(|source| source.has_loaded(table.id)).collect();
-        if holders.is_empty() && replica.is_leading() {
-            return self.restart_if_lost(replica, table, sources).await;
-        }
-        self.lost_since.remove(&table.id);
-        if holders.is_empty() {
-            return;
-        }
-
+    /// `None`: no member has the table.
+    fn task<'a>(&self, replica: &Replica, wanted: &'a Wanted, sources: &'a [Source]) -> Option<Task<'a>> {
+        let mut holders: Vec<&Source> =
+            sources.iter().filter(|source| source.has_loaded(wanted.table.id)).collect();
+        holders.first()?;
         let needed = self.unchanged_since.get(&wanted.key()).copied().unwrap_or(wanted.floor);
-        let preferred = replica.loading.preferred(table.id);
+        let preferred = replica.loading.preferred(wanted.table.id);
         let is_preferred = |source: &Source| Some(&source.member.name) == preferred.as_ref();
         holders.retain(|source| source.applied() >= Some(needed) || is_preferred(source));
         holders.sort_by_key(|source| !is_preferred(source));
-        for Source { member, .. } in holders {
-            let Err(error) = copy(replica, wanted, &member.address, needed).await else { return };
-            if let Some(Report { times, .. }) = replica.peers.faults.note(&member.address, "copy not loaded")
+        Some(Task { wanted, needed, holders: holders.into_iter().map(|source| &source.member).collect() })
+    }
+
+    /// Tables that follow each other and have the same source come from one view.
+    async fn load(&mut self, replica: &Arc<Replica>, wanted: &[Wanted], sources: &[Source]) {
+        let mut tasks: Vec<_> =
+            wanted.iter().filter_map(|wanted| self.task(replica, wanted, sources)).collect();
+        while let Some(first) = tasks.first() {
+            let Some(&member) = first.holders.front() else {
+                self.withheld.insert(tasks.remove(0).wanted.table.id);
+                continue;
+            };
+            let count = tasks
+                .iter()
+                .take_while(|task| task.holders.front().is_some_and(|holder| holder.id == member.id))
+                .count();
+            let mut run: VecDeque<_> = tasks.drain(..count).collect();
+            let needed = run.iter().map(|task| task.needed).max().unwrap_or(LogIndex(0));
+            let opened =
+                OpenedCopy::open(Arc::clone(&replica.peers), &member.address, needed, replica.term()).await;
+            let is_open = opened.is_ok();
+            let copied = async { copy(replica, &mut run, opened?).await }.await;
+            let Err(error) = copied else { continue };
+            if let Some((failed, Report { times, .. })) =
+                run.front().zip(replica.peers.faults.note(&member.address, "copy not loaded"))
             {
                 tracing::warn!(
-                    table = %table.def.name, peer = %member.name, address = member.address, times, %error,
+                    table = %failed.wanted.table.def.name, peer = %member.name, address = member.address, times, %error,
                     "a copy was not loaded, it is tried again"
                 );
             }
+            // The fault of one table must not keep the others from their source.
+            let failed = if is_open && !matches!(error, CopyError::Source { .. }) { 1 } else { run.len() };
+            for task in run.iter_mut().take(failed) {
+                task.holders.pop_front();
+            }
+            tasks.splice(..0, run);
         }
-        self.withheld.insert(table.id);
+    }
+
+    /// The leader starts the tables again empty that no member has, on all nodes at one index.
+    async fn restart_lost(&mut self, replica: &Replica, wanted: &[Wanted], sources: &[Source]) {
+        let mut ops = Vec::new();
+        for Wanted { table, .. } in wanted {
+            if sources.iter().any(|source| source.has_loaded(table.id)) {
+                self.lost_since.remove(&table.id);
+            } else if replica.is_leading() && self.is_lost(replica, table, sources) {
+                tracing::warn!(table = %table.def.name, "no live copy of this table is left, it starts again empty");
+                ops.push(Op::Restart { table: table.id });
+            }
+        }
+        if !ops.is_empty()
+            && let Err(error) = replica.write_as_leader(Request::transaction(Vec::new(), ops, None)).await
+        {
+            tracing::debug!(%error, "the tables were not restarted");
+        }
     }
 
     /// Called when no member that answers has the table's records. Those that may have them in memory get some time to
-    /// appear, and those that may have them on disk any time. Then the table restarts empty, on all nodes at one index.
-    async fn restart_if_lost(&mut self, replica: &Replica, table: &Table, sources: &[Source]) {
+    /// appear, and those that may have them on disk any time.
+    fn is_lost(&mut self, replica: &Replica, table: &Table, sources: &[Source]) -> bool {
         let now = runtime::now();
         let (since, index) =
             *self.lost_since.entry(table.id).or_insert((now, replica.store.view().applied_index()));
         // A member that is behind may get the records from its log.
         let may_be_on_disk = |source: &Source| source.keeps_on_disk(table) && source.applied() < Some(index);
         if sources.iter().any(may_be_on_disk) && !simulation::has(Mutation::DisksNotAwaited) {
-            return;
+            return false;
         }
         let is_in_grace = now - since < runtime::ms(replica.config.ram_grace_ms);
         let mut silent =
             sources.iter().filter(|source| source.description.is_none()).map(|source| source.member.id);
-        if silent.any(|id| follows(replica, id) || (is_in_grace && !has_stopped(replica, id))) {
-            return;
-        }
-        tracing::warn!(table = %table.def.name, "no live copy of this table is left, it starts again empty");
-        let request = Request::one(Op::Restart { table: table.id });
-        if let Err(error) = replica.write_as_leader(request).await {
-            tracing::debug!(%error, "the table was not restarted");
-        }
+        !silent.any(|id| follows(replica, id) || (is_in_grace && !has_stopped(replica, id)))
     }
 }
 
@@ -239,36 +287,52 @@ fn has_stopped(replica: &Replica, id: NodeId) -> bool {
     stops && replica.raft().is_some_and(|raft| raft.acknowledged_by(id).is_none())
 }
 
+/// A learner asks its informants, and the sources that the operator has named.
+async fn ask_some(replica: &Replica, wanted: &[Wanted]) -> Vec<Source> {
+    let mut names: BTreeSet<_> = informants::members(replica).into_iter().map(|member| member.name).collect();
+    names.extend(wanted.iter().filter_map(|wanted| replica.loading.preferred(wanted.table.id)));
+    let asked = replica.peers.members().into_iter().filter(|member| names.contains(&member.name));
+    join_all(asked.map(|member| Source::ask(replica, member))).await
+}
+
+/// Takes out each task that is done. After an error the first one is the one that has failed.
 async fn copy(
     replica: &Arc<Replica>,
-    wanted: &Wanted,
-    address: &str,
-    needed: LogIndex,
+    tasks: &mut VecDeque<Task<'_>>,
+    source: OpenedCopy,
 ) -> Result<(), CopyError> {
-    let table = &wanted.table;
-    let term = replica.term();
-    let source = OpenedCopy::open(Arc::clone(&replica.peers), address, needed, term).await?;
-    let loaded = match source.offers(table.id) {
-        Some(offered) => {
-            let builder = replica.store.table_builder(table.id, Arc::clone(&table.def), wanted.mode);
-            let on_progress = |progress| replica.loading.set_progress(table.id, progress);
-            source.fetch(offered, builder, &on_progress).await.map(Some)
-        }
-        None => Ok(None),
-    };
-    let at = source.at.max(wanted.floor);
+    tasks.retain(|task| source.offers(task.wanted.table.id).is_some());
+    let installed = install(replica, tasks, &source).await;
     source.close().await;
-    replica.loading.ended(table.id);
-    let Some(loaded) = loaded? else { return Ok(()) };
-    let store = Arc::clone(&replica.store);
-    let installed = blocking(move || {
-        let mut writer = store.writer();
-        writer.install_table(loaded, at)?;
-        writer.publish();
-        Ok(())
-    });
-    installed.await?;
-    tracing::info!(table = %table.def.name, %at, "copy loaded");
+    tasks.iter().for_each(|task| replica.loading.ended(task.wanted.table.id));
+    installed
+}
+
+async fn install(
+    replica: &Replica,
+    tasks: &mut VecDeque<Task<'_>>,
+    source: &OpenedCopy,
+) -> Result<(), CopyError> {
+    let builder = |Wanted { table, mode, .. }: &Wanted| {
+        replica.store.table_builder(table.id, Arc::clone(&table.def), *mode)
+    };
+    let on_progress = |table, progress| replica.loading.set_progress(table, progress);
+    let mut fetched = source.fetch_all(tasks.iter().map(|task| builder(task.wanted)).collect(), &on_progress);
+    while let Some((loaded, &Task { wanted, .. })) = fetched.next().await.zip(tasks.front()) {
+        let loaded = loaded?;
+        let at = source.at.max(wanted.floor);
+        let store = Arc::clone(&replica.store);
+        let installed = blocking(move || {
+            let mut writer = store.writer();
+            writer.install_table(loaded, at)?;
+            writer.publish();
+            Ok(())
+        });
+        installed.await?;
+        replica.loading.ended(wanted.table.id);
+        tracing::info!(table = %wanted.table.def.name, %at, "copy loaded");
+        tasks.pop_front();
+    }
     Ok(())
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod disk_failure;
 pub(crate) mod failover;
 mod handle;
 pub(crate) mod held_views;
+pub(crate) mod informants;
 pub(crate) mod liveness;
 pub(crate) mod log_purge;
 pub(crate) mod migration;

@@ -86,6 +86,28 @@ impl Matrix {
         has_news
     }
 
+    /// The reports that `earlier` lacks.
+    pub(crate) fn since(&self, earlier: &Self) -> Self {
+        let is_new = |(node, report): &(&NodeId, &ObserverReport)| {
+            earlier.reports.get(node).is_none_or(|known| known.version < report.version)
+        };
+        Self {
+            reports: self
+                .reports
+                .iter()
+                .filter(is_new)
+                .map(|(node, report)| (*node, report.clone()))
+                .collect(),
+        }
+    }
+
+    /// Equal for matrices with the same reports.
+    pub(crate) fn digest(&self) -> u64 {
+        let words =
+            self.reports.iter().flat_map(|(node, report)| [*node, report.version.0, report.version.1]);
+        xxhash_rust::xxh3::xxh3_64(&words.flat_map(u64::to_le_bytes).collect::<Vec<_>>())
+    }
+
     /// The observers whose probes this node does not answer.
     pub(crate) fn suspecting(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
         self.reports

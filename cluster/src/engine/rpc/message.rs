@@ -97,6 +97,10 @@ pub(crate) enum Call {
     TryChange(LayoutChange),
     /// An encoded administrative watch, for a member whose own history does not reach back far enough. Since release 0.1.2.
     Watch { request: Bytes, integers: Integers },
+    /// A probe with only the changed reports. [`Answer::Done`] unless the receiver's matrix then has another digest. Since release 0.1.2.
+    ShortProbe { news: Matrix, digest: Option<u64> },
+    /// An encoded request of a remote table, from a member or a client. Since release 0.1.2.
+    Remote(Bytes),
 }
 
 /// Version of the bytes of a call.
@@ -179,6 +183,7 @@ pub(crate) enum Answer {
     },
     /// Of [`Call::TryChange`]: what is in its way.
     Obstacle(Option<String>),
+    Remote(Bytes),
 }
 
 /// Requests of one incarnation, in order.
@@ -275,6 +280,12 @@ pub(crate) struct Electorate {
     pub(crate) sets: Vec<BTreeMap<NodeId, String>>,
     /// Members that will not rejoin under these ids: other nodes run at their addresses.
     pub(crate) gone: BTreeSet<NodeId>,
+}
+
+impl Electorate {
+    pub(crate) fn has(&self, node: NodeId) -> bool {
+        self.sets.iter().any(|voters| voters.contains_key(&node))
+    }
 }
 
 /// A node's description of itself.

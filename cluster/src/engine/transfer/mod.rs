@@ -8,10 +8,11 @@ mod message;
 mod offered_table;
 mod receiver;
 mod source;
+pub(crate) mod stride;
 pub(crate) mod view_leases;
 
 pub(crate) use digests::Digests;
 pub(crate) use message::{BulkAnswer, BulkCall};
 pub(crate) use offered_table::OfferedTable;
 pub(crate) use receiver::{CopyError, OpenedCopy, blocking, copies_on_disk};
-pub(crate) use source::BulkSession;
+pub(crate) use source::{BUSY, BulkSession};

@@ -1,10 +1,12 @@
 //! The receiving side of a copy.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::stream::{self, BoxStream, StreamExt as _};
+use parking_lot::Mutex;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{
     LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable, View,
@@ -12,6 +14,7 @@ use tabularaft_store::{
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
+use super::stride::Stride;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
@@ -20,7 +23,9 @@ use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{self, GROUP};
 use crate::transport::{Lane, Order};
 
-const CHUNK_BYTES: u32 = 256 * 1024;
+const CHUNK_BYTES_MIN: usize = 256 * 1024;
+/// Small tables that are copied at once. Each takes a thread for a moment.
+const TABLES_AT_ONCE: usize = 32;
 /// How long to wait for a chunk while no part of it arrives, before the request is sent again.
 const CHUNK_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a source may be unreachable before the copy fails.
@@ -53,6 +58,7 @@ pub(crate) struct OpenedCopy {
     /// Schema, members and windows as of the view.
     pub(crate) meta: Bytes,
     pub(crate) tables: Vec<OfferedTable>,
+    pub(crate) stride: Mutex<Stride>,
 }
 
 impl OpenedCopy {
@@ -67,18 +73,67 @@ impl OpenedCopy {
         let address = address.to_owned();
         match call(&peers, &address, &BulkCall::Open { group: GROUP, at_least, term }, SLOW_CALL).await? {
             BulkAnswer::Opened { token, at, meta, tables } => {
-                Ok(Self { peers, address, token, at, meta, tables })
+                Ok(Self { peers, address, token, at, meta, tables, stride: Self::first_stride() })
             }
             other => Err(unexpected(&address, other)),
         }
+    }
+
+    pub(crate) fn first_stride() -> Mutex<Stride> {
+        Mutex::new(Stride::new(CHUNK_BYTES_MIN))
     }
 
     pub(crate) fn offers(&self, table: TableId) -> Option<&OfferedTable> {
         self.tables.iter().find(|offered| offered.id == table)
     }
 
+    /// Copies those of the tables that the source offers, in their order. As many as fit into a stride travel together.
+    pub(crate) fn fetch_all<'a>(
+        &'a self,
+        builders: Vec<TableBuilder>,
+        on_progress: &'a (dyn Fn(TableId, Progress) + Send + Sync),
+    ) -> BoxStream<'a, Result<LoadedTable, CopyError>> {
+        let offered: VecDeque<_> = builders
+            .into_iter()
+            .filter_map(|builder| Some((self.offers(builder.table())?, builder)))
+            .collect();
+        let batches = stream::unfold(offered, move |mut left| async move {
+            let room = self.stride.lock().bytes() as u64;
+            let mut bytes = left.front()?.0.bytes;
+            let mut count = 1;
+            while let Some((table, _)) =
+                left.get(count).filter(|(table, _)| count < TABLES_AT_ONCE && bytes + table.bytes <= room)
+            {
+                bytes += table.bytes;
+                count += 1;
+            }
+            let began = runtime::now();
+            let mut fetches = Vec::new();
+            for (table, builder) in left.drain(..count) {
+                fetches.push(async move {
+                    self.fetch(table, builder, &|progress| on_progress(table.id, progress)).await
+                });
+            }
+            let fetched = futures::future::join_all(fetches).await;
+            if count > 1 {
+                self.stride.lock().note(bytes as usize, runtime::now() - began);
+            }
+            Some((stream::iter(fetched), left))
+        });
+        batches.flatten().boxed()
+    }
+
+    /// Calls the source, and learns about the link.
+    async fn ask(&self, request: &BulkCall, timeout: Duration) -> Result<BulkAnswer, CopyError> {
+        let began = runtime::now();
+        let answer = call(&self.peers, &self.address, request, timeout).await?;
+        let bytes = if let BulkAnswer::Chunk { chunk, .. } = &answer { chunk.len() } else { 0 };
+        self.stride.lock().note(bytes, runtime::now() - began);
+        Ok(answer)
+    }
+
     /// Copies one table and checks it against the source's digest.
-    pub(crate) async fn fetch(
+    async fn fetch(
         &self,
         table: &OfferedTable,
         builder: TableBuilder,
@@ -112,11 +167,9 @@ impl OpenedCopy {
         let mut progress =
             Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
         on_progress(progress);
-        if table.bytes > CHUNK_BYTES.into() {
+        if table.bytes > CHUNK_BYTES_MIN as u64 {
             let seed = BulkCall::Seed { token: self.token, table: table.id };
-            if let BulkAnswer::Seed(Some(seed)) =
-                call(&self.peers, &self.address, &seed, CHUNK_IDLE_TIMEOUT).await?
-            {
+            if let BulkAnswer::Seed(Some(seed)) = self.ask(&seed, CHUNK_IDLE_TIMEOUT).await? {
                 builder.expect_order(seed);
             }
         }
@@ -154,11 +207,16 @@ impl OpenedCopy {
                 });
             }
         }
-        for held in staging.tables() {
-            let Some(offered) = self.offers(held.id) else { continue };
-            let on_progress = |progress| on_progress(&held.def.name, progress);
-            let loaded = self.fetch(offered, staging.builder(held.id)?, &on_progress).await?;
-            staging.add(loaded)?;
+        let tables = staging.tables();
+        let builders = tables.iter().map(|held| staging.builder(held.id)).collect::<Result<_, _>>()?;
+        let on_progress = |id, progress| {
+            if let Some(held) = tables.iter().find(|held| held.id == id) {
+                on_progress(&held.def.name, progress);
+            }
+        };
+        let mut fetched = self.fetch_all(builders, &on_progress);
+        while let Some(loaded) = fetched.next().await {
+            staging.add(loaded?)?;
         }
         Ok(staging)
     }
@@ -169,8 +227,13 @@ impl OpenedCopy {
         table: TableId,
         cursor: Option<Bytes>,
     ) -> Result<(Bytes, Option<Bytes>), CopyError> {
-        let call = BulkCall::Chunk { token: self.token, table, cursor, bytes_max: CHUNK_BYTES };
-        match self::call(&self.peers, &self.address, &call, CHUNK_IDLE_TIMEOUT).await? {
+        let call = BulkCall::Chunk {
+            token: self.token,
+            table,
+            cursor,
+            bytes_max: self.stride.lock().bytes() as u32,
+        };
+        match self.ask(&call, CHUNK_IDLE_TIMEOUT).await? {
             BulkAnswer::Chunk { chunk, next } => Ok((chunk, next)),
             other => Err(unexpected(&self.address, other)),
         }
@@ -190,7 +253,7 @@ impl OpenedCopy {
 
     async fn digest(&self, table: TableId) -> Result<TableDigest, CopyError> {
         let call = BulkCall::Digest { token: self.token, table };
-        match self::call(&self.peers, &self.address, &call, SLOW_CALL).await? {
+        match self.ask(&call, SLOW_CALL).await? {
             BulkAnswer::Digest(digest) => Ok(digest),
             other => Err(unexpected(&self.address, other)),
         }

@@ -8,6 +8,7 @@ use tabularaft_store::{LogIndex, StoreError, TableView, View};
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
+use super::stride::STRIDE_BYTES_MAX;
 use crate::base::executor::Executor;
 use crate::base::runtime;
 use crate::base::simulation;
@@ -17,7 +18,8 @@ use crate::transport::{Reply, Session};
 
 /// How long a source waits until it has applied the index that a receiver asks for.
 const APPLY_WAIT_MS: u64 = 10_000;
-const CHUNK_BYTES_MAX: u32 = 1024 * 1024;
+/// Wire format: a receiver knows a busy source of any release by this text.
+pub(crate) const BUSY: &str = "too many concurrent copies are being made from this node; try again later";
 
 /// Answers each request with the node's current replica.
 pub(crate) struct BulkSession {
@@ -57,7 +59,7 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
         BulkCall::Chunk { token, table, cursor, bytes_max } => {
             let (view, node) = (replica.sources.get(token), replica.node());
             let chunk = move |copy: &Arc<TableView>| {
-                let chunk = copy.chunk_after(cursor.as_deref(), bytes_max.min(CHUNK_BYTES_MAX) as usize)?;
+                let chunk = copy.chunk_after(cursor.as_deref(), STRIDE_BYTES_MAX.min(bytes_max as usize))?;
                 let chunk = simulation::chunk_to_send(node, chunk);
                 Ok(BulkAnswer::Chunk { chunk: chunk.bytes, next: chunk.next.map(Bytes::from) })
             };
@@ -95,9 +97,7 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
     }
     let view = replica.store.view();
     let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
-        return BulkAnswer::Failed(
-            "too many concurrent copies are being made from this node; try again later".to_owned(),
-        );
+        return BulkAnswer::Failed(BUSY.to_owned());
     };
     BulkAnswer::Opened {
         token,

@@ -1,7 +1,7 @@
 //! Finds the other nodes again when addresses have changed while this node was away.
 //!
 //! A connecting node introduces itself with its id and address, so both sides learn an address from a single
-//! connection (`learned_addresses`). A node without a leader asks every node that it can reach for all addresses that
+//! connection (`learned_addresses`). A node without a leader asks its [`informants`] for the addresses that
 //! are known there, and is then known to them:
 //!
 //! ```text
@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use crate::base::runtime;
-use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::replica::{Replica, informants};
 use crate::engine::rpc::message::{Answer, Call};
 use crate::node::shared::NodeShared;
 
@@ -44,7 +44,9 @@ impl Reconcile for AddressExchange {
 /// When a node checks again whether it is [connected](is_connected). A new leader triggers a check. A leader
 /// that becomes unreachable does not, so there is also a timer.
 pub(super) fn next_look(replica: &Replica) -> Next {
-    match replica.raft().filter(|_| is_connected(replica)) {
+    // The learners of a large cluster would keep the voters busy when these have to elect a leader.
+    let is_one_of_many = informants::is_large(replica) && !replica.electorate().has(replica.node());
+    match replica.raft().filter(|_| is_one_of_many || is_connected(replica)) {
         Some(raft) if raft.is_alone() => Next::OnChange,
         Some(_) => Next::At(runtime::now() + runtime::ms(RECHECK_MS)),
         None => Next::Soon,
@@ -56,13 +58,14 @@ pub(crate) fn is_connected(replica: &Replica) -> bool {
     replica.hearing().leader(replica.node()).is_some() && replica.own_status().is_some()
 }
 
-/// Exchanges addresses with all nodes that this one knows. Returns whether it has learned any.
+/// Exchanges addresses with the informants. Returns whether it has learned any.
 async fn ask(replica: &Replica, hints: &[String]) -> bool {
     let known = replica.peers.addresses();
-    let mut to_ask: BTreeSet<String> = known.iter().map(|known| known.address.clone()).collect();
-    to_ask.extend(hints.iter().cloned());
+    let mut reported = informants::addresses(replica);
+    let mut to_ask: BTreeSet<String> = reported.iter().map(|known| known.address.clone()).collect();
+    to_ask.extend(hints.iter().filter(|hint| known.iter().all(|known| known.address != **hint)).cloned());
     to_ask.remove(&replica.advertise);
-    let mut reported = known.clone();
+
     reported.push(replica.own_address());
     let call = Call::Addresses(reported);
     let asked = to_ask

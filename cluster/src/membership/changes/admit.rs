@@ -63,12 +63,14 @@ pub(crate) async fn admit(
     {
         tracing::debug!(%error, former, "the dead member stays in the Raft group for now");
     }
-    for (table, mode) in copies.into_iter().filter(|_| !replaces) {
-        let change = match mode {
+    let change = |(table, mode)| {
+        Op::Schema(match mode {
             Some(mode) => SchemaChange::SetCopy { table, node: name.clone(), mode },
             None => SchemaChange::DeleteCopy { table, node: name.clone() },
-        };
-        at = write(replica, vec![Op::Schema(change)]).await?;
+        })
+    };
+    if !replaces && !copies.is_empty() {
+        at = write(replica, copies.into_iter().map(change).collect()).await?;
     }
     Ok(Answer::Admitted { node, at, replaces })
 }

@@ -26,9 +26,11 @@ pub(super) fn declared(node: &NodeShared) -> Result<Copies, JoinError> {
     Ok(copies)
 }
 
-/// Takes out the tables that the leader lacks, for which it would refuse the admission.
+/// Takes out the tables that the leader lacks, for which it would refuse the admission. Adds those of the leader's that this
+/// node is not to hold.
 pub(super) async fn take_unknown(node: &NodeShared, leader: &str, copies: &mut Copies) -> Copies {
-    if copies.is_empty() {
+    let only = node.membership.held_tables.as_ref();
+    if copies.is_empty() && only.is_none() {
         return Copies::new();
     }
     let Ok(Answer::Describe(held)) = ask(node, leader, &Call::Describe).await else {
@@ -37,6 +39,11 @@ pub(super) async fn take_unknown(node: &NodeShared, leader: &str, copies: &mut C
     let is_held = |name: &TableName| held.tables.iter().any(|table| table.name == name.as_str());
     let (known, unknown) = std::mem::take(copies).into_iter().partition(|(name, _)| is_held(name));
     *copies = known;
+    for name in held.tables.iter().filter_map(|table| TableName::new(&table.name).ok()) {
+        if only.is_some_and(|only| !super::held_tables::is_held(only, &name)) {
+            copies.entry(name).or_insert(None);
+        }
+    }
     unknown
 }
 

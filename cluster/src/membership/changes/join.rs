@@ -22,7 +22,7 @@ use crate::engine::replica::{Replica, disk_failure};
 use crate::engine::rpc::leader::LeaderClient;
 use crate::engine::rpc::member_outcome::{Joined, RemoveOptions};
 use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::OpenedCopy;
+
 use crate::membership::changes::incarnation::open_replica;
 use crate::membership::changes::incarnation::start_member_tasks;
 use crate::node::lifecycle::Lifecycle;
@@ -331,7 +331,7 @@ async fn copied(
     id: NodeId,
     at: LogIndex,
 ) -> Result<Arc<Replica>, JoinError> {
-    let (peer, cluster_id) = (joining.peer.as_str(), joining.welcome.cluster_id);
+    let cluster_id = joining.welcome.cluster_id;
     let step = "copying the tables";
     let failed = |why: &dyn std::fmt::Display| rolled_back(step, why);
     let opened = on_disk(node, move |node| {
@@ -340,15 +340,9 @@ async fn copied(
     });
     let replica = open_replica(node, opened.await.map_err(|error| failed(&error))?);
     let fetch = async {
-        let copy = OpenedCopy::open(Arc::clone(&replica.peers), peer, at, 0)
+        super::join_copy::fetch(node, &replica, joining.members(), at, &joining.on_disk)
             .await
-            .map_err(|error| failed(&error))?;
-        let on_progress = |table: &TableName, progress| {
-            node.lifecycle.emit(Lifecycle::Copying { table: table.clone(), progress });
-        };
-        let staging = copy.fetch_store(&replica.store, &joining.on_disk, &on_progress).await;
-        copy.close().await;
-        staging.map_err(|error| failed(&error))
+            .map_err(|error| failed(&error))
     };
     let staging = unless_stopping(node, step, fetch).await?;
     let store = Arc::clone(&replica.store);

@@ -6,8 +6,8 @@ use tabularaft_store::LogIndex;
 
 use super::address_exchange;
 use crate::base::runtime;
-use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::replica::{Replica, informants};
 use crate::engine::rpc::error::PeerError;
 use crate::membership::changes::not_member::become_removed_later;
 use crate::membership::changes::not_member::rejoin_later;
@@ -104,9 +104,9 @@ impl RoundRobin {
     }
 }
 
-/// The addresses of the other members, without this node's own, which may be listed for another id of it.
+/// The addresses of the [`informants`], without this node's own, which may be listed for another id of it.
 pub(crate) fn other_members(replica: &Replica) -> Vec<String> {
-    let addresses = replica.peers.addresses().into_iter().map(|known| known.address);
+    let addresses = informants::addresses(replica).into_iter().map(|known| known.address);
     addresses.filter(|address| *address != replica.advertise).collect()
 }
 

@@ -1,4 +1,5 @@
-//! Sends and answers the probes between members. Both directions carry the matrix.
+//! Sends and answers the probes between members. Both directions carry the matrix; in a large cluster only if a short probe
+//! finds that the two differ.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -10,12 +11,13 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Member, SystemState};
+use tokio::sync::watch;
 
 use super::detector::Detector;
 use crate::base::runtime;
-use crate::engine::replica::Replica;
+use crate::engine::replica::{Replica, informants};
 use crate::engine::rpc::client::Peers;
-use crate::engine::rpc::matrix::{self, Matrix, SUBJECTS};
+use crate::engine::rpc::matrix::{self, Matrix};
 use crate::engine::rpc::message::{Answer, Call, decode};
 use crate::node::health;
 use crate::node::shared::NodeShared;
@@ -35,18 +37,39 @@ struct Prober {
     waiting: BTreeMap<NodeId, usize>,
     periodic_at: Instant,
     news_at: Option<Instant>,
+    /// The reports that short probes have carried.
+    told: Matrix,
     /// The members from which the subjects were chosen.
     system: Arc<SystemState>,
 }
 
 /// Answers a probe. The answer says whether this node is fit, so the members know that without asking.
 pub(crate) fn answer(node: &NodeShared, replica: &Replica, theirs: Matrix) -> Answer {
+    take(node, replica, theirs);
+    Answer::Probe(replica.matrix.borrow().clone())
+}
+
+pub(crate) fn answer_short(
+    node: &NodeShared,
+    replica: &Replica,
+    news: Matrix,
+    digest: Option<u64>,
+) -> Answer {
+    take(node, replica, news);
+    let matrix = replica.matrix.borrow();
+    if digest.is_none_or(|digest| digest == matrix.digest()) {
+        Answer::Done
+    } else {
+        Answer::Probe(matrix.clone())
+    }
+}
+
+fn take(node: &NodeShared, replica: &Replica, theirs: Matrix) {
     merge(replica, theirs);
     // Only voters count, and each report of a learner would be news for all members.
-    let votes = replica.electorate().sets.iter().any(|voters| voters.contains_key(&replica.node()));
+    let votes = replica.electorate().has(replica.node());
     let is_fit = !votes || health::of(node).why_unfit().is_none();
     replica.matrix.send_if_modified(|matrix| matrix.report_fitness(replica.incarnation, is_fit));
-    Answer::Probe(replica.matrix.borrow().clone())
 }
 
 fn merge(replica: &Replica, theirs: Matrix) {
@@ -78,7 +101,7 @@ pub(crate) async fn run(node: Weak<NodeShared>, replica: Weak<Replica>) {
             Some(probed) => prober.note_answer(&replica, probed),
             None if has_news => {
                 // In a small cluster each observer has sent its report to all.
-                if prober.system.members.len() > SUBJECTS + 1 {
+                if informants::is_large(&replica) {
                     prober.send_news_soon();
                 }
                 node.membership.reachability.publish(
@@ -108,6 +131,7 @@ impl Prober {
             waiting: BTreeMap::new(),
             periodic_at: runtime::now(),
             news_at: None,
+            told: Matrix::default(),
             system: Arc::clone(replica.store.view().system()),
         }
     }
@@ -139,16 +163,31 @@ impl Prober {
         }
         self.news_at = None;
         let subjects = self.choose_subjects(replica);
-        let Ok(call) = Call::Probe(replica.matrix.borrow().clone()).encode() else { return };
+        let Ok(call) = self.call(replica, is_periodic).encode() else { return };
         for (node, distance) in subjects {
             let waiting = self.waiting.entry(node).or_default();
             if *waiting < PROBES_PER_SUBJECT_MAX {
                 *waiting += 1;
                 let timeout = runtime::ms(config.interval_ms + config.acceptable_pause_ms) + distance;
-                let answer = runtime::within(timeout, probe(Arc::clone(&replica.peers), node, call.clone()));
+                let answer = runtime::within(
+                    timeout,
+                    probe(Arc::clone(&replica.peers), node, call.clone(), replica.matrix.subscribe()),
+                );
                 self.in_flight.push(Box::pin(async move { (node, is_periodic, answer.await.flatten()) }));
             }
         }
+    }
+
+    /// A report that a subject misses reaches it with the answers to its own periodic probes.
+    fn call(&mut self, replica: &Replica, is_periodic: bool) -> Call {
+        let matrix = replica.matrix.borrow();
+        if !informants::is_large(replica) {
+            return Call::Probe(matrix.clone());
+        }
+        let news = matrix.since(&self.told);
+        self.told.reports.retain(|node, _| matrix.reports.contains_key(node));
+        self.told.merge(news.clone(), |_| true);
+        Call::ShortProbe { news, digest: is_periodic.then(|| matrix.digest()) }
     }
 
     /// The members to watch from now on, with their distances.
@@ -172,11 +211,24 @@ impl Prober {
     }
 }
 
-async fn probe(peers: Arc<Peers>, node: NodeId, call: Bytes) -> Option<(Matrix, Duration)> {
+async fn probe(
+    peers: Arc<Peers>,
+    node: NodeId,
+    call: Bytes,
+    matrix: watch::Receiver<Matrix>,
+) -> Option<(Matrix, Duration)> {
     let connection = peers.connect(&peers.address_of(node)?, Lane::Probes, Some(node)).await.ok()?;
     let began = runtime::now();
-    match decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?) {
-        Ok(Answer::Probe(matrix)) => Some((matrix, runtime::now() - began)),
+    let mut answer = decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?);
+    let round_trip = runtime::now() - began;
+    // Releases up to 0.1.1 know no short probes.
+    if matches!(answer, Ok(Answer::Failed(_))) {
+        let whole = Call::Probe(matrix.borrow().clone()).encode().ok()?;
+        answer = decode(&connection.start(whole, Order::Any).await.ok()?.await.ok()?);
+    }
+    match answer {
+        Ok(Answer::Probe(matrix)) => Some((matrix, round_trip)),
+        Ok(Answer::Done) => Some((Matrix::default(), round_trip)),
         _ => None,
     }
 }

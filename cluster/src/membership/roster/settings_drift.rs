@@ -7,7 +7,7 @@ use futures::future::join_all;
 
 use super::details::{self, Reported};
 use crate::engine::error::Mismatch;
-use crate::engine::replica::Replica;
+use crate::engine::replica::{Replica, informants};
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 1_000;
@@ -35,9 +35,11 @@ pub(crate) async fn log_at_start(node: Weak<NodeShared>, replica: Weak<Replica>)
         let Ok(()) = applied.changed().await else { return };
     }
     let Some((node, replica)) = node.upgrade().zip(replica.upgrade()) else { return };
-    for warning in
-        warnings(&node, &details::of_all(&node, &replica, replica.config.patience_ms(ANSWER_MS)).await)
-    {
+    let within_ms = replica.config.patience_ms(ANSWER_MS);
+    let asked = informants::members(&replica)
+        .into_iter()
+        .map(|member| details::of_other(&replica, member, within_ms));
+    for warning in warnings(&node, &join_all(asked).await) {
         tracing::warn!("{warning}");
     }
 }

@@ -34,6 +34,9 @@ struct Shared {
     slots: Mutex<Slots>,
 }
 
+/// A connection for calls, copies or probes that nobody has asked for is closed after once to twice this time.
+const IDLE: Duration = Duration::from_secs(60);
+
 type Key = (String, Lane);
 type Outcome = Result<Connection, ConnectError>;
 
@@ -42,12 +45,16 @@ struct Slots {
     by_key: BTreeMap<Key, Slot>,
     /// The number of the last attempt, so that the outcome of a cancelled one is not mistaken for another's.
     last_attempt: u64,
+    /// When the idle connections are closed next.
+    sweep_at: Option<Instant>,
 }
 
 struct Slot {
     state: State,
     /// Failed attempts since the last success.
     failures: u32,
+    /// Whether it was asked for since the last sweep.
+    is_used: bool,
 }
 
 enum State {
@@ -157,7 +164,9 @@ impl Pool {
         let key = (addr.to_owned(), lane);
         let mut slots = self.shared.slots.lock();
         let mut failures = 0;
-        if let Some(slot) = slots.by_key.get(&key) {
+        slots.sweep(runtime::now());
+        if let Some(slot) = slots.by_key.get_mut(&key) {
+            slot.is_used = true;
             failures = slot.failures;
             match &slot.state {
                 State::Connected(connection) if !connection.is_closed() && is_wanted(connection, wants) => {
@@ -181,12 +190,23 @@ impl Pool {
         let task =
             self.shared.config.runtimes.own.spawn_owned(dialing.instrument(debug_span!("dial", addr, %lane)));
         let state = State::Dialing { attempt, outcome: outcome.clone(), _task: task };
-        slots.by_key.insert(key, Slot { state, failures });
+        slots.by_key.insert(key, Slot { state, failures, is_used: true });
         Step::Wait(outcome)
     }
 }
 
 impl Slots {
+    /// A connection stays open for a caller that holds it.
+    fn sweep(&mut self, now: Instant) {
+        if self.sweep_at.is_some_and(|at| now < at) {
+            return;
+        }
+        self.sweep_at = Some(now + IDLE);
+        self.by_key.retain(|(_, lane), slot| {
+            std::mem::take(&mut slot.is_used) || !matches!(lane, Lane::Calls | Lane::Bulk | Lane::Probes)
+        });
+    }
+
     /// Drops closed connections, and addresses that were not dialed again soon after their pause: those of nodes
     /// that are gone. A live peer is dialed again soon after its pause ends.
     fn forget_unwanted(&mut self, now: Instant, unwanted_after: Duration) {
@@ -216,11 +236,13 @@ impl Shared {
             return;
         }
         match outcome {
-            Ok(connection) => *slot = Slot { state: State::Connected(connection.clone()), failures: 0 },
+            Ok(connection) => {
+                *slot = Slot { state: State::Connected(connection.clone()), failures: 0, is_used: true }
+            }
             Err(error) => {
                 let failures = slot.failures.saturating_add(1);
                 let until = runtime::now() + self.pause(failures);
-                *slot = Slot { state: State::Failed { until, last: error.clone() }, failures };
+                *slot = Slot { state: State::Failed { until, last: error.clone() }, failures, is_used: true };
             }
         }
     }

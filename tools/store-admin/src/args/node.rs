@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use tabularaft::TableName;
 use tabularaft::schema::NodeName;
 
 use super::values::{address, http_address, listen_address, seconds};
@@ -73,6 +74,9 @@ pub(crate) struct RunArgs {
     /// Keep everything in memory; after a restart the node joins again
     #[arg(long)]
     pub(crate) diskless: bool,
+    /// Run as a learner that holds only these tables, separated by commas; without a name, none
+    #[arg(long, value_name = "TABLES", value_delimiter = ',', num_args = 0..)]
+    pub(crate) hold_only: Option<Vec<TableName>>,
     /// Join the cluster of this member, and wait for it; a node that is a member already looks for the others there
     #[arg(long, value_name = "HOST:PORT", value_parser = address, conflicts_with = "form")]
     pub(crate) join: Option<String>,

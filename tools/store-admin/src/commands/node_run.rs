@@ -145,6 +145,9 @@ fn builder(global: &GlobalArgs, args: &RunArgs, config: &NodeConfig) -> Outcome<
         Some(dir) => builder.data_dir(dir),
         None => builder.diskless(),
     };
+    if let Some(tables) = &args.hold_only {
+        builder = builder.hold_only(tables.iter().cloned());
+    }
     if let Some(address) = &args.advertise {
         builder = builder.advertise(address);
     }

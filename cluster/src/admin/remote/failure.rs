@@ -1,0 +1,161 @@
+//! The errors of remote requests as they travel, and as callers get them.
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{Difference, TableName};
+use tabularaft_store::{IndexReadError, LogIndex};
+
+use crate::data::events::{ClusterPosition, SubscribeError};
+use crate::data::table::write::write_error;
+use crate::engine::error::{ReadError, RemoteError, WriteError};
+use crate::engine::write::Rejection;
+
+/// Wire format: add, never change or reuse a variant.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Failure {
+    /// A table is gone, or has another shape than the request names.
+    Stale,
+    Remote(RemoteError),
+    NoLeader,
+    NoSuchTable(TableName),
+    Definition(TableName, Vec<Difference>),
+    Index(IndexReadError),
+    Query(String),
+    Cursor,
+    Rejected(Rejection),
+    /// Only after this one may a write have happened.
+    Unknown(String),
+    Compacted {
+        wanted: LogIndex,
+        oldest: LogIndex,
+    },
+    Lost(ClusterPosition),
+    /// The node's store has failed.
+    Store(String),
+}
+
+impl Failure {
+    pub(super) fn unavailable(why: impl ToString) -> Self {
+        Self::Remote(RemoteError::Unavailable(why.to_string()))
+    }
+
+    pub(super) fn invalid(why: impl ToString) -> Self {
+        Self::Remote(RemoteError::Invalid(why.to_string()))
+    }
+
+    pub(super) fn unexpected() -> Self {
+        Self::invalid("the node's answer does not match the request")
+    }
+
+    /// Whether the same node may serve the request later.
+    pub(super) fn may_pass(&self) -> bool {
+        matches!(
+            self,
+            Self::NoLeader
+                | Self::Remote(RemoteError::Unavailable(_))
+                | Self::Index(IndexReadError::Building { .. })
+        )
+    }
+
+    /// Whether another node may serve it. Nothing has happened then.
+    pub(super) fn is_of_node(&self) -> bool {
+        use RemoteError::{OlderRelease, OtherCluster, Refused};
+        self.may_pass()
+            || matches!(
+                self,
+                Self::Compacted { .. }
+                    | Self::Store(_)
+                    | Self::Remote(Refused(_) | OlderRelease(_) | OtherCluster)
+            )
+    }
+
+    /// Whether the request may succeed once its tables are opened again.
+    pub(super) fn is_stale(&self) -> bool {
+        matches!(
+            self,
+            Self::Stale | Self::Rejected(Rejection::RecordVersion { .. } | Rejection::NoSuchTable(_))
+        )
+    }
+}
+
+impl From<ReadError> for Failure {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::NoLeader => Self::NoLeader,
+            ReadError::NoSuchTable(name) => Self::NoSuchTable(name),
+            ReadError::Index(error) => Self::Index(error),
+            ReadError::Query(why) => Self::Query(why),
+            ReadError::Cursor => Self::Cursor,
+            ReadError::Refused(rejection) => Self::Rejected(rejection),
+            ReadError::Store(why) => Self::Store(why),
+            ReadError::NoCopy(name) => Self::unavailable(format!("the node holds no copy of table {name}")),
+            other if other.is_retryable() => Self::unavailable(other),
+            other => Self::invalid(other),
+        }
+    }
+}
+
+impl From<WriteError> for Failure {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::Rejected(rejection) => Self::Rejected(rejection),
+            WriteError::Unknown { why } => Self::Unknown(why),
+            WriteError::NoLeader => Self::NoLeader,
+            WriteError::Store(why) => Self::Store(why),
+            WriteError::NotMember { .. } | WriteError::Overloaded { .. } | WriteError::Stopped => {
+                Self::unavailable(error)
+            }
+            other => Self::invalid(other),
+        }
+    }
+}
+
+impl From<SubscribeError> for Failure {
+    fn from(error: SubscribeError) -> Self {
+        match error {
+            SubscribeError::Read(error) => error.into(),
+            SubscribeError::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
+            SubscribeError::Lost(position) | SubscribeError::Ahead { position, .. } => Self::Lost(position),
+            SubscribeError::Off => Self::Remote(RemoteError::Refused(error.to_string())),
+            other => Self::invalid(other),
+        }
+    }
+}
+
+impl From<Failure> for ReadError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Stale => {
+                RemoteError::Unavailable("the table has changed its shape meanwhile".to_owned()).into()
+            }
+            Failure::Remote(error) => error.into(),
+            Failure::NoLeader | Failure::Unknown(_) => Self::NoLeader,
+            Failure::NoSuchTable(name) => Self::NoSuchTable(name),
+            Failure::Definition(table, differences) => Self::Definition { table, differences },
+            Failure::Index(error) => error.into(),
+            Failure::Query(why) => Self::Query(why),
+            Failure::Cursor => Self::Cursor,
+            Failure::Rejected(rejection) => Self::Refused(rejection),
+            Failure::Compacted { .. } | Failure::Lost(_) => RemoteError::PositionLost.into(),
+            Failure::Store(why) => Self::Store(why),
+        }
+    }
+}
+
+impl From<Failure> for WriteError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Unknown(why) => Self::Unknown { why },
+            other => write_error(other.into()),
+        }
+    }
+}
+
+impl From<Failure> for SubscribeError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
+            Failure::Lost(position) => Self::Lost(position),
+            other => Self::Read(other.into()),
+        }
+    }
+}

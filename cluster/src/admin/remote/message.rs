@@ -1,0 +1,161 @@
+//! The requests of remote tables and their replies. Wire format: add, never change or reuse a variant.
+//!
+//! A node keeps nothing between two requests. Each says what its sender has seen, and in which shape it knows its tables.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::{Layout, TableDef, TableId, TableName};
+use tabularaft_store::{IndexBounds, Position};
+
+use super::failure::Failure;
+use super::selection::Selection;
+use crate::admin::protocol::{WatchCursor, WatchedKind};
+use crate::data::table::{Cursor, Page, Placed};
+use crate::engine::write::{Committed, Guard, Op, Request};
+
+/// The parts of a [`ClusterPosition`](crate::ClusterPosition).
+pub(super) type Seen = (u16, Position, u128);
+
+/// What comes before each [`Ask`].
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Head {
+    /// The node answers from a state that is no older.
+    pub(super) after: Option<Seen>,
+    /// How long the sender waits.
+    pub(super) wait_ms: u32,
+    pub(super) wants_voters: bool,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Ask {
+    /// Only for the head of the reply.
+    Greet,
+    Linearize,
+    /// The table that was known, or else the one of this name.
+    Open {
+        name: TableName,
+        known: Option<Known>,
+    },
+    /// Creates or expands a table.
+    Declare {
+        name: TableName,
+        own: Shape,
+    },
+    Read(Box<Read>),
+    /// `tables` are all that the request names.
+    Write {
+        tables: Vec<Known>,
+        request: Request,
+    },
+    Watch {
+        table: Known,
+        keys: IndexBounds,
+        after: WatchCursor,
+        waits: bool,
+    },
+}
+
+/// A table in one shape.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Known {
+    pub(super) cluster: u128,
+    pub(super) id: TableId,
+    /// The version of its stored records.
+    pub(super) version: u32,
+}
+
+/// The records of a table or of a record type.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Shape {
+    pub(super) def: Arc<TableDef>,
+    pub(super) layout: Arc<Layout>,
+}
+
+impl Shape {
+    pub(super) fn of(own: &Declaration) -> Self {
+        Self { def: Arc::new(own.def.clone()), layout: Arc::clone(&own.layout) }
+    }
+
+    pub(super) fn declaration(&self) -> Declaration {
+        Declaration::foreign((*self.def).clone(), Arc::clone(&self.layout))
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Read {
+    pub(super) table: Known,
+    pub(super) what: What,
+    /// In a transaction: its writes that the read may meet.
+    pub(super) written: Option<Vec<Op>>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum What {
+    Keys(Vec<Bytes>),
+    Page(Selection, Option<Cursor>),
+    Count(Selection),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Reply {
+    /// The state that a read has seen; otherwise one that includes the outcome.
+    pub(super) at: Option<Seen>,
+    /// False if the client should prefer other nodes.
+    pub(super) is_fit: bool,
+    /// The addresses of the voters that serve, the leader's first. Empty unless they were wanted, or the term is new.
+    pub(super) voters: Vec<String>,
+    pub(super) outcome: Result<Outcome, Failure>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Outcome {
+    Done,
+    Opened(Opened),
+    /// With the guards of a transaction's read.
+    Read(Result<Found, Failure>, Vec<Guard>),
+    Written(Committed),
+    Changes(Changes),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Opened {
+    pub(super) known: Known,
+    pub(super) shape: Shape,
+    pub(super) feature_level: u8,
+    /// The node's limits of a transaction.
+    pub(super) records_max: u32,
+    pub(super) bytes_max: u32,
+}
+
+/// Records are in the table's shape.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Found {
+    /// Records with their versions, for as many of the first keys as fit into a page.
+    Keys(Vec<Option<(Bytes, u64)>>),
+    Page(Page<Placed>),
+    Count(u64),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Changes {
+    pub(super) changes: Vec<StoredChange>,
+    pub(super) next: WatchCursor,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct StoredChange {
+    /// Where a subscription is after this change.
+    pub(super) position: Seen,
+    pub(super) index: u64,
+    pub(super) more: bool,
+    pub(super) kind: WatchedKind,
+    /// Present for the first change of a reply, and where it differs from that of the change before.
+    pub(super) shape: Option<Shape>,
+    pub(super) storage_key: Option<Bytes>,
+    pub(super) old: Option<Bytes>,
+    pub(super) new: Option<Bytes>,
+    pub(super) version: u64,
+}

@@ -1,0 +1,213 @@
+//! A remote table without its record type: it keeps the table's shape up to date, and sends reads and writes.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tabularaft_schema::__private::{Declaration, Fit};
+use tabularaft_schema::{TableId, TableName};
+use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
+
+use super::failure::Failure;
+use super::link::{Link, Way};
+use super::message::{Ask, Found, Opened, Outcome, Read, Seen, Shape, What};
+use super::transaction::Attempt;
+use crate::admin::protocol::PAGE_RECORDS_MAX;
+use crate::base::runtime;
+use crate::data::ddl::record_types::InUse;
+use crate::data::table::changes::{Checker, checker};
+use crate::engine::write::{Committed, Durability, Guard, Op, Request};
+
+/// The leader may know a new shape before the node that was asked does.
+const STALE_PAUSE: Duration = Duration::from_millis(10);
+
+#[derive(Clone)]
+pub(super) struct Source {
+    pub(super) link: Arc<Link>,
+    pub(super) name: TableName,
+    pub(super) own: InUse,
+    /// Clones share it.
+    opened: Arc<Mutex<Arc<Opened>>>,
+    pub(super) timeout: Duration,
+    pub(super) durability: Durability,
+    /// What each write requires.
+    pub(super) guards: Vec<Guard>,
+    /// The transaction that it is part of, and the shape that it keeps for that.
+    pub(super) attempt: Option<(Arc<Attempt>, Arc<Opened>)>,
+}
+
+/// What a read has found, in which shape, and in which state.
+pub(super) struct Fetched<T> {
+    pub(super) found: T,
+    pub(super) table: Arc<Opened>,
+    pub(super) at: Seen,
+}
+
+/// A stored record and its version.
+pub(super) type Row = Option<(Bytes, u64)>;
+
+impl Source {
+    pub(super) fn open<'a>(
+        link: &'a Arc<Link>,
+        name: &'a TableName,
+        own: &'static Declaration,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let opened = open(link, name, own, None, runtime::after(timeout)).await?;
+            let own = match &link.way {
+                Way::Member(node) => node.record_types.open(name, own),
+                Way::Client { .. } => Arc::new(own),
+            };
+            Ok(Self {
+                link: Arc::clone(link),
+                name: name.clone(),
+                own,
+                opened: Arc::new(Mutex::new(opened)),
+                timeout,
+                durability: Durability::default(),
+                guards: Vec::new(),
+                attempt: None,
+            })
+        })
+    }
+
+    pub(super) fn opened(&self) -> Arc<Opened> {
+        self.attempt
+            .as_ref()
+            .map_or_else(|| Arc::clone(&self.opened.lock()), |(_, opened)| Arc::clone(opened))
+    }
+
+    pub(super) fn deadline(&self) -> Instant {
+        self.attempt.as_ref().map_or_else(|| runtime::after(self.timeout), |(attempt, _)| attempt.deadline)
+    }
+
+    /// Follows the table into its new shape, or to the table that has its name now.
+    pub(super) async fn reopen(&self, deadline: Instant) -> Result<(), Failure> {
+        let before = self.opened();
+        let opened = open(&self.link, &self.name, &self.own, Some(&before), deadline).await?;
+        if opened.known == before.known {
+            runtime::sleep(STALE_PAUSE).await;
+        }
+        *self.opened.lock() = opened;
+        Ok(())
+    }
+
+    pub(super) fn read(&self, what: What) -> BoxFuture<'_, Result<Fetched<Found>, Failure>> {
+        Box::pin(async move {
+            let deadline = self.deadline();
+            let attempt = self.attempt.as_ref().map(|(attempt, _)| attempt);
+            loop {
+                let table = self.opened();
+                let written = attempt.map(|attempt| attempt.written(table.known.id, &what));
+                let read = Ask::Read(Box::new(Read { table: table.known, what: what.clone(), written }));
+                match self.link.ask(&read, deadline).await {
+                    Ok((Outcome::Read(found, guards), at)) => {
+                        if let Some(attempt) = attempt {
+                            attempt.note_reads(guards);
+                        }
+                        return Ok(Fetched { found: found?, table, at });
+                    }
+                    Ok(_) => return Err(Failure::unexpected()),
+                    // A transaction finds the same at its end, and runs again.
+                    Err(Failure::Stale) if attempt.is_none() && runtime::now() < deadline => {
+                        self.reopen(deadline).await?
+                    }
+                    Err(failure) => return Err(failure),
+                }
+            }
+        })
+    }
+
+    /// The records of the first keys, at least of one.
+    pub(super) async fn rows(&self, keys: &[Bytes]) -> Result<Fetched<Vec<Row>>, Failure> {
+        match self.read(What::Keys(keys.iter().take(PAGE_RECORDS_MAX as usize).cloned().collect())).await? {
+            Fetched { found: Found::Keys(found), table, at } if !found.is_empty() => {
+                Ok(Fetched { found, table, at })
+            }
+            _ => Err(Failure::unexpected()),
+        }
+    }
+
+    /// Sends a request whose records are encoded as the record type encodes them.
+    pub(super) fn write<'a>(
+        &'a self,
+        request: &'a (dyn Fn(TableId) -> Request + Sync),
+    ) -> BoxFuture<'a, Result<Committed, Failure>> {
+        Box::pin(async move {
+            let deadline = self.deadline();
+            loop {
+                let table = self.opened();
+                let request = self.complete(request(table.known.id), &table);
+                match self.link.ask(&Ask::Write { tables: vec![table.known], request }, deadline).await {
+                    Ok((Outcome::Written(committed), _)) => return Ok(committed),
+                    Ok(_) => return Err(Failure::Unknown("the node's answer does not match it".to_owned())),
+                    Err(failure) if failure.is_stale() && runtime::now() < deadline => {
+                        self.reopen(deadline).await?
+                    }
+                    Err(failure) => return Err(failure),
+                }
+            }
+        })
+    }
+
+    /// With the layout of the record type the leader converts the records, and keeps the fields that the type does not know.
+    fn complete(&self, request: Request, table: &Opened) -> Request {
+        let layout = &table.shape.layout;
+        let needs_check = |op: &Op| matches!(op, Op::Update { change, .. } if checker(&self.own, layout, change) != Checker::Table);
+        let mut request =
+            request.with_durability(self.durability).with_record_version(table.known.id, table.known.version);
+        request.guards.splice(..0, self.guards.iter().cloned());
+        if !layout.encodes_as(&self.own.layout) || request.ops.iter().any(needs_check) {
+            let own = if table.is_decided_at(DECLARATIONS) { &self.own.layout } else { &self.own.bare };
+            request.guards.insert(0, Guard::Writes { table: table.known.id, layout: Arc::clone(own) });
+        }
+        request
+    }
+}
+
+impl Opened {
+    fn is_decided_at(&self, level: u8) -> bool {
+        self.feature_level >= level || self.shape.def.options.local_content
+    }
+
+    /// Whether the node that decides a change can check its outcome.
+    pub(super) fn can_check(&self, checker: Checker) -> bool {
+        match checker {
+            Checker::Table => true,
+            Checker::Layout => self.is_decided_at(LAYOUTS),
+            Checker::Path => self.is_decided_at(DECLARATIONS),
+            Checker::Type => self.shape.def.options.local_content,
+        }
+    }
+}
+
+async fn open(
+    link: &Link,
+    name: &TableName,
+    own: &Declaration,
+    before: Option<&Opened>,
+    deadline: Instant,
+) -> Result<Arc<Opened>, Failure> {
+    let ask = Ask::Open { name: name.clone(), known: before.map(|before| before.known) };
+    let attempt = || async {
+        let (Outcome::Opened(opened), _) = link.ask(&ask, deadline).await? else {
+            return Err(Failure::unexpected());
+        };
+        let Shape { def, layout } = &opened.shape;
+        match layout.fit_table(def, &own.layout, &own.def) {
+            Ok(Fit::Exact | Fit::Converted) => Ok(Arc::new(opened)),
+            _ => Err(Failure::Definition(def.name.clone(), layout.differences(def, &own.layout, &own.def))),
+        }
+    };
+    match attempt().await {
+        // Another program may just have created or expanded it.
+        Err(Failure::NoSuchTable(_) | Failure::Definition(..)) => {
+            link.ask(&Ask::Linearize, deadline).await?;
+            attempt().await
+        }
+        opened => opened,
+    }
+}

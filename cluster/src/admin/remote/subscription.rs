@@ -1,0 +1,283 @@
+//! The changes of a remote table.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::marker::PhantomData;
+use std::ops::RangeBounds;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures::future::{BoxFuture, poll_fn};
+use futures::{FutureExt as _, Stream};
+use parking_lot::Mutex;
+use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record};
+use tabularaft_store::{IndexBounds, LogIndex, key_of_storage_key};
+
+use super::failure::Failure;
+use super::message::{Ask, Changes, Known, Opened, Outcome, Shape, StoredChange};
+use super::query::RemoteQuery;
+use super::reader::prefix_bounds;
+use super::server::WATCH_WAIT;
+use super::source::Source;
+use super::table::RemoteTable;
+use crate::admin::protocol::{WatchCursor, WatchedKind};
+use crate::base::debug::impl_debug;
+use crate::data::events::{Change, ChangeKind, ClusterPosition, SubscribeError};
+use crate::data::table::key_bounds;
+use crate::engine::error::ReadError;
+
+type Subscribed<R> = Result<(Vec<R>, RemoteSubscription<R>), SubscribeError>;
+
+/// # Subscriptions
+impl<R: Record> RemoteTable<R> {
+    /// The records at one position, in the order of their keys, and each change after it exactly once.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn subscribe(&self) -> Subscribed<R> {
+        self.follow(IndexBounds::ALL).await
+    }
+
+    /// As [`subscribe`](Self::subscribe), for one key.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn subscribe_key(&self, key: impl KeyFor<R::Key>) -> Subscribed<R> {
+        self.follow(IndexBounds::prefix(&key.to_key())).await
+    }
+
+    /// As [`subscribe`](Self::subscribe), for a range of keys.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn subscribe_range<K: KeyFor<R::Key>>(&self, range: impl RangeBounds<K>) -> Subscribed<R> {
+        self.follow(key_bounds::<R::Key, K>(&range)).await
+    }
+
+    /// As [`subscribe`](Self::subscribe), for the keys that begin with this text.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn subscribe_prefix(&self, prefix: &str) -> Subscribed<R> {
+        self.follow(prefix_bounds::<R>(prefix)?).await
+    }
+
+    /// As [`subscribe`](Self::subscribe), for the keys with these first fields.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn subscribe_under(&self, fields: impl KeyPrefix<R::Key>) -> Subscribed<R> {
+        self.follow(IndexBounds::prefix(&fields.to_prefix())).await
+    }
+
+    /// The changes from now on, or from [another position](RemoteSubscription::after), without the records.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn changes(&self) -> Result<RemoteSubscription<R>, SubscribeError> {
+        // No record has the empty key.
+        let now = self.source.rows(&[bytes::Bytes::new()]).await?;
+        Ok(RemoteSubscription::new(
+            &self.source,
+            &now.table,
+            IndexBounds::ALL,
+            ClusterPosition::from_parts(now.at),
+        ))
+    }
+
+    async fn follow(&self, keys: IndexBounds) -> Subscribed<R> {
+        let query = RemoteQuery::<R>::all(self.source.clone()).within(keys.clone());
+        let mut page = query.stored_page(None, usize::MAX).await?;
+        if page.table.shape.def.options.local_content {
+            return Err(SubscribeError::LocalContent(self.name().clone()));
+        }
+        let mut changes =
+            RemoteSubscription::new(&self.source, &page.table, keys, ClusterPosition::from_parts(page.at));
+        let mut records = BTreeMap::new();
+        loop {
+            for (key, record) in page.found.records {
+                records.insert(key, page.table.shape.decode(&record)?);
+            }
+            let Some(next) = page.found.next else { break };
+            page = query.stored_page(Some(&next), usize::MAX).await?;
+        }
+        // The pages are of several views. The changes since the first one bring all of them to the last.
+        while changes.cursor.position < ClusterPosition::from_parts(page.at) || changes.cursor.given > 0 {
+            let fetched = changes.fetch(false).await?;
+            changes.take(fetched);
+            while let Some(stored) = changes.waiting.pop_front() {
+                let key = stored.storage_key.as_deref().map(<[u8]>::to_vec);
+                match (key, changes.give(stored)?) {
+                    (Some(key), Change { new: Some(record), .. }) => drop(records.insert(key, record)),
+                    (Some(key), _) => drop(records.remove(&key)),
+                    (None, Change { kind: ChangeKind::Clear, .. }) => records.clear(),
+                    (None, Change { kind: ChangeKind::Dropped, .. }) => {
+                        return Err(ReadError::NoSuchTable(self.name().clone()).into());
+                    }
+                    (None, _) => {}
+                }
+            }
+        }
+        Ok((records.into_values().collect(), changes))
+    }
+}
+
+/// A [`Subscription`](crate::Subscription) to a remote table. It is a [`Stream`], and continues at another node when its own fails.
+/// No node keeps anything for it.
+pub struct RemoteSubscription<R> {
+    source: Source,
+    table: Known,
+    /// That of the last change.
+    shape: Shape,
+    keys: IndexBounds,
+    /// After the changes that were returned, and after those that wait.
+    position: ClusterPosition,
+    cursor: WatchCursor,
+    waiting: VecDeque<StoredChange>,
+    /// The mutex only makes the subscription `Sync`.
+    fetching: Mutex<Option<BoxFuture<'static, Result<Changes, Failure>>>>,
+    has_ended: bool,
+    /// The stream has returned an error that would repeat.
+    has_failed: bool,
+    record: PhantomData<fn() -> R>,
+}
+impl_debug!(RemoteSubscription<R>, position);
+
+impl<R: Record> RemoteSubscription<R> {
+    fn new(source: &Source, table: &Opened, keys: IndexBounds, position: ClusterPosition) -> Self {
+        Self {
+            source: source.clone(),
+            table: table.known,
+            shape: table.shape.clone(),
+            keys,
+            position,
+            cursor: WatchCursor { position, given: 0 },
+            waiting: VecDeque::new(),
+            fetching: Mutex::default(),
+            has_ended: false,
+            has_failed: false,
+            record: PhantomData,
+        }
+    }
+
+    /// The next change, as soon as there is one; `None` once the table was dropped. After an error that
+    /// [is retryable](crate::Error::is_retryable), and after a record that cannot be read, the next call continues.
+    ///
+    /// # Cancel safety
+    /// No change is lost if the future is dropped.
+    pub async fn next(&mut self) -> Result<Option<Change<R>>, SubscribeError> {
+        poll_fn(|context| self.poll_change(context)).await
+    }
+
+    /// As [`Subscription::position`](crate::Subscription::position).
+    pub fn position(&self) -> ClusterPosition {
+        self.position
+    }
+
+    /// As [`Subscription::after`](crate::Subscription::after).
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn after(mut self, position: ClusterPosition) -> Result<Self, SubscribeError> {
+        if position.cluster_id() != self.table.cluster {
+            let is_former = position.recoveries() < self.position.recoveries();
+            return Err(if is_former {
+                SubscribeError::BeforeRecovery(position)
+            } else {
+                SubscribeError::OtherCluster(position)
+            });
+        }
+        self = Self::new(&self.source, &self.source.opened(), self.keys, position);
+        let fetched = self.fetch(false).await?;
+        self.take(fetched);
+        Ok(self)
+    }
+
+    /// Begins again with the present records, as after [`SubscribeError::Compacted`].
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn resync(&mut self) -> Result<Vec<R>, SubscribeError> {
+        let (records, changes) = RemoteTable::new(self.source.clone()).follow(self.keys.clone()).await?;
+        *self = changes;
+        Ok(records)
+    }
+
+    fn fetch(&self, waits: bool) -> BoxFuture<'static, Result<Changes, Failure>> {
+        let ask = Ask::Watch { table: self.table, keys: self.keys.clone(), after: self.cursor, waits };
+        let link = Arc::clone(&self.source.link);
+        let name = self.source.name.clone();
+        let deadline = self.source.deadline() + 2 * WATCH_WAIT;
+        Box::pin(async move {
+            match link.ask(&ask, deadline).await {
+                Ok((Outcome::Changes(changes), _)) => Ok(changes),
+                Ok(_) => Err(Failure::unexpected()),
+                Err(Failure::Stale) => Err(Failure::NoSuchTable(name)),
+                Err(failure) => Err(failure),
+            }
+        })
+    }
+
+    fn take(&mut self, Changes { changes, next }: Changes) {
+        if changes.is_empty() {
+            self.position = next.position;
+        }
+        self.waiting = changes.into();
+        self.cursor = next;
+    }
+
+    fn give(&mut self, stored: StoredChange) -> Result<Change<R>, ReadError> {
+        let StoredChange { position, index, more, kind, shape, storage_key, old, new, version } = stored;
+        if let Some(shape) = shape {
+            self.shape = shape;
+        }
+        self.position = ClusterPosition::from_parts(position);
+        self.has_ended = kind == WatchedKind::Dropped;
+        let kind = match kind {
+            WatchedKind::Put => ChangeKind::Put,
+            WatchedKind::Delete => ChangeKind::Delete,
+            WatchedKind::Clear => ChangeKind::Clear,
+            WatchedKind::Created => ChangeKind::Created,
+            WatchedKind::Dropped => ChangeKind::Dropped,
+            _ => ChangeKind::Altered,
+        };
+        let key = storage_key.map(|key| Key::from_bytes(key_of_storage_key(&self.shape.def, &key).to_vec()));
+        let [old, new] = [old, new].map(|record| record.map(|record| self.shape.decode(&record)).transpose());
+        Ok(Change {
+            index: LogIndex(index),
+            more,
+            table: Some(self.shape.def.name.clone()),
+            kind,
+            key,
+            old: old?,
+            new: new?,
+            version,
+        })
+    }
+
+    fn poll_change(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Change<R>>, SubscribeError>> {
+        while !self.has_ended {
+            if let Some(stored) = self.waiting.pop_front() {
+                return Poll::Ready(Ok(Some(self.give(stored)?)));
+            }
+            let fetched =
+                ready!(self.fetching.lock().get_or_insert_with(|| self.fetch(true)).poll_unpin(context));
+            *self.fetching.get_mut() = None;
+            self.has_failed = fetched.as_ref().is_err_and(|failure| !failure.may_pass());
+            self.take(fetched?);
+        }
+        Poll::Ready(Ok(None))
+    }
+}
+
+/// The changes of [`RemoteSubscription::next`]. The stream ends after an error that would repeat, until the subscription is moved.
+impl<R: Record> Stream for RemoteSubscription<R> {
+    type Item = Result<Change<R>, SubscribeError>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if self.has_failed {
+            return Poll::Ready(None);
+        }
+        self.get_mut().poll_change(context).map(Result::transpose)
+    }
+}

@@ -1,0 +1,168 @@
+//! Writing to a remote table in a transaction.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use tabularaft_schema::{FieldUpdate, KeyFor, Layout, Record, TableKind};
+use tabularaft_store::{IndexBounds, OpResult};
+
+use super::message::Opened;
+use super::reader::RemoteReader;
+use super::source::Source;
+use super::transaction::Attempt;
+use crate::base::debug::impl_debug;
+use crate::data::table::changes::{Checker, call, checker, computed, typed};
+use crate::data::table::write::bytes;
+use crate::data::transaction::TxError;
+use crate::engine::error::ReadError;
+use crate::engine::write::functions::Function;
+use crate::engine::write::{Op, Update};
+
+/// A remote table in a transaction. Writes happen at the end, and the transaction's own reads see them before. A write reads first
+/// if the table has fields that the record type does not know, so that these are kept.
+pub struct RemoteTxTable<R> {
+    reader: RemoteReader<R>,
+    table: Arc<Opened>,
+    attempt: Arc<Attempt>,
+}
+impl_debug!(RemoteTxTable<R>);
+
+impl<R> Deref for RemoteTxTable<R> {
+    type Target = RemoteReader<R>;
+
+    fn deref(&self) -> &RemoteReader<R> {
+        &self.reader
+    }
+}
+
+impl<R: Record> RemoteTxTable<R> {
+    pub(super) fn new(source: Source, attempt: Arc<Attempt>) -> Self {
+        Self { table: source.opened(), reader: RemoteReader::new(source), attempt }
+    }
+
+    /// As [`TxTable::insert`](crate::TxTable::insert).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn insert(&self, record: &R) -> Result<(), TxError> {
+        let key = bytes(record.key());
+        let mut value = record.encode()?;
+        if self.converts() {
+            if self.is_bag() && !self.stored_as(&key, &value).await?.is_empty() {
+                return Ok(());
+            }
+            let replaced = if self.is_bag() { None } else { self.stored(&key).await? };
+            value = self.table.shape.layout.written(&value, Layout::of::<R>(), replaced.as_deref())?;
+        }
+        self.attempt.push(Op::Put { table: self.table.known.id, key, value: value.into() })
+    }
+
+    /// As [`TxTable::insert_new`](crate::TxTable::insert_new).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn insert_new(&self, record: &R) -> Result<bool, TxError> {
+        if self.stored(&bytes(record.key())).await?.is_some() {
+            return Ok(false);
+        }
+        self.insert(record).await.map(|()| true)
+    }
+
+    /// As [`TxTable::delete`](crate::TxTable::delete).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), TxError> {
+        self.attempt.push(Op::Delete { table: self.table.known.id, key: bytes(key.to_key()) })
+    }
+
+    /// As [`TxTable::delete_object`](crate::TxTable::delete_object).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn delete_object(&self, record: &R) -> Result<(), TxError> {
+        let key = bytes(record.key());
+        let value = record.encode()?;
+        let values = if self.converts() { self.stored_as(&key, &value).await? } else { vec![value.into()] };
+        let table = self.table.known.id;
+        values
+            .into_iter()
+            .try_for_each(|value| self.attempt.push(Op::DeleteObject { table, key: key.clone(), value }))
+    }
+
+    /// As [`TxTable::update`](crate::TxTable::update).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn update(
+        &self,
+        key: impl KeyFor<R::Key>,
+        change: FieldUpdate<R>,
+        otherwise: Option<&R>,
+    ) -> Result<(), TxError> {
+        self.change(bytes(key.to_key()), typed::<R, TxError>(R::declaration(), &change, otherwise)?).await
+    }
+
+    /// As [`TxTable::call`](crate::TxTable::call).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn call<A: Serialize, V>(
+        &self,
+        function: &Function<R, A, V>,
+        key: impl KeyFor<R::Key>,
+        argument: &A,
+    ) -> Result<(), TxError> {
+        self.change(bytes(key.to_key()), call(function, argument)?).await
+    }
+
+    async fn change(&self, key: Bytes, change: Update) -> Result<(), TxError> {
+        match checker(R::declaration(), &self.table.shape.layout, &change) {
+            Checker::Table => self.attempt.push(Op::Update { table: self.table.known.id, key, change }),
+            _ => self.change_here(&key, &change).await.map(drop),
+        }
+    }
+
+    pub(super) async fn change_here(&self, key: &Bytes, change: &Update) -> Result<OpResult, TxError> {
+        let shape = &self.table.shape;
+        let before = self.stored(key).await?;
+        let (after, result) = computed::<R>(&shape.def, &shape.layout, key, change, before.as_ref())?;
+        if let Some(value) = after {
+            self.attempt.push(Op::Put { table: self.table.known.id, key: key.clone(), value })?;
+        }
+        Ok(result)
+    }
+
+    fn converts(&self) -> bool {
+        !self.table.shape.layout.encodes_as(Layout::of::<R>())
+    }
+
+    fn is_bag(&self) -> bool {
+        self.table.shape.def.kind == TableKind::Bag
+    }
+
+    async fn stored(&self, key: &Bytes) -> Result<Option<Bytes>, ReadError> {
+        Ok(self.source.rows(std::slice::from_ref(key)).await?.found.pop().flatten().map(|(record, _)| record))
+    }
+
+    /// The stored records that the type reads as this one.
+    async fn stored_as(&self, key: &Bytes, encoded: &[u8]) -> Result<Vec<Bytes>, ReadError> {
+        let is_it = |stored: &Bytes| {
+            Layout::of::<R>().convert(stored, &self.table.shape.layout).is_ok_and(|read| read == encoded)
+        };
+        if !self.is_bag() {
+            return Ok(self.stored(key).await?.into_iter().filter(is_it).collect());
+        }
+        let under_key = self.query().within(IndexBounds::prefix(key));
+        let mut found = Vec::new();
+        let mut cursor = None;
+        loop {
+            let page = under_key.stored_page(cursor.as_ref(), usize::MAX).await?.found;
+            found.extend(page.records.into_iter().map(|(_, record)| Bytes::from(record)).filter(is_it));
+            let Some(next) = page.next else { return Ok(found) };
+            cursor = Some(next);
+        }
+    }
+}

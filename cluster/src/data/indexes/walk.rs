@@ -1,0 +1,165 @@
+//! Which entries of an index are read, for a record type of this program or of a client.
+
+use std::ops::{Bound, ControlFlow};
+
+use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::{IndexKeys, Value};
+use tabularaft_store::maps::excludes_all;
+use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView};
+
+use super::declared::{Entries, entries};
+use crate::base::text::joined;
+use crate::data::table::{Cursor, Page, Placed};
+use crate::data::transaction::{Next, Reading, Span};
+use crate::engine::error::ReadError;
+
+#[derive(Debug, Clone)]
+pub(crate) struct IndexWalk {
+    pub(crate) index: String,
+    pub(crate) wanted: Vec<Narrowing>,
+    pub(crate) reverse: bool,
+    pub(crate) limit: usize,
+}
+
+/// Which values are wanted.
+#[derive(Debug, Clone)]
+pub(crate) enum Narrowing {
+    Values(Bound<Value>, Bound<Value>),
+    Prefix(String),
+}
+
+/// Takes one record: the copy, the index entry that led to it, and its bytes.
+pub(crate) type Visit<'v> = &'v mut dyn FnMut(&TableView, IndexEntry<'_>, &[u8]) -> Result<(), ReadError>;
+
+impl IndexWalk {
+    pub(crate) fn all(index: &str) -> Self {
+        Self { index: index.to_owned(), wanted: Vec::new(), reverse: false, limit: usize::MAX }
+    }
+
+    pub(crate) fn for_each(
+        &self,
+        own: &Declaration,
+        reading: Reading<'_>,
+        visit: Visit<'_>,
+    ) -> Result<(), ReadError> {
+        let mut left = self.limit;
+        self.visit(own, reading, None, &mut |entry, record| {
+            if left > 0 {
+                visit(reading.copy, entry, record)?;
+                left -= 1;
+            }
+            Ok(if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })
+    }
+
+    pub(crate) fn count(&self, own: &Declaration, reading: Reading<'_>) -> Result<u64, ReadError> {
+        let mut count = 0;
+        self.for_each(own, reading, &mut |_, _, _| {
+            count += 1;
+            Ok(())
+        })?;
+        Ok(count)
+    }
+
+    /// A page also ends after the record with which it reaches `bytes_max`.
+    pub(crate) fn page(
+        &self,
+        own: &Declaration,
+        reading: Reading<'_>,
+        cursor: Option<&Cursor>,
+        bytes_max: usize,
+    ) -> Result<Page<Placed>, ReadError> {
+        let reversed = cursor.map_or(self.reverse, |cursor| cursor.reversed);
+        let mut page: Page<Placed> = Page { records: Vec::new(), next: None };
+        let mut bytes = 0;
+        self.visit(own, reading, cursor, &mut |entry, record| {
+            let is_full = page.records.len() >= self.limit || bytes >= bytes_max;
+            if let Some((last, _)) = page.records.last().filter(|_| is_full) {
+                page.next = Some(Cursor {
+                    table: reading.copy.id(),
+                    reversed,
+                    index: Some(self.index.clone()),
+                    key: last.clone(),
+                });
+                return Ok(ControlFlow::Break(()));
+            }
+            let place = entry.to_bytes();
+            bytes += place.len() + record.len();
+            page.records.push((place, record.to_vec()));
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(page)
+    }
+
+    fn visit(
+        &self,
+        own: &Declaration,
+        reading: Reading<'_>,
+        after: Option<&Cursor>,
+        visit: &mut dyn FnMut(IndexEntry<'_>, &[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        let entries = entries(reading.copy, own, &self.index, self.only_value())?;
+        let mut bounds = self.bounds(reading.copy, entries.keys())?;
+        if let Some(cursor) = after {
+            if cursor.table != reading.copy.id() || cursor.index.as_ref() != Some(&self.index) {
+                return Err(ReadError::Cursor);
+            }
+            bounds = bounds.and(IndexBounds::ALL.after(&cursor.key, cursor.reversed));
+        }
+        if excludes_all(bounds.as_bytes()) {
+            return Ok(());
+        }
+        let scanned;
+        let index = match entries {
+            Entries::Ready(index) => index,
+            Entries::Scanned(def, keys) => {
+                scanned = IndexView::scanned(reading.copy, def, keys, &bounds)?;
+                &scanned
+            }
+        };
+        let span = Span { bounds, reverse: after.map_or(self.reverse, |cursor| cursor.reversed) };
+        reading.scan_index(index, &span, visit)
+    }
+
+    pub(super) fn only_value(&self) -> Option<&Value> {
+        match self.wanted.as_slice() {
+            [Narrowing::Values(Bound::Included(low), Bound::Included(high))] if low == high => Some(low),
+            _ => None,
+        }
+    }
+
+    fn bounds(&self, copy: &TableView, keys: Option<&IndexKeys>) -> Result<IndexBounds, ReadError> {
+        let Some(keys) = keys else { return Ok(IndexBounds::ALL) };
+        let mistyped = |found: &str| IndexReadError::Value {
+            table: copy.def().name.clone(),
+            index: self.index.clone(),
+            expected: joined(keys.parts(), ", "),
+            found: found.to_owned(),
+        };
+        let encode = |bound: &Bound<Value>| {
+            let encoded = |value: &Value| keys.encode(value).ok_or_else(|| mistyped(value.kind_name()));
+            Ok::<_, IndexReadError>(match bound {
+                Bound::Included(value) => Bound::Included(encoded(value)?),
+                Bound::Excluded(value) => Bound::Excluded(encoded(value)?),
+                Bound::Unbounded => Bound::Unbounded,
+            })
+        };
+        let narrowed = |bounds: IndexBounds, wanted: &Narrowing| match wanted {
+            Narrowing::Prefix(prefix) => {
+                let first = keys.parts().first().filter(|first| first.is_plain());
+                let prefix = first.and_then(|first| first.stored().key_prefix_of_text(prefix));
+                Ok(bounds.and(IndexBounds::prefix(
+                    &keys.bound(prefix.ok_or_else(|| mistyped("a prefix of text"))?),
+                )))
+            }
+            Narrowing::Values(low, high) => {
+                let (low, high) = (encode(low)?, encode(high)?);
+                Ok(bounds.and(IndexBounds::values(
+                    low.as_ref().map(Vec::as_slice),
+                    high.as_ref().map(Vec::as_slice),
+                )))
+            }
+        };
+        self.wanted.iter().try_fold(IndexBounds::ALL, narrowed)
+    }
+}

@@ -1,0 +1,114 @@
+//! From which member a joiner copies the tables. It waits for a busy source, and replaces a lost one.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft_schema::{TableId, TableName};
+use tabularaft_store::{LogIndex, Staging, StoreError};
+
+use crate::base::backoff::Backoff;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::error::PeerError;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::transfer::{BUSY, CopyError, OpenedCopy};
+use crate::node::lifecycle::Lifecycle;
+use crate::node::shared::NodeShared;
+
+/// How long no member may be of use, as while the only one restarts.
+const GIVE_UP_AFTER: Duration = Duration::from_secs(20);
+/// How long a source may take to answer at first. The time doubles with each round in which one has not.
+const ANSWER_MS: u64 = 2_000;
+/// How many copies may break off.
+const BROKEN_MAX: u32 = 8;
+
+/// Copies all tables as of one index from `at` on. `peer` is the member that the joiner has named.
+pub(super) async fn fetch(
+    node: &NodeShared,
+    replica: &Replica,
+    [leader, peer]: [String; 2],
+    at: LogIndex,
+    on_disk: &BTreeSet<TableId>,
+) -> Result<Staging, CopyError> {
+    let on_progress = |table: &TableName, progress| {
+        node.lifecycle.emit(Lifecycle::Copying { table: table.clone(), progress });
+    };
+    let sources = sources(replica, leader, peer).await;
+    let patience = replica.config.patience(GIVE_UP_AFTER);
+    let mut give_up_at = runtime::after(patience);
+    let mut limit = runtime::ms(replica.config.patience_ms(ANSWER_MS));
+    let mut backoff = Backoff::new(runtime::ms(100), runtime::ms(1_000));
+    let mut broken = 0;
+    loop {
+        let mut errors = Vec::new();
+        for address in &sources {
+            let error = match open(replica, address, at, limit).await {
+                Ok(copy) => {
+                    let staging = copy.fetch_store(&replica.store, on_disk, &on_progress).await;
+                    copy.close().await;
+                    let Err(error) = staging else { return staging };
+                    broken += 1;
+                    if broken == BROKEN_MAX || is_own_fault(&error) {
+                        return Err(error);
+                    }
+                    give_up_at = runtime::after(patience);
+                    tracing::warn!(address, %error, "the tables were not copied from this member");
+                    error
+                }
+                Err(error) => error,
+            };
+            if matches!(&error, CopyError::Failed { why, .. } if why == BUSY) {
+                give_up_at = runtime::after(patience);
+            }
+            errors.push(error);
+        }
+        let lasts =
+            |error: &CopyError| matches!(error, CopyError::WouldLoseCopy { .. } | CopyError::Store(_));
+        if errors.iter().all(lasts) || runtime::now() >= give_up_at {
+            return Err(errors.swap_remove(0));
+        }
+        if errors
+            .iter()
+            .any(|error| matches!(error, CopyError::Source { source: PeerError::TimedOut(_), .. }))
+        {
+            limit = patience.min(2 * limit);
+        }
+        runtime::sleep(backoff.pause().mul_f64(0.5 + runtime::random_fraction())).await;
+    }
+}
+
+/// Another source does not help against a failure of this node's disk.
+fn is_own_fault(error: &CopyError) -> bool {
+    matches!(error, CopyError::Store(error) if !matches!(error, StoreError::CopyDiffers { .. } | StoreError::Chunk { .. }))
+}
+
+async fn open(
+    replica: &Replica,
+    address: &str,
+    at: LogIndex,
+    limit: Duration,
+) -> Result<OpenedCopy, CopyError> {
+    let opened = runtime::within(limit, OpenedCopy::open(Arc::clone(&replica.peers), address, at, 0)).await;
+    opened.unwrap_or_else(|| {
+        Err(CopyError::Source { address: address.to_owned(), source: PeerError::TimedOut(limit) })
+    })
+}
+
+/// The named member, which may be the nearest, then the voters in a random order. The leader is the last in any case.
+async fn sources(replica: &Replica, leader: String, peer: String) -> Vec<String> {
+    let within_ms = replica.config.patience_ms(ANSWER_MS);
+    let all = Call::Addresses(Vec::new());
+    let (presence, addresses) = tokio::join!(
+        replica.peers.presence_at(&peer, within_ms),
+        replica.peers.call_within(&peer, &all, within_ms),
+    );
+    let (Some(presence), Ok(Answer::Addresses(mut voters))) = (presence, addresses) else {
+        return vec![leader, peer];
+    };
+    voters.retain(|known| presence.electorate.has(known.node) && known.node != presence.node);
+    voters.sort_by_cached_key(|known| (known.address == leader, runtime::random_u64()));
+    let mut sources: Vec<_> = voters.into_iter().map(|known| known.address).collect();
+    sources.insert(if presence.leads { sources.len() } else { 0 }, peer);
+    sources
+}
