@@ -47,6 +47,11 @@ pub struct NodeProcess {
 impl NodeProcess {
     /// A stopped node on loopback, with default settings.
     pub fn new(number: usize) -> Self {
+        Self::of_program(number, &binary::store_admin())
+    }
+
+    /// The same with this `store-admin`.
+    pub fn of_program(number: usize, program: &Path) -> Self {
         let port = ReservedPort::take().expect("a port is free");
         let dir = TempDir::new().expect("a temporary folder can be made");
         Self {
@@ -56,8 +61,8 @@ impl NodeProcess {
             config: String::new(),
             runner: Vec::new(),
             secret_file: None,
-            program: binary::store_admin(),
-            operator: binary::store_admin(),
+            program: program.to_owned(),
+            operator: program.to_owned(),
             has_trial_level: false,
             process: None,
             data_dir: dir.path().join("data"),
@@ -103,11 +108,13 @@ impl NodeProcess {
         assert!(self.process.is_none(), "{} runs already", self.name);
         fs::write(self.dir.path().join("node.toml"), &self.config).expect("the folder is writable");
         let Self { name, address, .. } = &self;
-        let line = format!("node run --name {name} --listen {address} --config node.toml --data-dir");
+        let line = format!("node run --name {name} --listen {address} --config node.toml");
         let mut command = self.command_of(&self.program, &line.words());
+        if !self.flags.iter().any(|flag| flag == "--diskless") {
+            command.arg("--data-dir").arg(&self.data_dir);
+        }
         command
             .env_remove("STORE_NODE")
-            .arg(&self.data_dir)
             .args(&self.flags)
             .envs(self.has_trial_level.then_some(("TABULARAFT_TRIAL_LEVEL", "1")));
         let process = OwnedChild::spawn(&mut command);

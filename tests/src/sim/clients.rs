@@ -9,6 +9,7 @@ use tabularaft::{Node, WriteError};
 use super::client_log::{ClientLog, Reply, What};
 use super::execute::{ACCOUNTS, Lease, Word, perform, table};
 use super::random::Random;
+use super::remote;
 use crate::tables::{DiscWord, RamWord};
 
 /// Few words and counters, so that clients conflict.
@@ -34,6 +35,8 @@ pub(super) struct Client {
     pub(super) clients: Clients,
     pub(super) node: Node,
     random: Random,
+    /// Present if it uses remote tables.
+    remote: Option<tabularaft::remote::Client>,
     number: u64,
     pause_most_ms: u64,
 }
@@ -71,7 +74,13 @@ impl Clients {
         random: Random,
         pause_most_ms: u64,
     ) -> impl Future<Output = ()> + Send + 'static {
-        let client = Client { clients: self.clone(), node, random, number: self.next(), pause_most_ms };
+        let number = self.next();
+        let remote = match number % 5 {
+            0 => remote::outside(&node),
+            1 => Some(node.client()),
+            _ => None,
+        };
+        let client = Client { clients: self.clone(), node, random, remote, number, pause_most_ms };
         client.run()
     }
 }
@@ -130,7 +139,10 @@ impl Client {
 
     pub(super) async fn perform_as(&self, number: u64, table: &'static str, key: &str, what: What) -> bool {
         let operation = self.clients.ledger.begin(number, table, key, what.clone());
-        let reply = perform(&self.node, table, key, &what).await;
+        let reply = match &self.remote {
+            Some(client) => Box::pin(remote::perform(client, table, key, &what)).await,
+            None => perform(&self.node, table, key, &what).await,
+        };
         let reply = reply.unwrap_or_else(|| Reply::No(format!("there is no table {table}")));
         let knows = reply != Reply::Unknown;
         self.clients.ledger.end(operation, reply);

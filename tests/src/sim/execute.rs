@@ -11,7 +11,7 @@ use crate::clients::workload::{Count, Event};
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, LargeWord, RamCount, RamEvent, RamWord};
 
 /// How long an operation is waited for.
-const PATIENCE: Duration = Duration::from_millis(3_000);
+pub(super) const PATIENCE: Duration = Duration::from_millis(3_000);
 
 /// The number of accounts, and the initial balance of each.
 pub(crate) const ACCOUNTS: u64 = 4;
@@ -179,7 +179,7 @@ async fn take_ticket(node: &Node, what: &What) -> Reply {
     reply_of(outcome.await)
 }
 
-fn reply_of<T>(outcome: Result<T, TransactionError>) -> Reply {
+pub(super) fn reply_of<T>(outcome: Result<T, TransactionError>) -> Reply {
     match outcome {
         Ok(_) => Reply::Done,
         Err(TransactionError::Write(error)) => Reply::error(&error),

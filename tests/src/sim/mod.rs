@@ -40,6 +40,7 @@ pub(crate) mod oracle;
 mod panics;
 mod plan;
 mod ram_copies;
+mod remote;
 mod run;
 #[cfg(test)]
 mod scenarios;

@@ -14,6 +14,7 @@ mod limits;
 mod positions;
 mod queries;
 mod records;
+mod remote;
 mod reserved_names;
 mod schema_changes;
 mod transactions;

@@ -4,9 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
+use tabularaft::RemoteError;
+use tabularaft::remote::Client;
 use tabularaft_processes::{NodeProcess, await_one_cluster, create_table, poll};
 use tabularaft_tests::fleet::{Writer, Writes, longest_gap};
 use tabularaft_tests::releases::program;
+use tabularaft_tests::tables::DiscWord;
 
 use crate::every_command::Session;
 use crate::mixed::{cluster_of, make_leader, released, start_as, todays};
@@ -192,4 +195,19 @@ fn a_node_of_the_release_takes_no_narrow_token_for_a_wide_one() {
     let opens = tokens
         .map(|token| node.command(&scan).env("STORE_TOKEN", token.trim()).output().unwrap().status.success());
     assert_eq!(opens, [true, false, false, false]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask upgrade` runs it"]
+async fn a_client_names_a_release_that_is_too_old_and_needs_only_one_upgraded_voter() {
+    let mut nodes = cluster_of(&released(), "");
+    let refusal = Client::connect([&nodes[0].address], None).await.unwrap_err();
+    assert_eq!(refusal, RemoteError::OlderRelease(nodes[0].address.clone()));
+    nodes[2].stop();
+    start_as(&mut nodes[2], &todays());
+    let client = Client::connect(nodes.iter().map(|node| &node.address), None).await.unwrap();
+    client.create_table::<DiscWord>().await.unwrap();
+    let words = client.table::<DiscWord>().await.unwrap();
+    words.insert(&DiscWord::new("k", "a")).await.unwrap();
+    assert_eq!(words.modify("k", |it| it.word.push('b')).await.unwrap(), Some(DiscWord::new("k", "ab")));
 }

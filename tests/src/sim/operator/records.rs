@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tabularaft::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, ReadMode, ScanRequest, TableRef};
 use tabularaft::schema::Value;
-use tabularaft::{BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions, TableDef, TableName};
+use tabularaft::{
+    BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions, TableDef, TableName, WriteError,
+};
 
 use super::model::Promise;
 use super::session::{Session, is_refusal};
@@ -115,6 +117,9 @@ impl Session {
         else {
             return Ok(());
         };
+        if self.number.is_multiple_of(3) {
+            return self.put_remotely(family, table).await;
+        }
         let key = self.number;
         let records = vec![found.layout.from_json(&json!({ "id": key, "value": value_of(key) }))?.into()];
         let table = table.clone();
@@ -128,6 +133,21 @@ impl Session {
             Ok(AdminReply::Written { log_index, .. }) => self.promise(family, key, sent_ms, log_index),
             Err(error) if is_refusal(&error) => self.model(family, |model| model.refuse(key)),
             _ => {}
+        }
+        Ok(())
+    }
+
+    /// The handle has to follow what other commands do to its table meanwhile.
+    async fn put_remotely(&self, family: Family, table: &TableRef) -> Attempt {
+        self.require_cluster()?;
+        let client = crate::sim::remote::outside(&self.node).ok_or("the node is in no cluster")?;
+        let items = client.table_named::<Item>(&table.name).await?;
+        let id = self.number;
+        let sent_ms = self.clock.now_ms();
+        match items.insert(&Item { id, value: value_of(id), former: None }).await {
+            Ok(_) => self.promise(family, id, sent_ms, items.linearize().await?.0),
+            Err(WriteError::Unknown { .. }) => {}
+            Err(_) => self.model(family, |model| model.refuse(id)),
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ pub(crate) mod health;
 pub(crate) mod last_copies;
 pub(crate) mod local_tables;
 pub(crate) mod log_lines;
+mod many_learners;
 pub(crate) mod narrow_links;
 pub(crate) mod new_addresses;
 pub(crate) mod paused_leader;
