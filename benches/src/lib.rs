@@ -4,6 +4,7 @@
 
 pub mod cluster;
 pub mod figures;
+mod operated;
 mod report;
 
 pub use compare_lines::Failure;

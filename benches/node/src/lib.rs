@@ -2,6 +2,7 @@
 
 mod callers;
 mod classics;
+mod client;
 mod copy_mode;
 mod reads;
 mod records;
@@ -15,6 +16,7 @@ mod workloads;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use tabularaft::remote::Client;
 use tabularaft::{Lifecycle, Node, Secret};
 use tokio::sync::broadcast::error::RecvError;
 use tracing_subscriber::EnvFilter;
@@ -47,12 +49,18 @@ pub struct NodeArgs {
     /// Runs the node on the runtime of its callers: `worker_threads(0)`.
     #[arg(long)]
     pub inline: bool,
+    /// Start no node, and call as a client of the member at this address.
+    #[arg(long)]
+    client_of: Option<String>,
 }
 
 /// Starts the node and serves commands.
 pub async fn run(args: NodeArgs) -> Result<(), Failure> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("error"));
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).init();
+    if let Some(seed) = &args.client_of {
+        return served::serve(client::ClientCallers(Client::connect([seed], None).await?), seed).await;
+    }
     let mut builder = Node::builder(args.name).data_dir(args.dir).listen(args.listen);
     if let Some(file) = args.secret_file {
         builder = builder.secret(Secret::load(file)?);

@@ -1,10 +1,12 @@
 //! The figures. The top of each file explains the names that it prints.
 
 mod copy;
+mod distance;
 mod expiry;
 mod failover;
 mod growth;
 mod idle;
+mod learners;
 pub mod overload;
 mod schema_changes;
 mod transactions;
@@ -14,6 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::Failure;
+use crate::operated::Programs;
 
 /// The size of a workload on node processes.
 #[derive(Debug, clap::Args)]
@@ -43,6 +46,10 @@ pub enum Figure {
     Overload(Scale),
     /// How often idle nodes are woken, against a budget
     Idle(Scale),
+    /// What 30 learners cost the leader, and faults beside 100.
+    Learners(Programs),
+    /// Copies over a round trip of 40 ms.
+    Distance(Programs),
     /// What writers notice of schema changes
     SchemaChanges {
         /// Records of the table
@@ -80,6 +87,8 @@ impl Figure {
             Self::Overload(scale) => overload::take(&scale).await,
             Self::Idle(scale) => idle::take(&scale).await,
             Self::SchemaChanges { records } => schema_changes::take(records).await,
+            Self::Learners(programs) => learners::take(&programs).await,
+            Self::Distance(programs) => distance::take(&programs),
             Self::Transactions => transactions::take().await,
             Self::Expiry => expiry::take().await,
             Self::Growth { part } => growth::take(part.as_deref()).await,

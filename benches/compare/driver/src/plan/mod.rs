@@ -1,6 +1,7 @@
 //! The comparison: every scene with its workloads and contenders.
 
 use crate::peers::Peer::{Diskless, Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
+use crate::peers::Peer;
 use compare_lines::Line;
 use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, MANY_KEYS, RANGE_RECORDS};
 
@@ -23,7 +24,7 @@ const CALLERS: [usize; 3] = [1, 16, 64];
 
 /// Everything, in the order in which it is run.
 pub fn scenes(sizes: Sizes) -> Vec<Scene> {
-    let mut all = vec![reads(sizes), ram_writes(sizes), disc_writes(sizes)];
+    let mut all = vec![reads(sizes), ram_writes(sizes), disc_writes(sizes), clients(sizes)];
     for copy in ["ram", "disc"] {
         all.extend(classics::tpcb(copy));
         all.extend(classics::telecom(copy));
@@ -181,6 +182,14 @@ fn disc_writes(sizes: Sizes) -> Scene {
             .chain(CALLERS.map(|callers| modify("disc", callers).against(updates)))
             .collect(),
     }
+}
+
+fn clients(sizes: Sizes) -> Scene {
+let peers = &[Peer::Client, Etcd];
+let of = |title, verb, promise| of_callers(title, verb, sizes.written, 64).against(peers.map(|peer| Contender::new(peer, "item", promise)));
+Scene { title: "A client, three nodes, disc", group: Group::Clients, nodes: 3, synced: true, callers_on: CallersOn::Leader,
+tables: vec![Table { name: "item", copy: "disc", records: sizes.written, fields: &[], peers }],
+workloads: vec![of("get", "read", Promise::View), of("put", "write", Promise::Synced)] }
 }
 
 fn write(sizes: Sizes, copy: &str, callers: usize) -> Workload {
