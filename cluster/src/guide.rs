@@ -16,6 +16,7 @@
 //! [backup.md]: crate::guide::backup
 //! [membership.md]: crate::guide::membership
 //! [learners-and-clients.md]: crate::guide::learners_and_clients
+//! [shards.md]: crate::guide::shards
 //! [forming.md]: crate::guide::forming
 //! [member-events.md]: crate::guide::member_events
 //! [drain.md]: crate::guide::drain
@@ -94,6 +95,11 @@ pub mod membership {}
 
 #[doc = include_str!("../guide/learners-and-clients.md")]
 pub mod learners_and_clients {}
+
+// The crate `tabularaft-shards` runs the program of this chapter.
+#[cfg(not(doctest))]
+#[doc = include_str!("../guide/shards.md")]
+pub mod shards {}
 
 /// [configuration.md#discovery]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md#discovery
 ///

@@ -84,6 +84,12 @@ pub enum Mutation {
     SlowDisksGivenUp,
     /// A purge of the log waits for the slowest member.
     LogPinned,
+    /// A write to a shard does not check that the shard holds its slot.
+    WritesUnfenced,
+    /// The same for a read.
+    ReadsUnfenced,
+    /// A shard gets slots before their last changes are copied.
+    OwnedEarly,
 }
 
 struct Simulation {

@@ -20,7 +20,6 @@ use crate::data::ddl::boot_tables;
 use crate::engine::config::downing::DowningStrategy;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::{JoinError, StartError};
-use crate::engine::replica::Replica;
 use crate::membership::changes::incarnation::bootstrap;
 use crate::membership::changes::incarnation::start_replica;
 use crate::membership::changes::join_checks::JoinCheck;
@@ -37,6 +36,7 @@ use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
 use crate::server::contained::Contained;
+use crate::server::stored_role::{is_alone, refuse_voter_that_must_not_vote};
 use crate::transport::{Secret, SharedSecret, TransportConfig};
 use tracing::Instrument;
 
@@ -403,45 +403,18 @@ impl NodeBuilder {
                 let removed = identity.removed.is_some();
                 let replica = start_replica(inner, None).await?;
                 if !removed {
-                    self.refuse_voter_that_must_not_vote(&replica)?;
+                    refuse_voter_that_must_not_vote(&self.config, &replica)?;
                     readiness::settle_alone(inner, &replica).await;
                 }
                 let wanted = boot_tables::wanted(inner)?;
                 boot_tables::check_tables(inner, &wanted).await?;
                 boot_tables::update_tables(inner, wanted, false).await?;
                 match join {
-                    Some(peer) if removed || self.is_alone(inner) => self.join_now(inner, peer).await,
+                    Some(peer) if removed || is_alone(inner) => self.join_now(inner, peer).await,
                     _ => Ok(()),
                 }
             }
         }
-    }
-
-    /// Refuses `voter = false` for a voter: the setting applies when a node joins, and does not take a vote that it
-    /// has. The only voter of a cluster is accepted: it is a node that has left another cluster, and serves alone.
-    fn refuse_voter_that_must_not_vote(&self, replica: &Replica) -> Result<(), StartError> {
-        // What is committed may not be applied yet, so the newest voters in the log count.
-        let newest =
-            replica.crash_state.remembered.get().map(|known| known.newest.as_slice()).unwrap_or_default();
-        let is_one_of_several = newest.iter().any(|set| set.len() > 1 && set.contains_key(&replica.node()));
-        if self.config.voter || !is_one_of_several {
-            return Ok(());
-        }
-        Err(StartError::Configuration(format!(
-            "voter = false, but {0} is a voter of its cluster; start it with voter = true, and make it a \
-             learner with `store-admin cluster demote {0}`",
-            replica.name
-        )))
-    }
-
-    fn is_alone(&self, inner: &NodeShared) -> bool {
-        let Some(replica) = inner.replica() else { return false };
-        // What is committed may not be applied yet, so the log counts as well.
-        let group = replica.raft().map_or(0, |raft| {
-            let group = raft.membership();
-            group.voters.len() + group.learners.len()
-        });
-        group.max(replica.store.view().system().members.len()) <= 1
     }
 
     async fn join_now(&self, inner: &Arc<NodeShared>, peer: &str) -> Result<(), StartError> {

@@ -11,5 +11,6 @@ pub mod decoders;
 pub(crate) mod listen;
 pub(crate) mod rpc;
 pub(crate) mod stop;
+mod stored_role;
 #[cfg(any(test, feature = "test-hooks"))]
 pub(crate) mod testing;

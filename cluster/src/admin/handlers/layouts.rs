@@ -66,7 +66,12 @@ fn start_contraction(node: &Arc<NodeShared>, table: TableName, version: Option<u
     })
 }
 
-async fn create(node: &NodeShared, def: Box<TableDef>, layout: Arc<Layout>, restores: bool) -> AdminResult {
+pub(crate) async fn create(
+    node: &NodeShared,
+    def: Box<TableDef>,
+    layout: Arc<Layout>,
+    restores: bool,
+) -> AdminResult {
     let (name, view) = (def.name.clone(), replica(node)?.store.view());
     if !restores {
         name.check_not_reserved().map_err(AdminError::refused)?;

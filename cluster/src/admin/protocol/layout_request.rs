@@ -8,6 +8,7 @@ use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 
 use super::scans::{Comparison, ScanRequest};
 use super::table_ref::TableRef;
+use crate::admin::TableInfo;
 
 /// A request about the layout of a table, or with records of a known version.
 ///
@@ -81,4 +82,11 @@ pub struct TableLayout {
     pub stored_version: u32,
     /// The layout.
     pub layout: Arc<Layout>,
+}
+
+impl TableLayout {
+    #[doc(hidden)]
+    pub fn of(table: &TableInfo, layout: Arc<Layout>) -> Self {
+        Self { id: table.id, stored_version: table.def.shape.version, layout }
+    }
 }

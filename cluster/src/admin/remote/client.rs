@@ -8,7 +8,8 @@ use tabularaft_store::Position;
 
 use super::failure::Failure;
 use super::link::{Link, Way};
-use super::message::{Ask, Outcome, Shape};
+use super::message::{Ask, Outcome};
+use super::shape::Shape;
 use super::source::Source;
 use super::table::RemoteTable;
 use super::transaction::{RemoteTx, Run};
@@ -100,7 +101,9 @@ impl Client {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn table_named<R: Record>(&self, table: &TableName) -> Result<RemoteTable<R>, ReadError> {
-        Ok(RemoteTable::new(Source::open(&self.link, table, R::declaration(), self.timeout).await?))
+        Ok(RemoteTable::new(
+            Source::open(&self.link, table, Some(R::declaration()), false, self.timeout).await?,
+        ))
     }
 
     /// Creates the table of a record type, or expands the existing one for it, as [`Node::create_table`] does.
@@ -116,8 +119,16 @@ impl Client {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
+        Ok(self.declare(table, Shape::of(R::declaration())).await?)
+    }
+
+    /// Creates or expands a table.
+    ///
+    /// # Cancel safety
+    /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(hidden)]
+    pub async fn declare(&self, table: &TableName, own: Shape) -> Result<(), WriteError> {
         let deadline = runtime::after(self.timeout);
-        let own = R::declaration();
         // Only this program knows its migrations, and an expansion would skip them.
         if let Ok((Outcome::Opened(present), _)) =
             self.link.ask(&Ask::Open { name: table.clone(), known: None }, deadline).await
@@ -126,12 +137,9 @@ impl Client {
             let why = format!(
                 "table {table} needs a migration, which only a member can run, with `Node::transform`"
             );
-            return Err(WriteError::from(RemoteError::Invalid(why)).into());
+            return Err(RemoteError::Invalid(why).into());
         }
-        self.link
-            .ask(&Ask::Declare { name: table.clone(), own: Shape::of(own) }, deadline)
-            .await
-            .map_err(WriteError::from)?;
+        self.link.ask(&Ask::Declare { name: table.clone(), own }, deadline).await?;
         Ok(())
     }
 

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Difference, TableName};
 use tabularaft_store::{IndexReadError, LogIndex};
 
+use super::shape::Known;
 use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::write::write_error;
 use crate::engine::error::{ReadError, RemoteError, WriteError};
@@ -68,12 +69,12 @@ impl Failure {
             )
     }
 
-    /// Whether the request may succeed once its tables are opened again.
-    pub(super) fn is_stale(&self) -> bool {
-        matches!(
-            self,
-            Self::Stale | Self::Rejected(Rejection::RecordVersion { .. } | Rejection::NoSuchTable(_))
-        )
+    /// Whether the request may succeed once these tables are opened again.
+    pub(super) fn is_stale(&self, tables: &[Known]) -> bool {
+        match self {
+            Self::Rejected(Rejection::NoSuchTable(id)) => tables.iter().any(|table| table.id.0 == *id),
+            other => matches!(other, Self::Stale | Self::Rejected(Rejection::RecordVersion { .. })),
+        }
     }
 }
 

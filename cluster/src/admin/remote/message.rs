@@ -2,16 +2,14 @@
 //!
 //! A node keeps nothing between two requests. Each says what its sender has seen, and in which shape it knows its tables.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{Layout, TableDef, TableId, TableName};
+use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{IndexBounds, Position};
 
 use super::failure::Failure;
 use super::selection::Selection;
+use super::shape::{Known, Shape};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::engine::write::{Committed, Guard, Op, Request};
@@ -55,33 +53,18 @@ pub(super) enum Ask {
         keys: IndexBounds,
         after: WatchCursor,
         waits: bool,
+        fence: Option<Fence>,
     },
+    /// Creates a table with exactly the shape that one of another cluster has.
+    Create(Shape),
 }
 
-/// A table in one shape.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Known {
-    pub(super) cluster: u128,
-    pub(super) id: TableId,
-    /// The version of its stored records.
-    pub(super) version: u32,
-}
-
-/// The records of a table or of a record type.
+/// A record that must have this version in the state that a request reads or writes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Shape {
-    pub(super) def: Arc<TableDef>,
-    pub(super) layout: Arc<Layout>,
-}
-
-impl Shape {
-    pub(super) fn of(own: &Declaration) -> Self {
-        Self { def: Arc::new(own.def.clone()), layout: Arc::clone(&own.layout) }
-    }
-
-    pub(super) fn declaration(&self) -> Declaration {
-        Declaration::foreign((*self.def).clone(), Arc::clone(&self.layout))
-    }
+pub struct Fence {
+    pub(super) table: TableId,
+    pub(super) key: Bytes,
+    pub(super) version: u64,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -90,12 +73,15 @@ pub(super) struct Read {
     pub(super) what: What,
     /// In a transaction: its writes that the read may meet.
     pub(super) written: Option<Vec<Op>>,
+    pub(super) fence: Option<Fence>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum What {
     Keys(Vec<Bytes>),
     Page(Selection, Option<Cursor>),
+    /// As `Page`, after a place that another shard may have given.
+    PageAfter(Selection, Vec<u8>),
     Count(Selection),
 }
 
@@ -158,4 +144,33 @@ pub(super) struct StoredChange {
     pub(super) old: Option<Bytes>,
     pub(super) new: Option<Bytes>,
     pub(super) version: u64,
+}
+
+/// For the fuzzer.
+#[cfg(feature = "test-hooks")]
+pub(crate) fn decode_any(bytes: &[u8]) {
+    let _ = postcard::from_bytes::<(Head, Ask)>(bytes);
+    let _ = postcard::from_bytes::<Reply>(bytes);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::rpc::fixtures::check_fixtures;
+
+    #[test]
+    fn each_request_and_reply_is_encoded_as_in_its_fixture() {
+        /// The structs around the other messages.
+        #[derive(Serialize, Deserialize)]
+        enum Frame {
+            Head(Head),
+            Reply(Box<Reply>),
+            Path(crate::admin::remote::selection::Path),
+        }
+        check_fixtures::<Frame>("remote-v1", "frames");
+        check_fixtures::<Ask>("remote-v1", "asks");
+        check_fixtures::<What>("remote-v1", "reads");
+        check_fixtures::<Outcome>("remote-v1", "outcomes");
+        check_fixtures::<Failure>("remote-v1", "failures");
+    }
 }

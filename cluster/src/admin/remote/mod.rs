@@ -4,14 +4,20 @@
 
 mod table;
 
+mod attempt;
 mod client;
 mod failure;
 mod link;
-mod message;
+mod merged;
+pub(crate) mod message;
 mod query;
+#[doc(hidden)]
+pub mod raw;
 mod reader;
 mod selection;
 mod server;
+mod shape;
+mod slots;
 mod source;
 mod subscription;
 mod transaction;

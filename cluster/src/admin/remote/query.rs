@@ -2,24 +2,32 @@
 
 use std::marker::PhantomData;
 use std::ops::{Bound, Deref, RangeBounds};
+use std::sync::Arc;
 
-use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, ValueFor, by_index};
+use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, TableId, ValueFor, by_index};
 use tabularaft_store::IndexBounds;
 
-use super::failure::Failure;
-use super::message::{Found, Shape, What};
-use super::selection::{Path, Selection, Term, Values};
+use super::merged::Merged;
+use super::message::What;
+use super::selection::{Path, Selection, Term, Values, prefix_bounds};
+use super::shape::Shape;
 use super::source::{Fetched, Source};
 use crate::base::debug::impl_debug;
-use crate::data::table::{Cursor, Page, Placed, key_bounds};
+use crate::data::table::{Cursor, Page, key_bounds};
 use crate::engine::error::ReadError;
+
+pub(super) enum Scanned {
+    Table(Source),
+    Shards(Arc<dyn Merged>),
+}
 
 /// Records of a remote table in an order. They travel in pages, each from the newest view of a node, so a record that stays as it
 /// is comes exactly once.
 #[must_use]
 pub struct RemoteScan<R> {
-    source: Source,
+    source: Scanned,
     path: Path,
+    keys: IndexBounds,
     reverse: bool,
     limit: usize,
     record: PhantomData<fn() -> R>,
@@ -27,8 +35,10 @@ pub struct RemoteScan<R> {
 impl_debug!(RemoteScan<R>, path);
 
 impl<R: Record> RemoteScan<R> {
-    fn new(source: Source, path: Path) -> Self {
-        Self { source, path, reverse: false, limit: usize::MAX, record: PhantomData }
+    fn new(source: Scanned, path: Path) -> Self {
+        let partition = if let Scanned::Table(table) = &source { table.within.as_deref() } else { None };
+        let keys = partition.map_or(IndexBounds::ALL, IndexBounds::prefix);
+        Self { source, path, keys, reverse: false, limit: usize::MAX, record: PhantomData }
     }
 
     /// In reverse order.
@@ -71,7 +81,10 @@ impl<R: Record> RemoteScan<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
-        let Fetched { found, table, .. } = self.stored_page(cursor, limit).await?;
+        let Fetched { found, table, .. } = match &self.source {
+            Scanned::Table(source) => source.page(What::Page(self.selection(limit), cursor.cloned())).await?,
+            Scanned::Shards(shards) => return self.merged_page(&**shards, cursor, limit).await,
+        };
         let records = found.records.iter().map(|(_, record)| table.shape.decode(record));
         Ok(Page { records: records.collect::<Result<_, _>>()?, next: found.next })
     }
@@ -81,26 +94,39 @@ impl<R: Record> RemoteScan<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn count(&self) -> Result<u64, ReadError> {
-        match self.source.read(What::Count(self.selection(self.limit))).await?.found {
-            Found::Count(count) => Ok(count),
-            _ => Err(Failure::unexpected().into()),
+        match &self.source {
+            Scanned::Table(source) => Ok(source.count(self.selection(self.limit)).await?),
+            Scanned::Shards(shards) => shards.count(self.selection(self.limit)).await,
         }
     }
 
-    pub(super) async fn stored_page(
+    /// Each shard has its own id for the table, so the cursor names none.
+    async fn merged_page(
         &self,
+        shards: &dyn Merged,
         cursor: Option<&Cursor>,
         limit: usize,
-    ) -> Result<Fetched<Page<Placed>>, Failure> {
-        match self.source.read(What::Page(self.selection(limit), cursor.cloned())).await? {
-            Fetched { found: Found::Page(found), table, at } => Ok(Fetched { found, table, at }),
-            _ => Err(Failure::unexpected()),
+    ) -> Result<Page<R>, ReadError> {
+        let order = match &self.path {
+            Path::Planned { order, .. } => format!("by {order:?}"),
+            Path::Index { name, .. } => name.clone(),
+        };
+        let index = Some(format!("{:x}", crc32c::crc32c(format!("{} {order}", R::TABLE).as_bytes())));
+        let at = |key| Cursor { table: TableId(0), reversed: self.reverse, index: index.clone(), key };
+        if cursor.is_some_and(|cursor| *cursor != at(cursor.key.clone())) {
+            return Err(ReadError::Cursor);
         }
+        let page = shards.page(self.selection(limit), cursor.map(|cursor| cursor.key.clone())).await?;
+        let records = page.rows.iter().map(|row| row.shape.decode(&row.record));
+        Ok(Page { records: records.collect::<Result<_, _>>()?, next: page.next.map(at) })
     }
 
     fn selection(&self, limit: usize) -> Selection {
-        let path = serde_json::to_string(&self.path).expect("it has plain values");
-        Selection { own: Shape::of(&self.source.own), path, reverse: self.reverse, limit }
+        Selection {
+            reverse: self.reverse,
+            limit,
+            ..Selection::along(Shape::of(R::declaration()), &self.path, self.keys.clone())
+        }
     }
 }
 
@@ -110,17 +136,12 @@ pub struct RemoteQuery<R>(RemoteScan<R>);
 impl_debug!(RemoteQuery<R>);
 
 impl<R: Record> RemoteQuery<R> {
-    pub(super) fn all(source: Source) -> Self {
-        Self(RemoteScan::new(
-            source,
-            Path::Planned { filters: Vec::new(), keys: IndexBounds::ALL, order: None },
-        ))
+    pub(super) fn all(source: Scanned) -> Self {
+        Self(RemoteScan::new(source, Path::ALL))
     }
 
     pub(super) fn within(mut self, bounds: IndexBounds) -> Self {
-        if let Path::Planned { keys, .. } = &mut self.0.path {
-            *keys = bounds.and(keys.clone());
-        }
+        self.0.keys = self.0.keys.and(bounds);
         self
     }
 
@@ -140,6 +161,11 @@ impl<R: Record> RemoteQuery<R> {
     /// Only records whose first key fields are exactly these.
     pub fn under(self, fields: impl KeyPrefix<R::Key>) -> Self {
         self.within(IndexBounds::prefix(&fields.to_prefix()))
+    }
+
+    /// Only records whose first key field begins with this text. Fails if that field is not text.
+    pub fn prefix(self, prefix: &str) -> Result<Self, ReadError> {
+        Ok(self.within(prefix_bounds::<R>(prefix)?))
     }
 
     /// Only records that have this value in an index.
@@ -177,14 +203,14 @@ impl<R> Deref for RemoteQuery<R> {
 /// A [`TypedIndex`](crate::TypedIndex) of a remote table.
 #[must_use]
 pub struct RemoteIndex<R, V> {
-    source: Source,
+    source: Scanned,
     name: String,
     types: PhantomData<fn(V) -> R>,
 }
 impl_debug!(RemoteIndex<R, V>, name);
 
 impl<R: Record, V> RemoteIndex<R, V> {
-    pub(super) fn new(source: Source, name: &str) -> Self {
+    pub(super) fn new(source: Scanned, name: &str) -> Self {
         Self { source, name: name.to_owned(), types: PhantomData }
     }
 

@@ -6,8 +6,7 @@ use std::ops::RangeBounds;
 use tabularaft_schema::{IndexHandle, KeyFor, KeyPrefix, Record, TableKind, TableName};
 use tabularaft_store::IndexBounds;
 
-use super::message::Shape;
-use super::query::{RemoteIndex, RemoteQuery};
+use super::query::{RemoteIndex, RemoteQuery, Scanned};
 use super::source::Source;
 use crate::base::debug::impl_debug;
 use crate::data::table::Versioned;
@@ -72,8 +71,12 @@ impl<R: Record> RemoteReader<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
-        match self.source.own.def.kind {
-            TableKind::Bag => self.query().within(IndexBounds::prefix(&key.to_key())).records().await,
+        match R::declaration().def.kind {
+            TableKind::Bag => {
+                let key = key.to_key();
+                self.source.check_within(&key).map_err(ReadError::Refused)?;
+                self.query().within(IndexBounds::prefix(&key)).records().await
+            }
             _ => Ok(self.get(key).await?.into_iter().collect()),
         }
     }
@@ -96,7 +99,7 @@ impl<R: Record> RemoteReader<R> {
 
     /// Begins a query, which returns all records unless it is narrowed.
     pub fn query(&self) -> RemoteQuery<R> {
-        RemoteQuery::all(self.source.clone())
+        RemoteQuery::all(Scanned::Table(self.source.clone()))
     }
 
     /// Begins a query of the records whose keys lie in the range.
@@ -111,22 +114,11 @@ impl<R: Record> RemoteReader<R> {
 
     /// Begins a query of the records whose first key field begins with this text. Fails if that field is not text.
     pub fn prefix(&self, prefix: &str) -> Result<RemoteQuery<R>, ReadError> {
-        Ok(self.query().within(prefix_bounds::<R>(prefix)?))
+        self.query().prefix(prefix)
     }
 
     /// A secondary index that the record type declares; [`Record::indexes`] has the handles.
     pub fn by<V>(&self, index: IndexHandle<R, V>) -> RemoteIndex<R, V> {
-        RemoteIndex::new(self.source.clone(), index.name())
-    }
-}
-
-pub(super) fn prefix_bounds<R: Record>(prefix: &str) -> Result<IndexBounds, ReadError> {
-    let own = R::declaration();
-    Ok(IndexBounds::prefix(&own.layout.key_prefix(&own.def, prefix)?))
-}
-
-impl Shape {
-    pub(super) fn decode<R: Record>(&self, record: &[u8]) -> Result<R, ReadError> {
-        Ok(self.layout.decode(&self.def, record)?)
+        RemoteIndex::new(Scanned::Table(self.source.clone()), index.name())
     }
 }

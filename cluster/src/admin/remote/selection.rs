@@ -4,25 +4,61 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Condition, Filter, Subject, Value};
+use tabularaft_schema::{Condition, Filter, Record, Subject, Value};
 use tabularaft_store::IndexBounds;
 
-use super::message::Shape;
+use super::shape::Shape;
+use super::slots::Slotted;
+use crate::admin::protocol::{Comparison, FieldFilter};
 use crate::data::indexes::walk::Narrowing;
+use crate::engine::error::ReadError;
 
+/// The records of a scan, and their order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Selection {
+pub struct Selection {
     /// The record type whose names and values the path uses.
     pub(super) own: Shape,
     /// A [`Path`] in JSON, whose reader bounds its depth.
     pub(super) path: String,
-    pub(super) reverse: bool,
-    pub(super) limit: usize,
+    /// Only these storage keys.
+    pub keys: IndexBounds,
+    /// Only these slots.
+    pub slots: Option<Slotted>,
+    /// Only records that meet these conditions of `store-admin scan`.
+    pub conditions: (Vec<FieldFilter>, Vec<Comparison>),
+    /// In reverse order.
+    pub reverse: bool,
+    /// At most this many.
+    pub limit: usize,
+}
+
+impl Selection {
+    /// The records between the bounds, in the order of their keys.
+    pub fn of_keys(own: Shape, keys: IndexBounds) -> Self {
+        Self::along(own, &Path::ALL, keys)
+    }
+
+    pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds) -> Self {
+        let path = serde_json::to_string(path).expect("it has plain values");
+        Self {
+            own,
+            path,
+            keys,
+            slots: None,
+            conditions: Default::default(),
+            reverse: false,
+            limit: usize::MAX,
+        }
+    }
+}
+
+impl Path {
+    pub(super) const ALL: Self = Self::Planned { filters: Vec::new(), order: None };
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Path {
-    Planned { filters: Vec<Test>, keys: IndexBounds, order: Option<String> },
+    Planned { filters: Vec<Test>, order: Option<String> },
     Index { name: String, values: Values },
 }
 
@@ -146,4 +182,9 @@ impl From<Values> for Narrowing {
             Values::Prefix(prefix) => Self::Prefix(prefix),
         }
     }
+}
+
+pub(super) fn prefix_bounds<R: Record>(prefix: &str) -> Result<IndexBounds, ReadError> {
+    let own = R::declaration();
+    Ok(IndexBounds::prefix(&own.layout.key_prefix(&own.def, prefix)?))
 }

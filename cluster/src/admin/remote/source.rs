@@ -7,18 +7,23 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_schema::__private::{Declaration, Fit};
-use tabularaft_schema::{TableId, TableName};
+use tabularaft_schema::{TableDef, TableId, TableKind, TableName};
+use tabularaft_store::IndexBounds;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
+use super::attempt::Attempt;
 use super::failure::Failure;
 use super::link::{Link, Way};
-use super::message::{Ask, Found, Opened, Outcome, Read, Seen, Shape, What};
-use super::transaction::Attempt;
+use super::message::{Ask, Fence, Found, Opened, Outcome, Read, Seen, What};
+use super::selection::Selection;
+use super::shape::Shape;
 use crate::admin::protocol::PAGE_RECORDS_MAX;
 use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::record_types::InUse;
 use crate::data::table::changes::{Checker, checker};
-use crate::engine::write::{Committed, Durability, Guard, Op, Request};
+use crate::data::table::{Cursor, Page, Placed};
+use crate::engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
 
 /// The leader may know a new shape before the node that was asked does.
 const STALE_PAUSE: Duration = Duration::from_millis(10);
@@ -27,7 +32,13 @@ const STALE_PAUSE: Duration = Duration::from_millis(10);
 pub(super) struct Source {
     pub(super) link: Arc<Link>,
     pub(super) name: TableName,
-    pub(super) own: InUse,
+    /// `None`: the records are used in the table's own shape.
+    own: Option<InUse>,
+    /// Whether it is a shard's part of a table, which is ordered also if the record type declares a set.
+    is_shard: bool,
+    pub(super) fence: Option<Fence>,
+    /// The partition key to which a transaction keeps.
+    pub(super) within: Option<Bytes>,
     /// Clones share it.
     opened: Arc<Mutex<Arc<Opened>>>,
     pub(super) timeout: Duration,
@@ -52,19 +63,23 @@ impl Source {
     pub(super) fn open<'a>(
         link: &'a Arc<Link>,
         name: &'a TableName,
-        own: &'static Declaration,
+        own: Option<&'static Declaration>,
+        is_shard: bool,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
-            let opened = open(link, name, own, None, runtime::after(timeout)).await?;
-            let own = match &link.way {
+            let opened = open(link, name, own, is_shard, None, runtime::after(timeout)).await?;
+            let own = own.map(|own| match &link.way {
                 Way::Member(node) => node.record_types.open(name, own),
                 Way::Client { .. } => Arc::new(own),
-            };
+            });
             Ok(Self {
                 link: Arc::clone(link),
                 name: name.clone(),
                 own,
+                is_shard,
+                fence: None,
+                within: None,
                 opened: Arc::new(Mutex::new(opened)),
                 timeout,
                 durability: Durability::default(),
@@ -87,7 +102,15 @@ impl Source {
     /// Follows the table into its new shape, or to the table that has its name now.
     pub(super) async fn reopen(&self, deadline: Instant) -> Result<(), Failure> {
         let before = self.opened();
-        let opened = open(&self.link, &self.name, &self.own, Some(&before), deadline).await?;
+        let opened = open(
+            &self.link,
+            &self.name,
+            self.own.as_deref().copied(),
+            self.is_shard,
+            Some(&before),
+            deadline,
+        )
+        .await?;
         if opened.known == before.known {
             runtime::sleep(STALE_PAUSE).await;
         }
@@ -102,7 +125,12 @@ impl Source {
             loop {
                 let table = self.opened();
                 let written = attempt.map(|attempt| attempt.written(table.known.id, &what));
-                let read = Ask::Read(Box::new(Read { table: table.known, what: what.clone(), written }));
+                let read = Ask::Read(Box::new(Read {
+                    table: table.known,
+                    what: what.clone(),
+                    written,
+                    fence: self.fence.clone(),
+                }));
                 match self.link.ask(&read, deadline).await {
                     Ok((Outcome::Read(found, guards), at)) => {
                         if let Some(attempt) = attempt {
@@ -121,8 +149,52 @@ impl Source {
         })
     }
 
+    /// The guards of each write.
+    pub(super) fn required(&self) -> Vec<Guard> {
+        let fence = self.fence.clone().filter(|_| !simulation::has(Mutation::WritesUnfenced));
+        fence
+            .map(|Fence { table, key, version }| Guard::Version { table, key, version })
+            .into_iter()
+            .chain(self.guards.iter().cloned())
+            .collect()
+    }
+
+    pub(super) fn check_within(&self, key: &[u8]) -> Result<(), Rejection> {
+        match self.within.as_ref().is_none_or(|partition| key.starts_with(partition)) {
+            true => Ok(()),
+            false => Err(not_applicable(
+                &self.opened().shape.def,
+                "a transaction covers one partition key, and this record has another",
+            )),
+        }
+    }
+
+    pub(super) async fn page(&self, what: What) -> Result<Fetched<Page<Placed>>, Failure> {
+        match self.read(what).await? {
+            Fetched { found: Found::Page(found), table, at } => Ok(Fetched { found, table, at }),
+            _ => Err(Failure::unexpected()),
+        }
+    }
+
+    /// A page of the records between the bounds.
+    pub(super) async fn page_of(
+        &self,
+        keys: &IndexBounds,
+        after: Option<Cursor>,
+    ) -> Result<Fetched<Page<Placed>>, Failure> {
+        self.page(What::Page(Selection::of_keys(self.opened().shape.clone(), keys.clone()), after)).await
+    }
+
+    pub(super) async fn count(&self, selection: Selection) -> Result<u64, Failure> {
+        match self.read(What::Count(selection)).await?.found {
+            Found::Count(count) => Ok(count),
+            _ => Err(Failure::unexpected()),
+        }
+    }
+
     /// The records of the first keys, at least of one.
     pub(super) async fn rows(&self, keys: &[Bytes]) -> Result<Fetched<Vec<Row>>, Failure> {
+        keys.iter().try_for_each(|key| self.check_within(key)).map_err(Failure::Rejected)?;
         match self.read(What::Keys(keys.iter().take(PAGE_RECORDS_MAX as usize).cloned().collect())).await? {
             Fetched { found: Found::Keys(found), table, at } if !found.is_empty() => {
                 Ok(Fetched { found, table, at })
@@ -134,17 +206,18 @@ impl Source {
     /// Sends a request whose records are encoded as the record type encodes them.
     pub(super) fn write<'a>(
         &'a self,
+        own: Option<&'a Declaration>,
         request: &'a (dyn Fn(TableId) -> Request + Sync),
     ) -> BoxFuture<'a, Result<Committed, Failure>> {
         Box::pin(async move {
             let deadline = self.deadline();
             loop {
                 let table = self.opened();
-                let request = self.complete(request(table.known.id), &table);
+                let request = self.complete(own, request(table.known.id), &table);
                 match self.link.ask(&Ask::Write { tables: vec![table.known], request }, deadline).await {
                     Ok((Outcome::Written(committed), _)) => return Ok(committed),
                     Ok(_) => return Err(Failure::Unknown("the node's answer does not match it".to_owned())),
-                    Err(failure) if failure.is_stale() && runtime::now() < deadline => {
+                    Err(failure) if failure.is_stale(&[table.known]) && runtime::now() < deadline => {
                         self.reopen(deadline).await?
                     }
                     Err(failure) => return Err(failure),
@@ -154,14 +227,16 @@ impl Source {
     }
 
     /// With the layout of the record type the leader converts the records, and keeps the fields that the type does not know.
-    fn complete(&self, request: Request, table: &Opened) -> Request {
+    fn complete(&self, own: Option<&Declaration>, request: Request, table: &Opened) -> Request {
         let layout = &table.shape.layout;
-        let needs_check = |op: &Op| matches!(op, Op::Update { change, .. } if checker(&self.own, layout, change) != Checker::Table);
+
         let mut request =
             request.with_durability(self.durability).with_record_version(table.known.id, table.known.version);
-        request.guards.splice(..0, self.guards.iter().cloned());
-        if !layout.encodes_as(&self.own.layout) || request.ops.iter().any(needs_check) {
-            let own = if table.is_decided_at(DECLARATIONS) { &self.own.layout } else { &self.own.bare };
+        request.guards.splice(..0, self.required());
+        let Some(own) = own else { return request };
+        let needs_check = |op: &Op| matches!(op, Op::Update { change, .. } if checker(own, layout, change) != Checker::Table);
+        if !layout.encodes_as(&own.layout) || request.ops.iter().any(needs_check) {
+            let own = if table.is_decided_at(DECLARATIONS) { &own.layout } else { &own.bare };
             request.guards.insert(0, Guard::Writes { table: table.known.id, layout: Arc::clone(own) });
         }
         request
@@ -187,7 +262,8 @@ impl Opened {
 async fn open(
     link: &Link,
     name: &TableName,
-    own: &Declaration,
+    own: Option<&Declaration>,
+    is_shard: bool,
     before: Option<&Opened>,
     deadline: Instant,
 ) -> Result<Arc<Opened>, Failure> {
@@ -197,9 +273,13 @@ async fn open(
             return Err(Failure::unexpected());
         };
         let Shape { def, layout } = &opened.shape;
-        match layout.fit_table(def, &own.layout, &own.def) {
+        let Some(own) = own else { return Ok(Arc::new(opened)) };
+        let kind =
+            if is_shard && own.def.kind == TableKind::Set { TableKind::OrderedSet } else { own.def.kind };
+        let declared = TableDef { kind, ..own.def.clone() };
+        match layout.fit_table(def, &own.layout, &declared) {
             Ok(Fit::Exact | Fit::Converted) => Ok(Arc::new(opened)),
-            _ => Err(Failure::Definition(def.name.clone(), layout.differences(def, &own.layout, &own.def))),
+            _ => Err(Failure::Definition(def.name.clone(), layout.differences(def, &own.layout, &declared))),
         }
     };
     match attempt().await {

@@ -14,10 +14,10 @@ use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record};
 use tabularaft_store::{IndexBounds, LogIndex, key_of_storage_key};
 
 use super::failure::Failure;
-use super::message::{Ask, Changes, Known, Opened, Outcome, Shape, StoredChange};
-use super::query::RemoteQuery;
-use super::reader::prefix_bounds;
+use super::message::{Ask, Changes, Opened, Outcome, StoredChange};
+use super::selection::prefix_bounds;
 use super::server::WATCH_WAIT;
+use super::shape::{Known, Shape};
 use super::source::Source;
 use super::table::RemoteTable;
 use crate::admin::protocol::{WatchCursor, WatchedKind};
@@ -85,9 +85,8 @@ impl<R: Record> RemoteTable<R> {
         ))
     }
 
-    async fn follow(&self, keys: IndexBounds) -> Subscribed<R> {
-        let query = RemoteQuery::<R>::all(self.source.clone()).within(keys.clone());
-        let mut page = query.stored_page(None, usize::MAX).await?;
+    pub(super) async fn follow(&self, keys: IndexBounds) -> Subscribed<R> {
+        let mut page = self.source.page_of(&keys, None).await?;
         if page.table.shape.def.options.local_content {
             return Err(SubscribeError::LocalContent(self.name().clone()));
         }
@@ -99,7 +98,7 @@ impl<R: Record> RemoteTable<R> {
                 records.insert(key, page.table.shape.decode(&record)?);
             }
             let Some(next) = page.found.next else { break };
-            page = query.stored_page(Some(&next), usize::MAX).await?;
+            page = self.source.page_of(&changes.keys, Some(next)).await?;
         }
         // The pages are of several views. The changes since the first one bring all of them to the last.
         while changes.cursor.position < ClusterPosition::from_parts(page.at) || changes.cursor.given > 0 {
@@ -125,7 +124,7 @@ impl<R: Record> RemoteTable<R> {
 /// A [`Subscription`](crate::Subscription) to a remote table. It is a [`Stream`], and continues at another node when its own fails.
 /// No node keeps anything for it.
 pub struct RemoteSubscription<R> {
-    source: Source,
+    pub(super) source: Source,
     table: Known,
     /// That of the last change.
     shape: Shape,
@@ -204,7 +203,13 @@ impl<R: Record> RemoteSubscription<R> {
     }
 
     fn fetch(&self, waits: bool) -> BoxFuture<'static, Result<Changes, Failure>> {
-        let ask = Ask::Watch { table: self.table, keys: self.keys.clone(), after: self.cursor, waits };
+        let ask = Ask::Watch {
+            table: self.table,
+            keys: self.keys.clone(),
+            after: self.cursor,
+            waits,
+            fence: self.source.fence.clone(),
+        };
         let link = Arc::clone(&self.source.link);
         let name = self.source.name.clone();
         let deadline = self.source.deadline() + 2 * WATCH_WAIT;

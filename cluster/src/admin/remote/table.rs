@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 use std::ops::Deref;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,14 +14,15 @@ use tabularaft_store::{LogIndex, OpResult};
 use super::message::Ask;
 use super::reader::RemoteReader;
 use super::source::Source;
-use super::transaction::Run;
+use super::transaction::{RemoteTx, Run};
+use super::tx_table::RemoteTxTable;
 use crate::base::debug::impl_debug;
 use crate::data::table::bulk::next_step;
 use crate::data::table::changes::{call, checker, failed_change, replaced, returned, typed};
 use crate::data::table::sum::sum;
 use crate::data::table::write::{bytes, count, parts, version};
 use crate::data::table::{BulkError, Sum, Versioned};
-use crate::data::transaction::TransactionError;
+use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::system::lock_token::FencingToken;
 use crate::engine::write::functions::Function;
@@ -215,7 +217,7 @@ impl<R: Record> RemoteTable<R> {
         change: FieldUpdate<R>,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        let change = typed::<R, WriteError>(&self.source.own, &change, otherwise)?;
+        let change = typed::<R, WriteError>(R::declaration(), &change, otherwise)?;
         self.change(bytes(key.to_key()), change).await.map(sum)
     }
 
@@ -243,12 +245,12 @@ impl<R: Record> RemoteTable<R> {
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
         let key = bytes(key.to_key());
-        let refused = |why| Err(not_applicable(&self.source.own.def, why).into());
+        let refused = |why| Err(not_applicable(&R::declaration().def, why).into());
         let mut run = Run::on(&self.source);
         loop {
             let tx = run.begin();
             let changed = async {
-                if self.source.own.def.kind == TableKind::Bag {
+                if R::declaration().def.kind == TableKind::Bag {
                     return refused("a bag has several records under a key; change them in a transaction");
                 }
                 let table = tx.open(self)?;
@@ -268,9 +270,9 @@ impl<R: Record> RemoteTable<R> {
         }
     }
 
-    async fn change(&self, key: Bytes, change: Update) -> Result<Option<OpResult>, WriteError> {
+    pub(super) async fn change(&self, key: Bytes, change: Update) -> Result<Option<OpResult>, WriteError> {
         let opened = self.source.opened();
-        if opened.can_check(checker(&self.source.own, &opened.shape.layout, &change)) {
+        if opened.can_check(checker(R::declaration(), &opened.shape.layout, &change)) {
             let committed = self.write(|table| Request::one(Op::Update { table, key, change })).await?;
             return Ok(committed.results.into_iter().next());
         }
@@ -278,7 +280,7 @@ impl<R: Record> RemoteTable<R> {
         let change = &change;
         let changed =
             Run::on(&self.source).repeat(|tx| async move { tx.open(self)?.change_here(key, change).await });
-        changed.await.map(Some).map_err(|error| failed_change(&self.source.own.def, error))
+        changed.await.map(Some).map_err(|error| failed_change(&R::declaration().def, error))
     }
 
     async fn put_if(
@@ -296,6 +298,13 @@ impl<R: Record> RemoteTable<R> {
         &self,
         request: impl FnOnce(TableId) -> Request + Clone + Sync,
     ) -> Result<Committed, WriteError> {
-        Ok(self.source.write(&|table| request.clone()(table)).await?)
+        Ok(self.source.write(Some(R::declaration()), &|table| request.clone()(table)).await?)
+    }
+}
+
+impl RemoteTx {
+    /// The table of a handle of the same client or node. One with local content is refused.
+    pub fn open<R: Record>(&self, table: &RemoteTable<R>) -> Result<RemoteTxTable<R>, TxError> {
+        Ok(RemoteTxTable::new(self.enter(table.source.clone())?, Arc::clone(&self.attempt)))
     }
 }

@@ -5,23 +5,19 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tabularaft_schema::{Record, TableId};
 
+use super::attempt::{Attempt, Collected};
 use super::failure::Failure;
 use super::link::Link;
-use super::message::{Ask, Opened, What};
+use super::message::{Ask, Opened};
 use super::source::Source;
-use super::table::RemoteTable;
-use super::tx_table::RemoteTxTable;
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::data::transaction::conflict::{key_as_text, pause};
-use crate::data::transaction::{TransactionError, TxError, check_size};
-use crate::engine::error::{ReadError, RemoteError, TooLarge, WriteError};
-use crate::engine::write::{Durability, Guard, Op, Rejection, Request, not_applicable};
+use crate::data::transaction::{TransactionError, TxError};
+use crate::engine::error::WriteError;
+use crate::engine::write::{Durability, Op, Rejection, Request, not_applicable};
 
-/// What an operation takes beside its key and its record.
-const OP_BYTES: usize = 16;
 /// No attempt begins this close to the deadline, since its outcome might be unknown.
 const LAST_ATTEMPT: Duration = Duration::from_millis(200);
 
@@ -29,31 +25,21 @@ const LAST_ATTEMPT: Duration = Duration::from_millis(200);
 #[derive(Clone)]
 pub struct RemoteTx {
     link: Arc<Link>,
-    attempt: Arc<Attempt>,
+    pub(super) attempt: Arc<Attempt>,
+    tables: Arc<Mutex<Entered>>,
 }
 impl_debug!(RemoteTx);
 
-pub(super) struct Attempt {
-    pub(super) deadline: Instant,
-    collected: Mutex<Collected>,
-}
-
-#[derive(Default)]
-struct Collected {
-    /// The handles that were opened, each with the shape that it had then.
-    tables: Vec<(Source, Arc<Opened>)>,
-    guards: Vec<Guard>,
-    /// Their records are in the shapes of their tables.
-    ops: Vec<Op>,
-    bytes: usize,
-    durability: Durability,
-    has_ended: bool,
-}
+/// The handles that were opened, each with the shape that it had then.
+type Entered = Vec<(Source, Arc<Opened>)>;
 
 impl RemoteTx {
-    /// The table of a handle of the same client or node. One with local content is refused.
-    pub fn open<R: Record>(&self, table: &RemoteTable<R>) -> Result<RemoteTxTable<R>, TxError> {
-        let mut source = table.source.clone();
+    /// Adds writes that are not counted against the limits of a transaction.
+    pub(super) fn extend(&self, ops: Vec<Op>) {
+        self.attempt.collected.lock().bulk.extend(ops);
+    }
+
+    pub(super) fn enter(&self, mut source: Source) -> Result<Source, TxError> {
         let opened = source.opened();
         let refused = |why| Err(not_applicable(&opened.shape.def, why).into());
         if !self.link.is_same_as(&source.link) {
@@ -62,13 +48,14 @@ impl RemoteTx {
         if opened.shape.def.options.local_content {
             return refused("its content is local to each node, so it cannot be used in transactions");
         }
-        self.attempt.note_reads(source.guards.clone());
-        let tables = &mut self.attempt.collected.lock().tables;
+        self.attempt.note_reads(source.required());
+        self.attempt.collected.lock().limits = Some(Arc::clone(&opened));
+        let mut tables = self.tables.lock();
         if !tables.iter().any(|(_, known)| Arc::ptr_eq(known, &opened)) {
             tables.push((source.clone(), Arc::clone(&opened)));
         }
         source.attempt = Some((Arc::clone(&self.attempt), opened));
-        Ok(RemoteTxTable::new(source, Arc::clone(&self.attempt)))
+        Ok(source)
     }
 
     /// As [`Tx::set_durability`](crate::Tx::set_durability).
@@ -82,53 +69,6 @@ impl RemoteTx {
         reason: impl Into<Box<dyn std::error::Error + Send + Sync>>,
     ) -> Result<T, TxError> {
         Err(TxError::abort(reason))
-    }
-}
-
-impl Attempt {
-    /// The writes so far that a read may meet.
-    pub(super) fn written(&self, table: TableId, what: &What) -> Vec<Op> {
-        let is_met = |op: &&Op| match (op, what) {
-            _ if op.table() != Some(table) => false,
-            (
-                Op::Put { key, .. }
-                | Op::Delete { key, .. }
-                | Op::DeleteObject { key, .. }
-                | Op::Update { key, .. },
-                What::Keys(keys),
-            ) => keys.contains(key),
-            _ => true,
-        };
-        self.collected.lock().ops.iter().filter(is_met).cloned().collect()
-    }
-
-    pub(super) fn note_reads(&self, guards: Vec<Guard>) {
-        let mut collected = self.collected.lock();
-        collected.bytes += guards.iter().map(Guard::bytes).sum::<usize>();
-        collected.guards.extend(guards);
-    }
-
-    pub(super) fn push(&self, op: Op) -> Result<(), TxError> {
-        let mut collected = self.collected.lock();
-        if collected.has_ended {
-            return Err(ReadError::from(RemoteError::Invalid(
-                "the transaction has ended; write inside its closure".to_owned(),
-            ))
-            .into());
-        }
-        collected.bytes += op.bytes() + OP_BYTES;
-        collected.ops.push(op);
-        Ok(collected.check_size()?)
-    }
-}
-
-impl Collected {
-    fn check_size(&self) -> Result<(), TooLarge> {
-        let Some((_, limits)) = self.tables.first() else { return Ok(()) };
-        check_size(
-            (self.guards.len() + self.ops.len(), limits.records_max as usize),
-            (self.bytes, limits.bytes_max as usize),
-        )
     }
 }
 
@@ -176,6 +116,7 @@ impl Run {
         RemoteTx {
             link: Arc::clone(&self.link),
             attempt: Arc::new(Attempt { deadline: self.deadline, collected }),
+            tables: Arc::default(),
         }
     }
 
@@ -190,11 +131,13 @@ impl Run {
             Collected { has_ended: true, ..Collected::default() },
         );
         collected.check_size().map_err(TxError::from)?;
+        collected.ops.append(&mut collected.bulk);
         // The reads may be of several views, so an error counts only if they all still hold.
         if outcome.is_err() {
             collected.ops.clear();
         }
-        match (self.submit(collected).await, outcome) {
+        let tables = std::mem::take(&mut *tx.tables.lock());
+        match (self.submit(tables, collected).await, outcome) {
             (Ok(true), outcome) => Ok(Some(outcome?)),
             (Ok(false), _) => Ok(None),
             // The read that has used up the time says why.
@@ -206,9 +149,9 @@ impl Run {
     }
 
     /// Whether the leader has accepted the attempt.
-    fn submit(&self, collected: Collected) -> BoxFuture<'_, Result<bool, TransactionError>> {
+    fn submit(&self, tables: Entered, collected: Collected) -> BoxFuture<'_, Result<bool, TransactionError>> {
         Box::pin(async move {
-            let Collected { tables, guards, ops, durability, .. } = collected;
+            let Collected { guards, ops, durability, .. } = collected;
             if tables.is_empty() {
                 return Ok(true);
             }
@@ -218,7 +161,8 @@ impl Run {
             let request = known
                 .iter()
                 .fold(request, |request, table| request.with_record_version(table.id, table.version));
-            let Err(failure) = self.link.ask(&Ask::Write { tables: known, request }, self.deadline).await
+            let Err(failure) =
+                self.link.ask(&Ask::Write { tables: known.clone(), request }, self.deadline).await
             else {
                 return Ok(true);
             };
@@ -235,7 +179,7 @@ impl Run {
                         .map_or("*".to_owned(), |(key, shape)| key_as_text(&shape.def, &shape.layout, &key));
                     return Err(TransactionError::Conflict { table, key, attempts: self.attempts });
                 }
-                failure if failure.is_stale() && has_time => {
+                failure if failure.is_stale(&known) && has_time => {
                     for (source, _) in &tables {
                         source.reopen(self.deadline).await.map_err(WriteError::from)?;
                     }

@@ -8,10 +8,10 @@ use serde::Serialize;
 use tabularaft_schema::{FieldUpdate, KeyFor, Layout, Record, TableKind};
 use tabularaft_store::{IndexBounds, OpResult};
 
+use super::attempt::{Attempt, key_of};
 use super::message::Opened;
 use super::reader::RemoteReader;
 use super::source::Source;
-use super::transaction::Attempt;
 use crate::base::debug::impl_debug;
 use crate::data::table::changes::{Checker, call, checker, computed, typed};
 use crate::data::table::write::bytes;
@@ -56,7 +56,7 @@ impl<R: Record> RemoteTxTable<R> {
             let replaced = if self.is_bag() { None } else { self.stored(&key).await? };
             value = self.table.shape.layout.written(&value, Layout::of::<R>(), replaced.as_deref())?;
         }
-        self.attempt.push(Op::Put { table: self.table.known.id, key, value: value.into() })
+        self.push(Op::Put { table: self.table.known.id, key, value: value.into() })
     }
 
     /// As [`TxTable::insert_new`](crate::TxTable::insert_new).
@@ -75,7 +75,7 @@ impl<R: Record> RemoteTxTable<R> {
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), TxError> {
-        self.attempt.push(Op::Delete { table: self.table.known.id, key: bytes(key.to_key()) })
+        self.push(Op::Delete { table: self.table.known.id, key: bytes(key.to_key()) })
     }
 
     /// As [`TxTable::delete_object`](crate::TxTable::delete_object).
@@ -89,7 +89,7 @@ impl<R: Record> RemoteTxTable<R> {
         let table = self.table.known.id;
         values
             .into_iter()
-            .try_for_each(|value| self.attempt.push(Op::DeleteObject { table, key: key.clone(), value }))
+            .try_for_each(|value| self.push(Op::DeleteObject { table, key: key.clone(), value }))
     }
 
     /// As [`TxTable::update`](crate::TxTable::update).
@@ -120,7 +120,7 @@ impl<R: Record> RemoteTxTable<R> {
 
     async fn change(&self, key: Bytes, change: Update) -> Result<(), TxError> {
         match checker(R::declaration(), &self.table.shape.layout, &change) {
-            Checker::Table => self.attempt.push(Op::Update { table: self.table.known.id, key, change }),
+            Checker::Table => self.push(Op::Update { table: self.table.known.id, key, change }),
             _ => self.change_here(&key, &change).await.map(drop),
         }
     }
@@ -130,9 +130,14 @@ impl<R: Record> RemoteTxTable<R> {
         let before = self.stored(key).await?;
         let (after, result) = computed::<R>(&shape.def, &shape.layout, key, change, before.as_ref())?;
         if let Some(value) = after {
-            self.attempt.push(Op::Put { table: self.table.known.id, key: key.clone(), value })?;
+            self.push(Op::Put { table: self.table.known.id, key: key.clone(), value })?;
         }
         Ok(result)
+    }
+
+    fn push(&self, op: Op) -> Result<(), TxError> {
+        self.source.check_within(key_of(&op))?;
+        self.attempt.push(op)
     }
 
     fn converts(&self) -> bool {
@@ -152,14 +157,15 @@ impl<R: Record> RemoteTxTable<R> {
         let is_it = |stored: &Bytes| {
             Layout::of::<R>().convert(stored, &self.table.shape.layout).is_ok_and(|read| read == encoded)
         };
+        self.source.check_within(key).map_err(ReadError::Refused)?;
         if !self.is_bag() {
             return Ok(self.stored(key).await?.into_iter().filter(is_it).collect());
         }
-        let under_key = self.query().within(IndexBounds::prefix(key));
+
         let mut found = Vec::new();
         let mut cursor = None;
         loop {
-            let page = under_key.stored_page(cursor.as_ref(), usize::MAX).await?.found;
+            let page = self.source.page_of(&IndexBounds::prefix(key), cursor).await?.found;
             found.extend(page.records.into_iter().map(|(_, record)| Bytes::from(record)).filter(is_it));
             let Some(next) = page.next else { return Ok(found) };
             cursor = Some(next);

@@ -144,7 +144,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
     ///
     /// As [`IndexScan::records`].
     pub fn count(self) -> Result<u64, ReadError> {
-        self.read(|reading| self.walk.count(R::declaration(), reading))
+        self.read(|reading| self.walk.count(R::declaration(), reading, &|_, _| Ok(true)))
     }
 
     /// The distinct values, in order.
@@ -177,7 +177,8 @@ impl<'t, R: Record> IndexScan<'t, R> {
     /// As [`IndexScan::records`]; [`ReadError::Cursor`] for a cursor of another table or index.
     pub fn page(self, cursor: Option<&Cursor>) -> Result<Page<R>, ReadError> {
         self.read(|reading| {
-            let Page { records, next } = self.walk.page(R::declaration(), reading, cursor, usize::MAX)?;
+            let Page { records, next } =
+                self.walk.page(R::declaration(), reading, cursor, usize::MAX, &|_, _| Ok(true))?;
             let records = records.iter().map(|(_, record)| decode(reading.copy, record));
             Ok(Page { records: records.collect::<Result<_, _>>()?, next })
         })

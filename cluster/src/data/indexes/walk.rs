@@ -10,7 +10,7 @@ use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, Table
 use super::declared::{Entries, entries};
 use crate::base::text::joined;
 use crate::data::table::{Cursor, Page, Placed};
-use crate::data::transaction::{Next, Reading, Span};
+use crate::data::transaction::{Next, Passes, Reading, Span};
 use crate::engine::error::ReadError;
 
 #[derive(Debug, Clone)]
@@ -52,13 +52,18 @@ impl IndexWalk {
         })
     }
 
-    pub(crate) fn count(&self, own: &Declaration, reading: Reading<'_>) -> Result<u64, ReadError> {
+    pub(crate) fn count(
+        &self,
+        own: &Declaration,
+        reading: Reading<'_>,
+        passes: Passes<'_>,
+    ) -> Result<u64, ReadError> {
         let mut count = 0;
-        self.for_each(own, reading, &mut |_, _, _| {
-            count += 1;
-            Ok(())
+        self.visit(own, reading, None, &mut |entry, record| {
+            count += usize::from(count < self.limit && passes(entry.storage_key(), record)?);
+            Ok(if count == self.limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
-        Ok(count)
+        Ok(count as u64)
     }
 
     /// A page also ends after the record with which it reaches `bytes_max`.
@@ -68,11 +73,15 @@ impl IndexWalk {
         reading: Reading<'_>,
         cursor: Option<&Cursor>,
         bytes_max: usize,
+        passes: Passes<'_>,
     ) -> Result<Page<Placed>, ReadError> {
         let reversed = cursor.map_or(self.reverse, |cursor| cursor.reversed);
         let mut page: Page<Placed> = Page { records: Vec::new(), next: None };
         let mut bytes = 0;
         self.visit(own, reading, cursor, &mut |entry, record| {
+            if !passes(entry.storage_key(), record)? {
+                return Ok(ControlFlow::Continue(()));
+            }
             let is_full = page.records.len() >= self.limit || bytes >= bytes_max;
             if let Some((last, _)) = page.records.last().filter(|_| is_full) {
                 page.next = Some(Cursor {

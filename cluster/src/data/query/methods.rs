@@ -109,8 +109,9 @@ macro_rules! query_methods {
         /// As [`Query::records`]; [`ReadError::Cursor`] for a cursor of another table or another order.
         pub fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
             self.read(|reading| {
-                let passes =
-                    |record: &[u8]| Ok(self.tests.is_empty() || self.passes(&decode(reading.copy, record)?));
+                let passes = |_: &[u8], record: &[u8]| {
+                    Ok(self.tests.is_empty() || self.passes(&decode(reading.copy, record)?))
+                };
                 let Page { records, next } = self.wanted.page(reading, cursor, limit, usize::MAX, &passes)?;
                 let records = records.iter().map(|(_, record)| decode(reading.copy, record));
                 Ok(Page { records: records.collect::<Result<_, _>>()?, next })
@@ -124,7 +125,7 @@ macro_rules! query_methods {
         /// As [`Query::records`].
         pub fn count(&self) -> Result<u64, ReadError> {
             if self.tests.is_empty() {
-                return self.read(|reading| self.wanted.count(reading));
+                return self.read(|reading| self.wanted.count(reading, &|_, _| Ok(true)));
             }
             self.fold(0, |count, _| count + 1)
         }

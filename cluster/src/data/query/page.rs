@@ -9,7 +9,7 @@ use tabularaft_store::{IndexBounds, TableView};
 use super::as_read::QueriedField;
 use super::run::{Wanted, order_path};
 use crate::data::table::{Cursor, Page, Placed};
-use crate::data::transaction::Reading;
+use crate::data::transaction::{Passes, Reading};
 use crate::engine::error::ReadError;
 
 impl Wanted<'_> {
@@ -21,14 +21,12 @@ impl Wanted<'_> {
         cursor: Option<&Cursor>,
         limit: usize,
         bytes_max: usize,
-        passes: &dyn Fn(&[u8]) -> Result<bool, ReadError>,
+        passes: Passes<'_>,
     ) -> Result<Page<Placed>, ReadError> {
         let copy = reading.copy;
         let mut limit = limit.max(1);
         let order = self.order.as_ref().map(|name| order_path(copy, self.own, name)).transpose()?;
-        // A field of another type has other places.
-        let typed_name = order.as_ref().map(|order| format!("{}:{}", order.name, order.of()));
-        let index = typed_name.map(|name| format!("by {:x}", crc32c::crc32c(name.as_bytes())));
+        let index = tag(order.as_ref());
         let mut rest = Self { limit: Some(limit), ..self.clone() };
         let mut places = IndexBounds::ALL;
         if let Some(cursor) = cursor {
@@ -52,7 +50,7 @@ impl Wanted<'_> {
             }
             let place = [&value, key].concat();
             last_value = value;
-            if places.contain(&place) && passes(record)? {
+            if places.contain(&place) && passes(key, record)? {
                 bytes += place.len() + record.len();
                 found.insert(place, record.to_vec());
             }
@@ -72,6 +70,12 @@ impl Wanted<'_> {
         let last = found.last().filter(|_| has_more).map(|(place, _)| place.clone());
         let next = last.map(|key| Cursor { table: copy.id(), reversed: self.reverse, index, key });
         Ok(Page { records: found, next })
+    }
+
+    /// The cursor after a place that another table of the same shape has given.
+    pub(crate) fn cursor_at(&self, copy: &TableView, key: Vec<u8>) -> Result<Cursor, ReadError> {
+        let order = self.order.as_ref().map(|name| order_path(copy, self.own, name)).transpose()?;
+        Ok(Cursor { table: copy.id(), reversed: self.reverse, index: tag(order.as_ref()), key })
     }
 
     /// Lets the planner skip the earlier pages. `None` if the place is not of this order.
@@ -100,4 +104,9 @@ fn encoded(copy: &TableView, order: &QueriedField, record: &[u8]) -> Result<Vec<
         ))
     })?;
     Ok(key.into_bytes())
+}
+
+/// Names an order. A field of another type has other places.
+fn tag(order: Option<&QueriedField>) -> Option<String> {
+    order.map(|order| format!("by {:x}", crc32c::crc32c(format!("{}:{}", order.name, order.of()).as_bytes())))
 }

@@ -11,7 +11,7 @@ use super::as_read::QueriedField;
 use super::compiled::Compiled;
 use super::plan::{Chosen, Path, Plan};
 use super::planner;
-use crate::data::transaction::{Reading, Span};
+use crate::data::transaction::{Passes, Reading, Span};
 use crate::engine::error::ReadError;
 
 /// What a query asks of a table, without the caller's closures.
@@ -75,13 +75,13 @@ impl<'d> Wanted<'d> {
     }
 
     /// Counts the records without decoding them.
-    pub(crate) fn count(&self, reading: Reading<'_>) -> Result<u64, ReadError> {
+    pub(crate) fn count(&self, reading: Reading<'_>, passes: Passes<'_>) -> Result<u64, ReadError> {
         let limit = self.limit.unwrap_or(usize::MAX) as u64;
         let mut count = 0;
         let prepared = self.prepare(reading.copy)?;
         if limit > 0 {
-            prepared.visit_unsorted(reading, &mut |_, _| {
-                count += 1;
+            prepared.visit_unsorted(reading, &mut |key, record| {
+                count += u64::from(passes(key, record)?);
                 Ok(if count == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
             })?;
         }

@@ -38,7 +38,7 @@ mod writes;
 pub use error::{TransactionError, TxError};
 pub use options::{Transacted, TransactionOptions};
 pub use read_table::ReadTable;
-pub(crate) use reading::{Next, Reading, Span};
+pub(crate) use reading::{Next, Passes, Reading, Span};
 pub use scan::Scan;
 pub(crate) use state::{check_size, read_after};
 pub use tx::Tx;

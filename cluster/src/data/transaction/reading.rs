@@ -38,6 +38,9 @@ impl Span {
 /// The storage key or the entry at which the visitor stopped a scan; `None` if the scan came to its end.
 pub(super) type Reached = Result<Option<Vec<u8>>, ReadError>;
 
+/// Whether the record under a storage key is wanted.
+pub(crate) type Passes<'p> = &'p dyn Fn(&[u8], &[u8]) -> Result<bool, ReadError>;
+
 /// What the visitor of a scan returns after each record.
 pub(crate) type Next = Result<ControlFlow<()>, ReadError>;
 

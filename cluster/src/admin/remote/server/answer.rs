@@ -5,18 +5,20 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft_schema::{Table, TableName};
-use tabularaft_store::View;
+use tabularaft_schema::TableName;
 
+use super::tables::{Origin, open, seen};
 use super::{changes, reads, writes};
+use crate::admin::AdminErrorKind;
+use crate::admin::handlers::layouts;
 use crate::admin::handlers::response::room;
 use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Ask, Head, Known, Opened, Outcome, Reply, Seen, Shape};
+use crate::admin::remote::message::{Ask, Head, Outcome, Reply, Seen};
+use crate::admin::remote::shape::Shape;
 use crate::base::budget::Part;
 use crate::base::runtime;
 use crate::data::ddl::declare::ensure;
 use crate::data::ddl::wanted::Wanted;
-use crate::data::events::ClusterPosition;
 use crate::engine::error::{ReadError, RemoteError, TableError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
@@ -27,13 +29,6 @@ use crate::node::shared::NodeShared;
 const CATCH_UP_WAIT: Duration = Duration::from_millis(500);
 /// The longest that a request holds anything, whether or not its sender is still there.
 const WAIT_MAX: Duration = Duration::from_secs(60);
-
-/// Where a request comes from.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Origin {
-    ThisNode,
-    Elsewhere,
-}
 
 /// Serves an encoded request. The encoded [`Answer`] holds its share of the budget until it is sent.
 pub(crate) async fn serve(node: &Arc<NodeShared>, request: Bytes) -> Bytes {
@@ -100,11 +95,12 @@ pub(in crate::admin::remote) fn answer<'a>(
             _ if !has_leader && origin == Origin::Elsewhere => Err(Failure::NoLeader),
             Ask::Linearize => linearize(&replica, deadline).await,
             Ask::Declare { name, own } => declare(node, name, own).await,
+            Ask::Create(shape) => create(node, shape).await,
             Ask::Write { tables, request } => {
                 writes::write(node, &replica, tables, request, origin, deadline).await
             }
-            Ask::Watch { table, keys, after, waits } => {
-                Box::pin(changes::watch(&replica, *table, keys, *after, *waits)).await
+            Ask::Watch { table, keys, after, waits, fence } => {
+                Box::pin(changes::watch(&replica, *table, keys, *after, *waits, fence.as_ref())).await
             }
         };
         if !matches!(ask, Ask::Read(_)) {
@@ -119,10 +115,6 @@ pub(in crate::admin::remote) fn answer<'a>(
             outcome,
         }
     })
-}
-
-pub(in crate::admin::remote) fn seen(view: &View) -> Seen {
-    ClusterPosition::new(view.system(), view.applied()).to_parts()
 }
 
 /// The voters, which hold every table: the leader first, and without those that drain or are unreachable.
@@ -171,42 +163,6 @@ async fn reach(replica: &Replica, after: Option<Seen>) -> Result<(), Failure> {
     }
 }
 
-/// The table, if it has the shape in which the sender knows it.
-pub(super) fn table_of(view: &View, known: Known, origin: Origin) -> Result<&Arc<Table>, Failure> {
-    let table = view
-        .schema()
-        .table_by_id(known.id)
-        .filter(|table| known_as(view, table) == known)
-        .ok_or(Failure::Stale)?;
-    if table.def.options.local_content && origin == Origin::Elsewhere {
-        return Err(Failure::invalid(format!(
-            "table {} has local content, so only a member can use it",
-            table.def.name
-        )));
-    }
-    Ok(table)
-}
-
-fn known_as(view: &View, table: &Table) -> Known {
-    Known { cluster: seen(view).2, id: table.id, version: table.def.shape.version }
-}
-
-fn open(replica: &Replica, name: &TableName, known: Option<Known>) -> Result<Outcome, Failure> {
-    let view = replica.store.view();
-    let schema = view.schema();
-    let same =
-        known.filter(|known| known.cluster == seen(&view).2).and_then(|known| schema.table_by_id(known.id));
-    let table =
-        same.or_else(|| schema.table(name.as_str())).ok_or_else(|| Failure::NoSuchTable(name.clone()))?;
-    Ok(Outcome::Opened(Opened {
-        known: known_as(&view, table),
-        shape: Shape { def: Arc::clone(&table.def), layout: schema.layout(table) },
-        feature_level: view.system().feature_level(),
-        records_max: replica.config.transaction_records_max,
-        bytes_max: replica.config.transaction_bytes_max,
-    }))
-}
-
 async fn linearize(replica: &Replica, deadline: Instant) -> Result<Outcome, Failure> {
     replica.read_index().ok_or(Failure::NoLeader)?.wait(deadline).await?;
     Ok(Outcome::Done)
@@ -219,5 +175,16 @@ async fn declare(node: &Arc<NodeShared>, name: &TableName, own: &Shape) -> Resul
         Ok(_) => Ok(Outcome::Done),
         Err(TableError::Write(error)) => Err(error.into()),
         Err(other) => Err(Failure::Rejected(Rejection::Schema(other.to_string()))),
+    }
+}
+
+async fn create(node: &NodeShared, shape: &Shape) -> Result<Outcome, Failure> {
+    match layouts::create(node, Box::new((*shape.def).clone()), Arc::clone(&shape.layout), false).await {
+        Ok(_) => Ok(Outcome::Done),
+        // Creating the same table twice does no harm.
+        Err(error) if matches!(error.kind, AdminErrorKind::NotReady | AdminErrorKind::Unknown) => {
+            Err(Failure::unavailable(error))
+        }
+        Err(error) => Err(Failure::Rejected(Rejection::Schema(error.message))),
     }
 }

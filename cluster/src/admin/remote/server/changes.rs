@@ -7,10 +7,12 @@ use bytes::Bytes;
 use tabularaft_schema::TableDef;
 use tabularaft_store::IndexBounds;
 
+use super::reads::check_fence;
 use crate::admin::handlers::watch::{Gathered, watched_kind};
 use crate::admin::protocol::{PAGE_BYTES_MAX, WatchCursor};
 use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Changes, Known, Outcome, Shape, StoredChange};
+use crate::admin::remote::message::{Changes, Fence, Outcome, StoredChange};
+use crate::admin::remote::shape::{Known, Shape};
 use crate::base::runtime;
 use crate::data::events::{
     Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, check_followed,
@@ -27,6 +29,7 @@ pub(super) async fn watch(
     keys: &IndexBounds,
     after: WatchCursor,
     waits: bool,
+    fence: Option<&Fence>,
 ) -> Result<Outcome, Failure> {
     let deadline = runtime::after(WATCH_WAIT);
     let mut feed = Feed::new(replica, Selector::Table { id: table.id, bounds: keys.clone() });
@@ -53,6 +56,8 @@ pub(super) async fn watch(
         None if after.given == 0 => gathered.next.position = feed.position(),
         None => {}
     }
+    // After the changes were read, so none of them is from behind a change of the fence.
+    check_fence(&replica.store.read(), fence)?;
     let mut before = None;
     let changes = gathered.changes.iter().map(|(given, position)| stored(given, *position, &mut before));
     Ok(Outcome::Changes(Changes { changes: changes.collect::<Result<_, _>>()?, next: gathered.next }))

@@ -3,8 +3,11 @@
 mod answer;
 mod changes;
 mod reads;
+mod tables;
 mod writes;
 
 pub(crate) use answer::serve;
-pub(super) use answer::{Origin, answer, seen, voters};
+pub(super) use answer::{answer, voters};
 pub(super) use changes::WATCH_WAIT;
+
+pub(super) use tables::{Origin, seen};

@@ -8,17 +8,21 @@ use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{CopyMode, Filter, TableKind};
 use tabularaft_store::{IndexBounds, View};
 
-use super::answer::{Origin, table_of};
+use super::tables::{Origin, table_of};
+use crate::admin::RecordFilter;
 use crate::admin::protocol::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
 use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Found, Outcome, Read, What};
+use crate::admin::remote::message::{Fence, Found, Outcome, Read, What};
 use crate::admin::remote::selection::{Path, Selection, each};
 use crate::base::budget::Part;
+use crate::base::simulation::{self, Mutation};
 use crate::data::indexes::walk::IndexWalk;
 use crate::data::query::Wanted;
+use crate::data::table::Cursor;
 use crate::data::transaction::{Reading, Span, read_after};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
+use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
 
 /// This many records in memory are looked up without a thread for blocking work.
@@ -43,6 +47,7 @@ pub(super) async fn read(
 }
 
 fn read_in(node: &NodeShared, view: &View, read: &Read, origin: Origin) -> Result<Outcome, Failure> {
+    check_fence(view, read.fence.as_ref())?;
     let table = table_of(view, read.table, origin)?;
     let copy = ready(view.table(table.id), &table.def.name)?;
     let (found, guards) = match &read.written {
@@ -57,21 +62,64 @@ fn read_in(node: &NodeShared, view: &View, read: &Read, origin: Origin) -> Resul
 }
 
 fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
-    match what {
-        What::Keys(keys) => by_keys(reading, keys),
-        What::Page(selection, cursor) => {
-            let own = selection.own.declaration();
-            let limit = selection.limit.min(PAGE_RECORDS_MAX as usize);
-            Ok(Found::Page(match plan(&own, selection)? {
-                Plan::Query(query) => {
-                    query.page(reading, cursor.as_ref(), limit, PAGE_BYTES_MAX, &|_| Ok(true))?
-                }
-                Plan::Index(walk) => {
-                    IndexWalk { limit, ..walk }.page(&own, reading, cursor.as_ref(), PAGE_BYTES_MAX)?
-                }
-            }))
+    let selection = match what {
+        What::Keys(keys) => return by_keys(reading, keys),
+        What::Page(selection, _) | What::PageAfter(selection, _) | What::Count(selection) => selection,
+    };
+    let Selection { keys, slots, conditions: (equalities, comparisons), .. } = selection;
+    let copy = reading.copy;
+    let conditions = (equalities.len() + comparisons.len() > 0)
+        .then(|| RecordFilter::new(copy.def(), copy.layout(), equalities, comparisons));
+    let conditions = conditions.transpose().map_err(|error| ReadError::Query(error.message))?;
+    let passes = |key: &[u8], record: &[u8]| {
+        Ok(keys.contain(key)
+            && slots.as_ref().is_none_or(|slots| slots.has(copy.def(), key))
+            && conditions.as_ref().is_none_or(|it| it.passes(copy.def(), record)))
+    };
+    let is_whole =
+        *keys == IndexBounds::ALL && slots.is_none() && conditions.is_none() && !reading.is_in_transaction();
+    let own = selection.own.declaration();
+    let plan = plan(&own, selection)?;
+    let cursor = match (what, &plan) {
+        (What::Page(_, cursor), _) => cursor.clone(),
+        (What::PageAfter(_, place), Plan::Query(query)) => Some(query.cursor_at(copy, place.clone())?),
+        (What::PageAfter(_, place), Plan::Index(walk)) => Some(Cursor {
+            table: copy.id(),
+            reversed: walk.reverse,
+            index: Some(walk.index.clone()),
+            key: place.clone(),
+        }),
+        (_, Plan::Query(query)) if is_whole && query.filter.conjuncts().is_empty() => {
+            return Ok(Found::Count(copy.len().min(selection.limit as u64)));
         }
-        What::Count(selection) => count(reading, selection).map(Found::Count),
+        (_, Plan::Query(query)) => return query.count(reading, &passes).map(Found::Count),
+        (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),
+    };
+    let limit = selection.limit.min(PAGE_RECORDS_MAX as usize);
+    Ok(Found::Page(match plan {
+        Plan::Query(query) => query.page(reading, cursor.as_ref(), limit, PAGE_BYTES_MAX, &passes)?,
+        Plan::Index(walk) => {
+            IndexWalk { limit, ..walk }.page(&own, reading, cursor.as_ref(), PAGE_BYTES_MAX, &passes)?
+        }
+    }))
+}
+
+/// Fails as a write with the fence's guard would.
+pub(super) fn check_fence(view: &View, fence: Option<&Fence>) -> Result<(), ReadError> {
+    let Some(fence) = fence.filter(|_| !simulation::has(Mutation::ReadsUnfenced)) else { return Ok(()) };
+    let table = view
+        .schema()
+        .table_by_id(fence.table)
+        .ok_or(ReadError::Refused(Rejection::NoSuchTable(fence.table.0)))?;
+    let found =
+        ready(view.table(table.id), &table.def.name)?.get_with(&fence.key, |row| row.version())?.unwrap_or(0);
+    match found == fence.version {
+        true => Ok(()),
+        false => Err(ReadError::Refused(Rejection::VersionDiffers {
+            table: table.def.name.to_string(),
+            expected: fence.version,
+            found,
+        })),
     }
 }
 
@@ -102,19 +150,6 @@ fn by_keys(reading: Reading<'_>, keys: &[Bytes]) -> Result<Found, ReadError> {
     Ok(Found::Keys(records))
 }
 
-fn count(reading: Reading<'_>, selection: &Selection) -> Result<u64, ReadError> {
-    let own = selection.own.declaration();
-    let wants_all =
-        |query: &Wanted<'_>| query.keys == IndexBounds::ALL && query.filter.conjuncts().is_empty();
-    match plan(&own, selection)? {
-        Plan::Query(query) if wants_all(&query) && !reading.is_in_transaction() => {
-            Ok(reading.copy.len().min(selection.limit as u64))
-        }
-        Plan::Query(query) => query.count(reading),
-        Plan::Index(walk) => walk.count(&own, reading),
-    }
-}
-
 enum Plan<'d> {
     Query(Wanted<'d>),
     Index(IndexWalk),
@@ -129,10 +164,10 @@ fn plan<'d>(own: &'d Declaration, selection: &Selection) -> Result<Plan<'d>, Rea
         ReadError::Query(format!("the query is nested too deeply, or is of a newer release: {error}"))
     };
     Ok(match serde_json::from_str(path).map_err(unreadable)? {
-        Path::Planned { filters, keys, order } => Plan::Query(Wanted {
+        Path::Planned { filters, order } => Plan::Query(Wanted {
             own,
             filter: Filter::All(each(filters)),
-            keys,
+            keys: selection.keys.clone(),
             order,
             reverse,
             limit: Some(limit),

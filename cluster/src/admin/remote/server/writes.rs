@@ -4,9 +4,10 @@ use std::time::Instant;
 
 use tabularaft_store::View;
 
-use super::answer::{Origin, table_of};
+use super::tables::{Origin, table_of};
 use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Known, Outcome};
+use crate::admin::remote::message::Outcome;
+use crate::admin::remote::shape::Known;
 use crate::data::transaction::conflict::wait_for_version;
 use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;

@@ -1,0 +1,300 @@
+//! What `tabularaft-shards` needs beyond the typed handles: fences, and records as bytes. Not public API.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::{FieldUpdate, Key, KeyFor, Record, TableKind, TableName};
+use tabularaft_store::{IndexBounds, OpResult};
+
+use super::failure::Failure;
+pub use super::merged::{Merged, Row, Rows};
+pub use super::message::Fence;
+use super::message::{Ask, Outcome, What};
+use super::query::Scanned;
+pub use super::selection::Selection;
+pub use super::shape::Shape;
+pub use super::slots::{SLOTS, Slotted, partition_of, slot_of};
+use super::source::Source;
+use super::{Client, RemoteIndex, RemoteQuery, RemoteSubscription, RemoteTable, RemoteTx};
+use crate::admin::protocol::{WatchCursor, WatchedKind};
+use crate::base::debug::impl_debug;
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::data::events::{ClusterPosition, SubscribeError};
+use crate::data::table::changes::typed;
+use crate::data::table::sum::{Sum, sum};
+use crate::data::table::write::{bytes, write_error};
+use crate::data::transaction::TxError;
+use crate::engine::error::{ReadError, WriteError};
+use crate::engine::write::{Durability, Op, Request};
+
+/// A key of any table, in its stored form.
+#[derive(Debug)]
+pub struct Encoded(pub Key);
+
+impl<K> KeyFor<K> for Encoded {
+    fn append_key(&self, key: &mut Vec<u8>) {
+        key.extend_from_slice(&self.0);
+    }
+}
+
+/// A change of one record, whose place begins with its key.
+#[derive(Debug, Clone)]
+pub enum Edit {
+    /// It is written.
+    Put(Row),
+    /// It is deleted.
+    Delete(Row),
+}
+
+/// A query of merged tables.
+pub fn query<R: Record>(tables: Arc<dyn Merged>) -> RemoteQuery<R> {
+    RemoteQuery::all(Scanned::Shards(tables))
+}
+
+/// An index of merged tables.
+pub fn index<R: Record, V>(tables: Arc<dyn Merged>, name: &str) -> RemoteIndex<R, V> {
+    RemoteIndex::new(Scanned::Shards(tables), name)
+}
+
+/// The fence of a record that was read with this version.
+pub fn fence<R: Record>(table: &RemoteTable<R>, key: impl KeyFor<R::Key>, version: u64) -> Fence {
+    Fence { table: table.source.opened().known.id, key: bytes(key.to_key()), version }
+}
+
+/// A position that includes every acknowledged write. The client reads nothing older afterwards.
+///
+/// # Cancel safety
+/// Safe: dropping the future changes nothing.
+pub async fn linearize(client: &Client) -> Result<ClusterPosition, ReadError> {
+    Ok(ClusterPosition::from_parts(client.link.ask(&Ask::Linearize, runtime::after(client.timeout)).await?.1))
+}
+
+/// Creates a table with exactly this shape, unless it exists so.
+///
+/// # Cancel safety
+/// A write whose future is dropped may or may not happen, but never twice.
+pub async fn create(client: &Client, shape: Shape) -> Result<(), WriteError> {
+    client.link.ask(&Ask::Create(shape), runtime::after(client.timeout)).await?;
+    Ok(())
+}
+
+/// Why a write has not happened, if a read has failed on its way.
+pub fn unsent(error: ReadError) -> WriteError {
+    write_error(error)
+}
+
+/// As [`RemoteTable::update`], with a change that can be sent again.
+///
+/// # Cancel safety
+/// A write whose future is dropped may or may not happen, but never twice.
+pub async fn update<R: Record>(
+    table: &RemoteTable<R>,
+    key: Encoded,
+    change: &FieldUpdate<R>,
+    otherwise: Option<&R>,
+) -> Result<Sum, WriteError> {
+    table.change(bytes(key.0), typed::<R, WriteError>(R::declaration(), change, otherwise)?).await.map(sum)
+}
+
+/// The client's time limit.
+pub fn timeout(client: &Client) -> Duration {
+    client.timeout
+}
+
+/// Whether the simulation has given the mover its bug.
+pub fn owns_early() -> bool {
+    simulation::has(Mutation::OwnedEarly)
+}
+
+/// A shard's part of a table.
+#[derive(Clone)]
+pub struct RawTable(Source);
+impl_debug!(RawTable);
+
+impl RawTable {
+    /// With a record type, that must be able to use it.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn open(
+        client: &Client,
+        name: &TableName,
+        own: Option<&'static Declaration>,
+    ) -> Result<Self, ReadError> {
+        Ok(Self(Source::open(&client.link, name, own, true, client.timeout).await?))
+    }
+
+    /// Its shape at the last request.
+    pub fn shape(&self) -> Shape {
+        self.0.opened().shape.clone()
+    }
+
+    /// Each read and write fails unless the fence holds.
+    #[must_use]
+    pub fn fenced(self, fence: Fence) -> Self {
+        self.with(|source| source.fence = Some(fence))
+    }
+
+    /// In a transaction it has only the keys that begin so.
+    #[must_use]
+    pub fn within(self, partition: Bytes) -> Self {
+        self.with(|source| source.within = Some(partition))
+    }
+
+    /// With this time limit and durability.
+    #[must_use]
+    pub fn limited(self, timeout: Duration, durability: Durability) -> Self {
+        self.with(|source| {
+            source.timeout = timeout;
+            source.durability = durability;
+        })
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut Source)) -> Self {
+        change(&mut self.0);
+        self
+    }
+
+    /// It must have been opened with this type.
+    pub fn typed<R: Record>(self) -> RemoteTable<R> {
+        RemoteTable::new(self.0)
+    }
+
+    /// The page after a place, and the position of its view.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn page(
+        &self,
+        selection: Selection,
+        after: Option<Vec<u8>>,
+    ) -> Result<(Rows, ClusterPosition), ReadError> {
+        let page = self
+            .0
+            .page(match after {
+                Some(place) => What::PageAfter(selection, place),
+                None => What::Page(selection, None),
+            })
+            .await?;
+        let row = |(place, record): (_, Vec<u8>)| Row {
+            place,
+            record: record.into(),
+            shape: page.table.shape.clone(),
+        };
+        let rows = page.found.records.into_iter().map(row).collect();
+        Ok((
+            Rows { rows, next: page.found.next.map(|cursor| cursor.key) },
+            ClusterPosition::from_parts(page.at),
+        ))
+    }
+
+    /// How many records there are.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn count(&self, selection: Selection) -> Result<u64, ReadError> {
+        Ok(self.0.count(selection).await?)
+    }
+
+    /// The next changes with their log indexes, without waiting for any. A change of the whole table is `None`.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn changes(
+        &self,
+        cursor: &mut WatchCursor,
+    ) -> Result<Vec<(u64, Option<Edit>)>, SubscribeError> {
+        let opened = self.0.opened();
+        let ask = Ask::Watch {
+            table: opened.known,
+            keys: IndexBounds::ALL,
+            after: *cursor,
+            waits: false,
+            fence: None,
+        };
+        let (Outcome::Changes(page), _) = self.0.link.ask(&ask, self.0.deadline()).await? else {
+            return Err(Failure::unexpected().into());
+        };
+        *cursor = page.next;
+        let mut shape = opened.shape.clone();
+        let mut edits = Vec::new();
+        for change in page.changes {
+            shape = change.shape.unwrap_or(shape);
+            let row = change.storage_key.zip(change.new.or(change.old)).map(|(key, record)| Row {
+                place: key.into(),
+                record,
+                shape: shape.clone(),
+            });
+            edits.push((
+                change.index,
+                row.map(if change.kind == WatchedKind::Put { Edit::Put } else { Edit::Delete }),
+            ));
+        }
+        Ok(edits)
+    }
+
+    /// Deletes the records under the keys, and returns their number.
+    ///
+    /// # Cancel safety
+    /// A write whose future is dropped may or may not happen, but never twice.
+    pub async fn delete(&self, keys: Vec<Bytes>) -> Result<u64, WriteError> {
+        let ops = |table| keys.iter().map(|key| Op::Delete { table, key: key.clone() }).collect();
+        let deleted = self
+            .0
+            .write(None, &|table| Request {
+                silent: false,
+                ..Request::transaction(Vec::new(), ops(table), None)
+            })
+            .await?;
+        Ok(deleted
+            .results
+            .iter()
+            .map(|result| if let OpResult::Count(count) = result { *count } else { 0 })
+            .sum())
+    }
+
+    /// Adds the edits to a transaction, converted to the table's shape.
+    pub fn edit(&self, tx: &RemoteTx, edits: &[Edit]) -> Result<(), TxError> {
+        let opened = tx.enter(self.0.clone())?.opened();
+        let Shape { def, layout } = &opened.shape;
+        let table = opened.known.id;
+        let mut ops = Vec::with_capacity(edits.len());
+        for edit in edits {
+            let (Edit::Put(row) | Edit::Delete(row)) = edit;
+            let key =
+                Bytes::copy_from_slice(partition_of(def, def.key.len(), &row.place).unwrap_or(&row.place));
+            let value = || match layout.encodes_as(&row.shape.layout) {
+                true => Ok(row.record.clone()),
+                false => layout.written(&row.record, &row.shape.layout, None).map(Bytes::from),
+            };
+            ops.push(match edit {
+                Edit::Put(_) => Op::Put { table, key, value: value()? },
+                Edit::Delete(_) if def.kind == TableKind::Bag => {
+                    Op::DeleteObject { table, key, value: value()? }
+                }
+                Edit::Delete(_) => Op::Delete { table, key },
+            });
+        }
+        tx.extend(ops);
+        Ok(())
+    }
+
+    /// The records whose keys begin so, and their changes while the fence holds.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn subscribe<R: Record>(
+        self,
+        prefix: &[u8],
+    ) -> Result<(Vec<R>, RemoteSubscription<R>), SubscribeError> {
+        self.typed().follow(IndexBounds::prefix(prefix)).await
+    }
+
+    /// Lets a subscription continue under the fence of this table.
+    pub fn refence<R>(self, subscription: &mut RemoteSubscription<R>) {
+        subscription.source.fence = self.0.fence;
+    }
+}

@@ -1,0 +1,59 @@
+//! Finds the table that a request names.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{Table, TableName};
+use tabularaft_store::View;
+
+use crate::admin::remote::failure::Failure;
+use crate::admin::remote::message::{Opened, Outcome, Seen};
+use crate::admin::remote::shape::{Known, Shape};
+use crate::data::events::ClusterPosition;
+use crate::engine::replica::Replica;
+
+/// Where a request comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    ThisNode,
+    Elsewhere,
+}
+
+pub(in crate::admin::remote) fn seen(view: &View) -> Seen {
+    ClusterPosition::new(view.system(), view.applied()).to_parts()
+}
+
+/// The table, if it has the shape in which the sender knows it.
+pub(super) fn table_of(view: &View, known: Known, origin: Origin) -> Result<&Arc<Table>, Failure> {
+    let table = view
+        .schema()
+        .table_by_id(known.id)
+        .filter(|table| known_as(view, table) == known)
+        .ok_or(Failure::Stale)?;
+    if table.def.options.local_content && origin == Origin::Elsewhere {
+        return Err(Failure::invalid(format!(
+            "table {} has local content, so only a member can use it",
+            table.def.name
+        )));
+    }
+    Ok(table)
+}
+
+fn known_as(view: &View, table: &Table) -> Known {
+    Known { cluster: seen(view).2, id: table.id, version: table.def.shape.version }
+}
+
+pub(super) fn open(replica: &Replica, name: &TableName, known: Option<Known>) -> Result<Outcome, Failure> {
+    let view = replica.store.view();
+    let schema = view.schema();
+    let same =
+        known.filter(|known| known.cluster == seen(&view).2).and_then(|known| schema.table_by_id(known.id));
+    let table =
+        same.or_else(|| schema.table(name.as_str())).ok_or_else(|| Failure::NoSuchTable(name.clone()))?;
+    Ok(Outcome::Opened(Opened {
+        known: known_as(&view, table),
+        shape: Shape { def: Arc::clone(&table.def), layout: schema.layout(table) },
+        feature_level: view.system().feature_level(),
+        records_max: replica.config.transaction_records_max,
+        bytes_max: replica.config.transaction_bytes_max,
+    }))
+}
