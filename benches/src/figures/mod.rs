@@ -9,6 +9,7 @@ mod idle;
 mod learners;
 pub mod overload;
 mod schema_changes;
+mod shards;
 mod transactions;
 mod write_cost;
 
@@ -50,6 +51,8 @@ pub enum Figure {
     Learners(Programs),
     /// Copies over a round trip of 40 ms.
     Distance(Programs),
+    /// Moves of slots, and what sharding costs.
+    Shards(Programs),
     /// What writers notice of schema changes
     SchemaChanges {
         /// Records of the table
@@ -89,6 +92,7 @@ impl Figure {
             Self::SchemaChanges { records } => schema_changes::take(records).await,
             Self::Learners(programs) => learners::take(&programs).await,
             Self::Distance(programs) => distance::take(&programs),
+            Self::Shards(programs) => shards::take(&programs).await,
             Self::Transactions => transactions::take().await,
             Self::Expiry => expiry::take().await,
             Self::Growth { part } => growth::take(part.as_deref()).await,

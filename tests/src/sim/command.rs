@@ -14,6 +14,7 @@ use super::discovering::trials::{TRIALS, Trial};
 use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
+use super::shards;
 use super::{durability, log_output};
 
 /// Runs simulated clusters with faults.
@@ -107,9 +108,10 @@ pub fn command() -> ExitCode {
 fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> {
     let mut missed = Vec::new();
     for &bug in bugs {
-        if durability::BUGS.contains(&bug) {
+        if durability::BUGS.contains(&bug) || shards::BUGS.contains(&bug) {
+            let run_with = if shards::BUGS.contains(&bug) { shards::run_with } else { durability::run_with };
             let mut seeds = first_seed..first_seed + SEEDS_MAX;
-            match seeds.find_map(|seed| durability::run_with(seed, Some(bug)).err()) {
+            match seeds.find_map(|seed| run_with(seed, Some(bug)).err()) {
                 Some(failure) => println!("{bug:?}: found: {failure}"),
                 None => missed.push(format!("{bug:?}")),
             }

@@ -44,6 +44,7 @@ mod remote;
 mod run;
 #[cfg(test)]
 mod scenarios;
+mod shards;
 mod watchdog;
 
 pub(crate) use tabularaft_testing::sim::{

@@ -39,13 +39,14 @@ pub(super) const OPERATOR_MUTATIONS: [Mutation; 5] = [
     Mutation::LogPinned,
 ];
 
-/// Those bugs, and the ones that the trials of durability and of services find.
+/// Those bugs, and the ones that the trials of durability, of shards and of services find.
 pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
     MUTATIONS
         .into_iter()
         .map(|(bug, _)| bug)
         .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
+        .chain(super::shards::BUGS)
         .chain(WEAKENED.map(|(bug, ..)| bug))
 }
 

@@ -8,3 +8,4 @@ mod http;
 mod s3;
 mod scheduled_backups;
 mod service_commands;
+mod shards;

@@ -17,6 +17,7 @@ mod records;
 mod remote;
 mod reserved_names;
 mod schema_changes;
+mod shards;
 mod transactions;
 mod transforms;
 mod updates;

@@ -6,6 +6,7 @@ use std::io;
 use std::process::ExitCode;
 
 use tabularaft::admin::AdminError;
+use tabularaft_shards::ShardError;
 
 use crate::log_output::end_log;
 use crate::output::escaped;
@@ -104,6 +105,12 @@ impl<T, E: Display> Context<T> for Result<T, E> {
 
 fn one_line(text: &str) -> String {
     escaped(&text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" "))
+}
+
+impl From<ShardError> for Failure {
+    fn from(error: ShardError) -> Self {
+        Self::new(error)
+    }
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ mod files;
 mod log_output;
 mod output;
 mod session;
+mod sharded;
 #[doc(hidden)]
 pub mod toolkit;
 

@@ -80,7 +80,9 @@ pub(crate) struct OpenTable {
 impl OpenTable {
     /// Connects and asks for the definition of `table`.
     pub(crate) async fn open(global: &GlobalArgs, table: &TableName) -> Outcome<Self> {
-        Self::on(connect(global).await?, table).await
+        let client = connect(global).await?;
+        let sharded = crate::sharded::find(global, &client, table).await?;
+        Self::on(sharded.unwrap_or(client), table).await
     }
 
     /// As [`OpenTable::open`], but refuses the store's own tables before any record is read.

@@ -15,7 +15,8 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 10] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 11] = [
+    ("shards", crate::sim::shards::run),
     ("durability", crate::sim::durability::run),
     ("formation", formation),
     ("membership", membership),

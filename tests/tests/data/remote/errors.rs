@@ -18,7 +18,7 @@ struct Presence {
 }
 
 #[track_caller]
-fn says<T>(outcome: Result<T, impl ToString>, cause: &str) {
+pub(crate) fn says<T>(outcome: Result<T, impl ToString>, cause: &str) {
     let said = outcome.err().map(|error| error.to_string());
     assert!(said.as_ref().is_some_and(|said| said.contains(cause)), "{said:?}");
 }

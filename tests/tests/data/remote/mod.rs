@@ -1,6 +1,6 @@
 //! Remote tables, of members and of clients.
 
-mod errors;
+pub(crate) mod errors;
 mod model;
 mod records;
 mod uses;

@@ -10,4 +10,7 @@ pub(crate) struct DemoArgs {
     /// Leave the cluster up afterwards and print the console's address and commands to try
     #[arg(long)]
     pub(crate) keep: bool,
+    /// Show a sharded table instead, which grows from two shards to three under writes
+    #[arg(long, conflicts_with_all = ["nodes", "keep"])]
+    pub(crate) shards: bool,
 }

@@ -11,6 +11,8 @@ const EXAMPLES: &[&str] = &[
     "table create user --kind set --copy disc --field id:u64 --field name:string --key id",
     "copy-table user --to n2@localhost --copy disc-only",
     r#"put user '{"id":7,"name":"Ada"}'"#,
+    "shards create a=10.0.1.1:7100,10.0.1.2:7100 b=10.0.2.1:7100,10.0.2.2:7100",
+    "shards rebalance --dry-run",
     "get user 7",
     "scan user --from 1 --limit 10",
     "load user users.csv",

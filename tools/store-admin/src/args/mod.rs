@@ -16,6 +16,7 @@ mod records;
 mod recover;
 mod secret;
 mod services;
+mod shards;
 mod singletons;
 mod support;
 mod table;
@@ -44,6 +45,7 @@ pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, KeyRange, LoadArgs, PutA
 pub(crate) use recover::RecoverArgs;
 pub(crate) use secret::SecretCommand;
 pub(crate) use services::{CallArgs, ServicesCommand};
+pub(crate) use shards::{PlanArgs, ShardsCommand};
 pub(crate) use singletons::SingletonsCommand;
 pub(crate) use support::SupportCommand;
 pub(crate) use table::{
@@ -120,6 +122,9 @@ pub(crate) enum Command {
     /// Shows and changes who belongs to the cluster
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Partitions tables over several clusters, and moves their slots
+    #[command(subcommand)]
+    Shards(ShardsCommand),
     /// Shows and controls how a node finds its cluster
     #[command(subcommand)]
     Discovery(DiscoveryCommand),

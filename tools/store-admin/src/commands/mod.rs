@@ -22,6 +22,8 @@ mod restore;
 mod scan;
 mod secret;
 mod services;
+mod shards;
+mod shards_backup;
 mod singletons;
 mod status_watch;
 mod support;
@@ -58,6 +60,7 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
             output::print(&String::from_utf8_lossy(&script).replace("store__subcmd__admin", "store__admin"))
         }
         Command::Cluster(command) => cluster::run(&global, command).await,
+        Command::Shards(command) => shards::run(&global, command).await,
         Command::Services(command) => services::run(&global, command).await,
         Command::Needs(args) => services::needs(&global, &args).await,
         Command::Locks(command) => locks::run(&global, command).await,

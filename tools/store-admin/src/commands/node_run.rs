@@ -44,6 +44,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     if let Some(schedule) = backup {
         node.schedule_backups(schedule).map_err(Failure::new)?;
     }
+    tokio::spawn(tabularaft_shards::run_mover(node.clone()));
     // systemd does not wait for a quorum: the other machines may boot later.
     tell_systemd(NotifyState::Ready);
     // Both arms may be dropped at any point. Probes are answered until the node has stopped.

@@ -9,6 +9,7 @@ mod lossy;
 mod members;
 mod progress;
 mod question;
+pub(crate) mod shards;
 mod size;
 mod status;
 mod tables;

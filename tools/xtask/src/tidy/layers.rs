@@ -13,7 +13,8 @@ const MUST_NOT_DEPEND: &[(&str, &[&str])] = &[
     ("schema", &["tokio", "redb", "openraft", "clap", "anyhow", "rustix", "tabularaft-store", "tabularaft"]),
     ("schema/derive", &["tabularaft-schema", "tabularaft-store", "tabularaft", "anyhow"]),
     ("store", &["tokio", "openraft", "futures", "clap", "anyhow", "tabularaft"]),
-    ("cluster", &["clap", "anyhow", "redb", "axum", "tabularaft-http"]),
+    ("cluster", &["clap", "anyhow", "redb", "axum", "tabularaft-http", "tabularaft-shards"]),
+    ("cluster/shards", &["clap", "anyhow", "openraft", "tabularaft-store"]),
     ("cluster/discovery", &["tabularaft-schema", "tabularaft-store", "tabularaft", "clap", "anyhow"]),
 ];
 

@@ -4,6 +4,7 @@ mod crash;
 mod nodes;
 mod process;
 mod records;
+mod shards;
 mod steps;
 mod wait;
 
@@ -17,20 +18,26 @@ use nodes::Nodes;
 pub use process::{NodeProcess, log_tail};
 pub use wait::until;
 
+const LAST_WORDS: &str =
+    "all copies are equal, all nodes stopped; `store-admin demo --keep` leaves them running";
+
 /// Runs all steps. No node is left running unless all steps succeeded and `--keep` was given.
 pub(super) async fn run(args: &DemoArgs) -> Outcome {
     let interrupted = interrupted()?;
     let mut nodes = Nodes::new(args.nodes)?;
     let mut steps = Steps::default();
     let result = tokio::select! {
-        result = steps::run(&mut nodes, &mut steps) => {
+        result = show(args, &mut nodes, &mut steps) => {
             result.map_err(|failure| steps.failed(failure, &nodes.log_tails()))
         }
         failure = interrupted => Err(failure),
     };
     match result {
         Ok(()) if args.keep => nodes.keep(),
-        Ok(()) => nodes.stop(&mut steps).await,
+        Ok(()) if args.shards => {
+            nodes.stop(&mut steps, "no write has failed or is lost, all nodes stopped").await
+        }
+        Ok(()) => nodes.stop(&mut steps, LAST_WORDS).await,
         Err(failure) => {
             nodes.kill().await;
             Err(failure)
@@ -88,4 +95,8 @@ impl Steps {
             }
         }
     }
+}
+
+async fn show(args: &DemoArgs, nodes: &mut Nodes, steps: &mut Steps) -> Outcome {
+    if args.shards { shards::run(nodes, steps).await } else { steps::run(nodes, steps).await }
 }

@@ -102,7 +102,7 @@ impl Nodes {
     }
 
     /// Stops all nodes as an operator would, with SIGTERM.
-    pub(super) async fn stop(mut self, steps: &mut Steps) -> Outcome {
+    pub(super) async fn stop(mut self, steps: &mut Steps, last_words: &str) -> Outcome {
         steps.begin("The nodes are stopped with SIGTERM")?;
         for node in &mut self.nodes {
             let Some(mut process) = node.process.take() else { continue };
@@ -113,9 +113,7 @@ impl Nodes {
             }
             steps.saw(&format!("{} stopped, {status}", node.name))?;
         }
-        output::print(
-            "\nall copies are equal, all nodes stopped; `store-admin demo --keep` leaves them running\n",
-        )
+        output::print(&format!("\n{last_words}\n"))
     }
 
     /// Ends all nodes at once. The directory must not vanish under a process that still writes, hence the

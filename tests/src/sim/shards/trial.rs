@@ -1,0 +1,258 @@
+//! The machines, the operator and the faults of one run.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use parking_lot::Mutex;
+use tabularaft::simulation::{self, Mutation};
+use tabularaft::{Node, NodeConfig};
+use tabularaft_shards::{SLOTS, Shards, run_mover};
+use tokio::task::JoinSet;
+
+use super::callers::{Caller, Counter, Ledger, Mark, OWNERS};
+use crate::sim::discovering::trials::Figures;
+use crate::sim::random::Random;
+use crate::sim::world::World;
+
+pub(in crate::sim) const BUGS: [Mutation; 3] =
+    [Mutation::WritesUnfenced, Mutation::ReadsUnfenced, Mutation::OwnedEarly];
+
+/// The machines of each shard. The first is the home too.
+const SHARDS: [(&str, &[usize]); 3] = [("a", &[0, 1, 2]), ("b", &[3, 4, 5]), ("c", &[6])];
+/// The machine of the callers, the operator and the second mover. It is cut off at times, and never dies.
+const OUTSIDE: usize = 7;
+const FAULTS_MS: u64 = 12_000;
+const PATIENCE_MS: u64 = 120_000;
+
+struct Run {
+    world: World,
+    random: Random,
+    ledger: Arc<Mutex<Ledger>>,
+    /// The processes of the home that offer a mover.
+    movers: BTreeSet<(usize, u64)>,
+}
+
+pub(in crate::sim) fn run(seed: u64) -> Result<Figures, String> {
+    run_with(seed, None)
+}
+
+pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
+    let config = NodeConfig {
+        election_ms: 1_000,
+        lock_lease_ms: Some(4_000),
+        write_timeout_ms: 3_000,
+        ..NodeConfig::default()
+    };
+    let mut run = Run {
+        world: World::new(seed, OUTSIDE + 1, config),
+        random: Random::new(seed, "faults"),
+        ledger: Arc::default(),
+        movers: BTreeSet::new(),
+    };
+    simulation::mutate(bug);
+    run.all(seed).map_err(|why| format!("at {} ms of seed {seed}: {why}", run.world.now_ms()))
+}
+
+impl Run {
+    fn all(&mut self, seed: u64) -> Result<Figures, String> {
+        self.world.start(OUTSIDE, None);
+        for place in 0..3 {
+            for (_, hosts) in SHARDS {
+                if let Some(host) = hosts.get(place) {
+                    self.world.start(*host, hosts.first().copied().filter(|_| place > 0));
+                }
+            }
+            self.wait("the nodes start", |world| world.machines().iter().all(|it| !it.is_starting()))?;
+        }
+        let address = |host: &usize| self.world.machines().get(*host).map(|it| it.address.to_string());
+        let seeds = SHARDS.map(|(name, hosts)| (name, hosts.iter().filter_map(address).collect()));
+        let ledger = Arc::clone(&self.ledger);
+        let (shards, caller, tasks) =
+            self.outside("the shards are created", |node| begin(node, seeds, ledger, seed))?;
+        let end_ms = self.world.now_ms() + FAULTS_MS;
+        while self.world.now_ms() < end_ms {
+            self.pass(1_500)?;
+            for _ in 0..self.random.between(1, 2) {
+                self.disturb();
+            }
+            let is_long = self.random.once_in(4);
+            self.pass(if is_long { 6_000 } else { 800 })?;
+            self.heal();
+        }
+        drop(tasks);
+        let epoch = self.outside("the home ends the moves, and all is read", |_| async move {
+            loop {
+                match audit(&shards, &caller).await {
+                    Err(error) if error.is_retryable() => {
+                        tokio::time::sleep(Duration::from_millis(500)).await
+                    }
+                    audited => return audited,
+                }
+            }
+        })?;
+        self.pass(1)?;
+        Ok(Figures::from_iter([
+            ("attempts to move", epoch - 1),
+            ("checked answers", self.ledger.lock().answers),
+        ]))
+    }
+
+    fn disturb(&mut self) {
+        let leads = |host: &usize| {
+            self.world.machines().get(*host).and_then(|it| it.with_node(Node::is_leader)) == Some(true)
+        };
+        let is_any = self.random.once_in(2);
+        let victims: Vec<_> = (0..OUTSIDE).filter(|host| is_any || leads(host)).collect();
+        let Some(&host) = self.random.pick(&victims) else { return };
+        let other = self.random.below(OUTSIDE as u64 + 1) as usize;
+        let its_shard = SHARDS
+            .iter()
+            .filter(|(_, hosts)| hosts.contains(&host))
+            .flat_map(|(_, hosts)| hosts.iter().copied());
+        match self.random.below(10) {
+            0 | 1 => self.world.machine(host).kill(),
+            2 => its_shard.for_each(|host| self.world.machine(host).lose_power()),
+            3 => self.world.machine(host).stop(),
+            4 => self.world.partition(&[host, other]),
+            5 => self.world.partition(&its_shard.collect::<Vec<_>>()),
+            6 => self.world.network.wires().block(host, other),
+            7 => self.world.network.wires().break_between(host, other),
+            8 => self.world.machine(host).disk_period_ms = 200,
+            _ => self.world.lag(host, 150),
+        }
+    }
+
+    fn heal(&mut self) {
+        self.world.network.wires().heal();
+        self.world.network.wires().widen();
+        for host in 0..OUTSIDE {
+            let machine = self.world.machine(host);
+            machine.disk_period_ms = 1;
+            machine.resume();
+            if !machine.has_process() {
+                machine.power_up();
+                self.world.start(host, None);
+            }
+        }
+    }
+
+    fn pass(&mut self, most_ms: u64) -> Result<(), String> {
+        let until_ms = self.world.now_ms() + self.random.between(1, most_ms);
+        self.wait("time passes", |world| world.now_ms() >= until_ms)
+    }
+
+    fn wait(&mut self, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), String> {
+        for _ in 0..PATIENCE_MS {
+            self.world.tick();
+            for machine in self.world.machines().iter().take(3) {
+                if machine.node().is_some() && self.movers.insert((machine.number, machine.starts)) {
+                    machine.spawn(run_mover);
+                }
+            }
+            if let Some(why) = self.ledger.lock().violation.take() {
+                return Err(why);
+            }
+            if holds(&self.world) {
+                return Ok(());
+            }
+        }
+        Err(format!("not in time: {what}"))
+    }
+
+    fn outside<T: Send + 'static, F>(&mut self, what: &str, task: impl FnOnce(Node) -> F) -> Result<T, String>
+    where
+        F: Future<Output = Result<T, tabularaft::Error>> + Send + 'static,
+    {
+        let task = self.world.machine(OUTSIDE).spawn(task).ok_or("the callers have no node")?;
+        self.wait(what, |_| task.is_finished())?;
+        task.now_or_never()
+            .and_then(Result::ok)
+            .ok_or("a task has panicked")?
+            .map_err(|why| format!("{what}: {why}"))
+    }
+}
+
+async fn begin(
+    node: Node,
+    seeds: [(&str, Vec<String>); 3],
+    ledger: Arc<Mutex<Ledger>>,
+    seed: u64,
+) -> Result<(Shards, Caller, JoinSet<()>), tabularaft::Error> {
+    let [first, second, third] = seeds;
+    let home = node.client().beside(&first.1, None)?;
+    let shards = Shards::create(&home, [first, second]).await?;
+    shards.create_table::<Counter>(&["owner"]).await?;
+    shards.create_table::<Mark>(&["owner"]).await?;
+    let counters = shards.table::<Counter>().await?;
+    for owner in 0..OWNERS {
+        counters.insert(&Counter { owner, value: 0 }).await?;
+    }
+    let mut tasks = JoinSet::new();
+    for (number, pause_ms) in [20, 20, 50, 400, 3_000].into_iter().enumerate() {
+        let caller = Caller::new(&Shards::open(&home).await?, Arc::clone(&ledger)).await?;
+        tasks.spawn(caller.run(Random::new(seed, &format!("caller {number}")), pause_ms));
+    }
+    let last = Caller::new(&Shards::open(&home).await?, ledger).await?;
+    tasks.spawn(operate(shards.clone(), third.1, Random::new(seed, "operator")));
+    tasks.spawn(interfere(shards.clone(), Random::new(seed, "mover")));
+    Ok((shards, last, tasks))
+}
+
+/// Any request may be refused.
+async fn operate(shards: Shards, third: Vec<String>, mut random: Random) {
+    loop {
+        let name = random.pick(&SHARDS).map_or("", |(name, _)| name);
+        let slots: Vec<_> = (0..SLOTS).filter(|_| random.once_in(2)).collect();
+        let _ = match random.below(12) {
+            0..=2 => shards.add("c", third.clone()).await,
+            3 => shards.remove("c").await,
+            4 => shards.cancel().await,
+            5 | 6 => shards.drain(name).await.map(drop),
+            7 => shards.rebalance().await.map(drop),
+            _ => shards.move_slots(&slots, name).await.map(drop),
+        };
+        tokio::time::sleep(Duration::from_millis(random.between(1, 200))).await;
+    }
+}
+
+/// A second mover, which dies or sleeps at any step.
+async fn interfere(shards: Shards, mut random: Random) {
+    loop {
+        let mut attempt = Box::pin(shards.interfere());
+        let has_ended =
+            tokio::time::timeout(Duration::from_millis(random.between(1, 400)), &mut attempt).await.is_ok();
+        tokio::time::sleep(Duration::from_millis(random.between(1, 1_000))).await;
+        if !has_ended && random.once_in(2) {
+            let _ = attempt.await;
+        }
+    }
+}
+
+async fn audit(shards: &Shards, caller: &Caller) -> Result<u64, tabularaft::Error> {
+    if let Some(fault) = shards.verify().await?.pop() {
+        return Err(tabularaft::Error::Other(fault.into()));
+    }
+    for owner in 0..OWNERS {
+        caller.read(owner).await?;
+    }
+    caller.scan(false).await?;
+    Ok(shards.epoch().await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn sharded_tables_stay_linearizable_under_moves_and_faults_and_each_bug_is_found() {
+        for seed in 0..2 {
+            run(seed).unwrap();
+        }
+        for bug in BUGS {
+            assert!((0..20).any(|seed| run_with(seed, Some(bug)).is_err()), "{bug:?}");
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! `shards`
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tabularaft::Progress;
+use tabularaft::admin::AdminClient;
+use tabularaft::remote::raw::Shape;
+use tabularaft_shards::{ShardStatus, Shards};
+
+use super::{shards_backup, unless_interrupted};
+use crate::args::{GlobalArgs, PlanArgs, ShardsCommand};
+use crate::failure::{Failure, Outcome};
+use crate::output::Bar;
+use crate::output::{self, shards as text};
+use crate::session::{OpenTable, connect, read_secret};
+use crate::sharded::home;
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome {
+    use ShardsCommand as Do;
+    let home = home(global).await?;
+    let shards = match &command {
+        Do::Create { shards } => Shards::create(&home, shards.clone()).await?,
+        _ => Shards::open(&home).await?,
+    };
+    let done = |what: String| output::print(&(what + "\n"));
+    match command {
+        Do::Create { .. } => output::print(&text::status(&shards.status().await?)),
+        Do::Status { json } => output::show(json, &shards.status().await?, text::status),
+        Do::Add(one) => {
+            shards.add(&one.shard.0, one.shard.1).await?;
+            done(format!("added shard {}; `store-admin shards rebalance` gives it slots", one.shard.0))
+        }
+        Do::SetSeeds(one) => {
+            shards.set_seeds(&one.shard.0, one.shard.1).await?;
+            done(format!("changed the seeds of shard {}", one.shard.0))
+        }
+        Do::CreateTable { table, partition_key, like } => {
+            let like = OpenTable::on(connect(global).await?, like.as_ref().unwrap_or(&table)).await?;
+            let fields: Vec<_> = partition_key.iter().map(String::as_str).collect();
+            shards
+                .define(&table, Shape { def: Arc::new(like.info.def), layout: like.layout }, &fields, true)
+                .await?;
+            done(format!("the sharded table is {table}.sharded"))
+        }
+        Do::Rebalance(plan) => balance(global, &shards, None, &plan).await,
+        Do::Drain { name, plan } => balance(global, &shards, Some(&name), &plan).await,
+        Do::Move { slots, to } => {
+            output::print(&text::plan(
+                &shards.move_slots(&slots.into_iter().flatten().collect::<Vec<_>>(), &to).await?,
+            ))?;
+            wait(global, &shards).await
+        }
+        Do::Wait => wait(global, &shards).await,
+        Do::Cancel => {
+            shards.cancel().await?;
+            done("the moves are dropped; one that runs is undone, unless its slots have arrived".to_owned())
+        }
+        Do::Remove { name } => {
+            shards.remove(&name).await?;
+            done(format!("removed shard {name}"))
+        }
+        Do::Verify => verify(global, &shards).await,
+        Do::Backup { folder } => unless_interrupted(shards_backup::take(global, &shards, &folder)).await,
+        Do::Restore { folder, merge } => shards_backup::restore(global, &shards, &folder, merge).await,
+    }
+}
+
+async fn balance(global: &GlobalArgs, shards: &Shards, drain: Option<&str>, args: &PlanArgs) -> Outcome {
+    let moves = match drain {
+        _ if args.dry_run => shards.plan(drain).await?,
+        Some(name) => shards.drain(name).await?,
+        None => shards.rebalance().await?,
+    };
+    output::show(args.json, moves.as_slice(), text::plan)?;
+    if args.dry_run || args.no_wait {
+        return Ok(());
+    }
+    wait(global, shards).await?;
+    let status = shards.status().await?;
+    let is_left = |shard: &ShardStatus| Some(shard.name.as_str()) == drain && !shard.draining;
+    match status.shards.iter().any(is_left) || shards.plan(None).await.is_ok_and(|left| !left.is_empty()) {
+        true => Err(Failure::new(
+            "the moves were cancelled, or the shards have changed since; see `store-admin shards status`",
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Shows the progress, and each reason for which the move waits. The moves continue without this command.
+async fn wait(global: &GlobalArgs, shards: &Shards) -> Outcome {
+    let mut bar = Bar::new("move", global.progress);
+    let mut said = None;
+    loop {
+        let status = shards.status().await?;
+        let Some(first) = status.moves.first() else { break };
+        bar.phase(&format!("{}: {}", text::one_move(first), text::step(&status)));
+        let source = status.shards.iter().find(|shard| shard.name == first.from);
+        let about =
+            source.and_then(|it| (it.records * first.slots.len() as u64).checked_div(it.slots? as u64));
+        bar.show(Progress {
+            records: status.records_copied,
+            records_total: about.unwrap_or(0).max(status.records_copied),
+            ..Progress::default()
+        });
+        if let Some(why) = status.problem.filter(|why| said.as_ref() != Some(why)) {
+            output::warn(&format!("{why}; it is tried again until `store-admin shards cancel`"));
+            said = Some(why);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    bar.finish();
+    Ok(())
+}
+
+/// The first seed that answers.
+pub(super) async fn connect_to(global: &GlobalArgs, shard: &ShardStatus) -> Outcome<AdminClient> {
+    for seed in &shard.seeds {
+        if let Ok(client) = AdminClient::connect(seed, read_secret(global)?, global.timeout).await {
+            return Ok(client);
+        }
+    }
+    Err(Failure::new(format_args!(
+        "no seed of shard {} answers; `store-admin shards set-seeds` names others",
+        shard.name
+    )))
+}
+
+async fn verify(global: &GlobalArgs, shards: &Shards) -> Outcome {
+    let mut faults = shards.verify().await?;
+    for shard in shards.status().await?.shards {
+        let report = connect_to(global, &shard).await?.verify(|_| {}).await?;
+        faults.extend(
+            report
+                .tables
+                .iter()
+                .filter(|table| !table.equal)
+                .map(|table| format!("the copies of table {} differ in shard {}", table.table, shard.name)),
+        );
+        for node in &report.unreachable {
+            output::warn(&format!("{node} of shard {} was not compared", shard.name));
+        }
+    }
+    match faults.is_empty() {
+        true => {
+            output::print("each slot has one shard, each record is on its own, and the copies are equal\n")
+        }
+        false => Err(Failure::new(faults.join("; "))),
+    }
+}
