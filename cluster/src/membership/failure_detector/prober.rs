@@ -25,6 +25,7 @@ use crate::transport::{Lane, Order};
 
 /// News is sent before the next periodic probe, after this delay, so that one probe carries several changes.
 const NEWS_DELAY: Duration = Duration::from_millis(20);
+const NEWS_DELAY_PER_MEMBER: Duration = Duration::from_millis(2);
 /// Probes that may wait for their answers, for each subject.
 const PROBES_PER_SUBJECT_MAX: usize = 16;
 
@@ -137,7 +138,9 @@ impl Prober {
     }
 
     fn send_news_soon(&mut self) {
-        self.news_at.get_or_insert(runtime::now() + NEWS_DELAY);
+        // Each member passes each report on, and each join changes ten of them.
+        let delay = NEWS_DELAY.max(NEWS_DELAY_PER_MEMBER * self.system.members.len() as u32);
+        self.news_at.get_or_insert(runtime::now() + delay);
     }
 
     fn note_answer(&mut self, replica: &Replica, (node, is_periodic, answer): Probed) {

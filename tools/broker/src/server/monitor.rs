@@ -8,6 +8,7 @@ use tabularaft::{ChangeKind, Lifecycle, Node, SubscribeError};
 use tokio::time::{sleep, timeout};
 
 use crate::broker::Broker;
+use crate::clock;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
@@ -24,11 +25,15 @@ const AUDIT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn follow_quorum(broker: Arc<Broker>) {
     let Broker { node, status, .. } = &*broker;
     let patience = Duration::from_millis(broker.config.partition.after_ms.into());
-    let (mut caught_up_at, mut missed_since) = (None::<Instant>, None);
+    let mut caught_up_at = None::<Instant>;
+    let mut missed_since = None;
+    let mut catch_up_at = Instant::now();
     loop {
         let before = status.quorum();
-        if caught_up_at.is_none_or(|at| at.elapsed() >= CATCH_UP_INTERVAL) {
+        if caught_up_at.is_none() || Instant::now() >= catch_up_at {
             let asked_at = Instant::now();
+            // All brokers ask at the same moments, so that the leader answers them with few rounds among the voters.
+            catch_up_at = asked_at + clock::until_multiple_of(CATCH_UP_INTERVAL);
             let has_caught_up = node.is_ready()
                 && matches!(timeout(OBSERVATION_LIFETIME, broker.routes.catch_up()).await, Ok(Ok(())));
             caught_up_at = has_caught_up.then_some(asked_at);
@@ -51,7 +56,7 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
         if quorum == Quorum::Lost && status.policy == PartitionPolicy::Refuse {
             broker.clients.all().iter().for_each(|client| client.mailbox.close(Reason::Unavailable));
         }
-        sleep(POLL_INTERVAL).await;
+        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 
