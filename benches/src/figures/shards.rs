@@ -165,6 +165,8 @@ async fn kill(
     let leader = leader_of(source).name.clone();
     let singletons: serde_json::Value = leader_of(home).json("singletons list");
     let mover = singletons.pointer("/items/0/running/holder").ok_or("no mover")?;
+    // The commands above have held up the writers, and the kill is to meet their writes.
+    pause(0.1).await;
     source.iter_mut().find(|node| node.name == leader).ok_or("no leader")?.kill();
     home.iter_mut().find(|node| *mover == node.name).ok_or("no mover")?.kill();
     Ok(())

@@ -8,6 +8,7 @@ use tabularaft::remote::Client;
 use tabularaft::remote::raw::{self, SLOTS};
 use tabularaft::{ReadError, Rejection, Versioned, WriteError};
 
+use crate::definitions::movable;
 use crate::error::{ShardError, refused};
 use crate::plan::balanced;
 use crate::records::{Catalog, Holding, Import, Listed, Move, ONLY, Report};
@@ -38,6 +39,7 @@ impl Shards {
             is_complete: false,
             shards: BTreeMap::new(),
             tables: BTreeMap::new(),
+            dropped: BTreeMap::new(),
             epoch: 1,
             attempt: None,
             moves: Vec::new(),
@@ -79,6 +81,9 @@ impl Shards {
     pub async fn add(&self, name: &str, seeds: Vec<String>) -> Result<(), ShardError> {
         let mut catalog = self.idle_catalog().await?;
         let shard = list(&self.router.home, &mut catalog.record, name, seeds).await?;
+        for table in catalog.record.tables.keys() {
+            shard.check_unused(table).await?;
+        }
         claim(&shard, &catalog.record, &[]).await.map_err(|error| error.at(name))?;
         self.save(&catalog).await
     }
@@ -226,6 +231,11 @@ impl Shards {
     }
 
     async fn begin(&self, catalog: Versioned<Catalog>) -> Result<Vec<Move>, ShardError> {
+        for Move { from, to, .. } in &catalog.record.moves {
+            for table in catalog.record.tables.keys() {
+                movable(&*self.router.shard(from)?, &*self.router.shard(to)?, table).await?;
+            }
+        }
         self.save(&catalog).await?;
         Ok(catalog.record.moves)
     }

@@ -2,6 +2,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 mod changes;
+mod definitions;
 mod error;
 mod mover;
 mod partition;

@@ -24,6 +24,8 @@ pub(crate) struct Catalog {
     pub(crate) shards: BTreeMap<String, Listed>,
     /// How many fields the partition key of each table has.
     pub(crate) tables: BTreeMap<String, u32>,
+    /// The same for dropped tables. Their handles would use a new table of that name, with the former partition key.
+    pub(crate) dropped: BTreeMap<String, u32>,
     /// The epoch of the newest attempt to move slots.
     pub(crate) epoch: u64,
     /// That attempt, until both shards know its outcome and have deleted what they do not hold.

@@ -7,14 +7,15 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use tabularaft::remote::raw::{self, Fence};
+use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted};
 use tabularaft::remote::{Client, RemoteTable};
+use tabularaft::store::IndexBounds;
 use tabularaft::{Backoff, ReadError, Rejection, RemoteError, Versioned, WriteError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::error::{ShardError, refused};
-use crate::records::{Catalog, Holding, Listed, ONLY, no_shard};
+use crate::records::{Catalog, Holding, Listed, ONLY, no_shard, stored_name};
 
 /// The pauses between two looks at a shard while a slot is not served.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -60,6 +61,34 @@ impl Shard {
 
     pub(crate) async fn holdings(&self) -> Result<&RemoteTable<Holding>, ReadError> {
         self.table.get_or_try_init(|| self.client.table()).await
+    }
+
+    /// Its part of a table, without a fence. A shard that never held slots may have none.
+    pub(crate) async fn part(&self, table: &str) -> Result<Option<RawTable>, ShardError> {
+        match RawTable::open(&self.client, &stored_name(table)?, None).await {
+            Err(ReadError::NoSuchTable(_)) => Ok(None),
+            part => part.map(Some).map_err(|error| ShardError::from(error).at(&self.name)),
+        }
+    }
+
+    /// How many records that part has, or how many of them are in these slots.
+    pub(crate) async fn count(&self, table: &str, slots: Option<Slotted>) -> Result<u64, ShardError> {
+        let Some(part) = self.part(table).await? else { return Ok(0) };
+        let mut selection = Selection::of_keys(part.shape(), IndexBounds::ALL);
+        selection.slots = slots;
+        Ok(part.count(selection).await?)
+    }
+
+    /// Records that were written without a fence must not become those of a sharded table.
+    pub(crate) async fn check_unused(&self, table: &str) -> Result<(), ShardError> {
+        match self.count(table, None).await? {
+            0 => Ok(()),
+            _ => refused(format!(
+                "the cluster of {} has records in a table {}; rename or drop that",
+                self.name,
+                stored_name(table)?
+            )),
+        }
     }
 
     /// What the shard holds now. That needs its quorum.
@@ -220,6 +249,6 @@ impl Router {
 
 pub(crate) fn no_shards() -> ShardError {
     ShardError::Refused(
-        "this cluster is the home of no shards; `store-admin shards create` makes it one".to_owned(),
+        "this cluster is the home of no shards; ask a node of the home cluster, or make it one with `store-admin shards create`".to_owned(),
     )
 }

@@ -5,12 +5,11 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::Serialize;
-use tabularaft::ReadError;
-use tabularaft::remote::raw::{self, RawTable, SLOTS, Selection, Slotted};
-use tabularaft::store::IndexBounds;
+use tabularaft::remote::raw::{self, SLOTS, Slotted};
 
+use crate::definitions::Definitions;
 use crate::error::ShardError;
-use crate::records::{Catalog, Holding, Move, ONLY, Report, stored_name};
+use crate::records::{Catalog, Holding, Move, ONLY, Report};
 use crate::routing::Shard;
 use crate::shards::Shards;
 
@@ -106,13 +105,15 @@ impl Shards {
         Ok(self.catalog().await?.record.epoch)
     }
 
-    /// Checks that exactly one shard serves each slot, and that no shard has records of other slots. Returns what is wrong.
+    /// Checks that exactly one shard serves each slot, that no shard has records of other slots, and that all define
+    /// each table alike. Returns what is wrong.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn verify(&self) -> Result<Vec<String>, ShardError> {
         let catalog = self.idle_catalog().await?.record;
         let mut faults = Vec::new();
+        let mut definitions = Definitions::default();
         let mut holdings = Vec::new();
         for shard in self.router.shards() {
             let holding = shard.read().await?.holding.clone();
@@ -121,14 +122,15 @@ impl Shards {
                 faults.push(format!("shard {name} is in a move that the home cluster does not know"));
             }
             for (table, fields) in &catalog.tables {
-                match count(&shard, table, Some(Slotted::new(*fields as usize, holding.others()))).await? {
-                    None if holding.held().next().is_some() => {
-                        faults.push(format!("shard {name} lacks table {table}"))
-                    }
-                    None | Some(0) => {}
-                    Some(strays) => faults.push(format!(
+                let strays =
+                    shard.count(table, Some(Slotted::new(*fields as usize, holding.others()))).await?;
+                if strays > 0 {
+                    faults.push(format!(
                         "shard {name} has {strays} records of table {table} in slots that it does not hold"
-                    )),
+                    ));
+                }
+                if holding.held().next().is_some() {
+                    faults.extend(definitions.fault(&shard, table, *fields as usize).await?);
                 }
             }
             holdings.push(holding);
@@ -158,17 +160,6 @@ impl Shards {
     }
 }
 
-/// `None`: the shard does not have the table.
-async fn count(shard: &Shard, table: &str, slots: Option<Slotted>) -> Result<Option<u64>, ShardError> {
-    let table = match RawTable::open(&shard.client, &stored_name(table)?, None).await {
-        Err(ReadError::NoSuchTable(_)) => return Ok(None),
-        table => table?,
-    };
-    let mut selection = Selection::of_keys(table.shape(), IndexBounds::ALL);
-    selection.slots = slots;
-    Ok(Some(table.count(selection).await?))
-}
-
 async fn describe(shard: &Shard, catalog: &Catalog) -> ShardStatus {
     let mut status = ShardStatus {
         name: shard.name.clone(),
@@ -182,7 +173,7 @@ async fn describe(shard: &Shard, catalog: &Catalog) -> ShardStatus {
         status.slots = Some(known.holding.held().count());
         status.sealed = known.holding.sealed.len();
         for table in catalog.tables.keys() {
-            status.records += count(shard, table, None).await?.unwrap_or(0);
+            status.records += shard.count(table, None).await?;
         }
         Ok::<(), ShardError>(())
     };

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
-use std::ops::RangeBounds;
+use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -181,6 +181,38 @@ impl<R: Record> ShardedTable<R> {
         let mut found: Vec<_> = read.await?.into_iter().flatten().collect();
         found.sort_by_key(|(place, _)| *place);
         Ok(found.into_iter().map(|(_, record)| record).collect())
+    }
+
+    /// The record with the lowest key.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn first(&self) -> Result<Option<R>, ReadError> {
+        self.query().first().await
+    }
+
+    /// The record with the highest key.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn last(&self) -> Result<Option<R>, ReadError> {
+        self.query().reverse().first().await
+    }
+
+    /// The record with the lowest key above this one, which need not exist.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn next(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
+        self.range((Bound::Excluded(key), Bound::Unbounded)).first().await
+    }
+
+    /// The record with the highest key below this one, which need not exist.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn prev(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
+        self.range(..key).reverse().first().await
     }
 
     /// How many records there are. Each shard looks at all its keys for that.

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::select_ok;
-use tabularaft::remote::raw::{self, RawTable, Shape};
+use tabularaft::remote::raw::{RawTable, Shape};
 use tabularaft::schema::__private::Declaration;
 use tabularaft::schema::{TableDef, TableKind};
-use tabularaft::{ReadError, Record, TableName};
+use tabularaft::{Record, TableName};
 
+use crate::definitions::{adopt, check};
 use crate::error::{ShardError, refused};
 use crate::parts::Parts;
 use crate::records::stored_name;
-use crate::routing::Shard;
 use crate::shards::Shards;
 use crate::table::ShardedTable;
 
@@ -50,15 +50,17 @@ impl Shards {
         loop {
             let mut catalog = self.catalog().await?;
             let before = catalog.record.tables.insert(name.to_string(), fields);
-            match before {
+            if let Some(former) =
+                before.or(catalog.record.dropped.remove(name.as_str())).filter(|former| *former != fields)
+            {
+                return refused(format!(
+                    "the partition key of table {name} is the first {former} of its key fields, also after a drop; use another name"
+                ));
+            }
+            if before.is_none() {
                 // A mover copies the tables that it has found at its beginning.
-                None => catalog.record.check_idle()?,
-                Some(before) if before != fields => {
-                    return refused(format!(
-                        "the partition key of table {name} is the first {before} of its key fields, and never changes"
-                    ));
-                }
-                Some(_) => {}
+                catalog.record.check_idle()?;
+                self.check_unused(name.as_str()).await?;
             }
             for shard in self.router.shards() {
                 let defined = async {
@@ -66,12 +68,7 @@ impl Shards {
                         return adopt(&shard, &shape).await.map(drop);
                     }
                     // A new shard gets the table from the mover, with the fields of all versions.
-                    if before.is_some()
-                        && matches!(
-                            RawTable::open(&shard.client, &shape.def.name, None).await,
-                            Err(ReadError::NoSuchTable(_))
-                        )
-                    {
+                    if before.is_some() && shard.part(name.as_str()).await?.is_none() {
                         return Ok(());
                     }
                     Ok(shard.client.declare(&shape.def.name, shape.clone()).await?)
@@ -86,6 +83,50 @@ impl Shards {
                 saved => return saved,
             }
         }
+    }
+
+    async fn check_unused(&self, table: &str) -> Result<(), ShardError> {
+        for shard in self.router.shards() {
+            // Another program may just have created the table, and written to it.
+            if let Err(error) = shard.check_unused(table).await
+                && !self.catalog().await?.record.tables.contains_key(table)
+            {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`Client::contract`](tabularaft::remote::Client::contract), on every shard. It has to wait until no slots are being moved.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    pub async fn contract<R: Record>(&self) -> Result<(), ShardError> {
+        self.table::<R>().await?.query().try_all().await?;
+        self.idle_catalog().await?;
+        for shard in self.router.shards() {
+            let Some(part) = shard.part(R::TABLE).await? else { continue };
+            part.contract(Shape::of(R::declaration()))
+                .await
+                .map_err(|error| ShardError::from(error).at(&shard.name))?;
+        }
+        Ok(())
+    }
+
+    /// Drops a sharded table with all its records. It has to wait until no slots are being moved.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    pub async fn drop_table(&self, name: &str) -> Result<(), ShardError> {
+        let mut catalog = self.idle_catalog().await?;
+        let fields = catalog.record.tables.remove(name).ok_or_else(|| no_table(name))?;
+        catalog.record.dropped.insert(name.to_owned(), fields);
+        // The parts first: no client may write to one that the mover does not know.
+        for shard in self.router.shards() {
+            let Some(part) = shard.part(name).await? else { continue };
+            part.drop_table().await.map_err(|error| ShardError::from(error).at(&shard.name))?;
+        }
+        self.save(&catalog).await
     }
 
     /// The sharded table of a record type.
@@ -107,9 +148,7 @@ impl Shards {
             catalog = self.catalog().await?;
         }
         let Some(&fields) = catalog.record.tables.get(name) else {
-            return refused(format!(
-                "there is no sharded table {name}; `store-admin shards status` lists them"
-            ));
+            return Err(no_table(name));
         };
         let stored = stored_name(name)?;
         // Any shard with slots tells the shape.
@@ -131,47 +170,6 @@ impl Shards {
     }
 }
 
-/// Makes sure that a shard can hold the records of a table of another cluster.
-pub(crate) async fn adopt(shard: &Shard, shape: &Shape) -> Result<RawTable, ShardError> {
-    let name = &shape.def.name;
-    let has_indexes =
-        |own: &Shape| shape.def.indexes.iter().all(|index| own.def.index(&index.name).is_some());
-    let fits = |own: Shape| {
-        has_indexes(&own)
-            && own.layout.serves(&shape.layout)
-            && own.layout.fit_table(&own.def, &shape.layout, &shape.def).is_ok()
-    };
-    match RawTable::open(&shard.client, name, None).await {
-        Ok(table) if fits(table.shape()) => return Ok(table),
-        Ok(_) => shard.client.declare(name, shape.clone()).await?,
-        Err(ReadError::NoSuchTable(_)) => raw::create(&shard.client, shape.clone()).await?,
-        Err(error) => return Err(error.into()),
-    }
-    Ok(RawTable::open(&shard.client, name, None).await?)
-}
-
-fn check(name: &TableName, def: &TableDef, partition_key: &[&str]) -> Result<(), ShardError> {
-    if def.options.owned || def.options.local_content {
-        return refused(format!(
-            "table {name} is owned or has local content, so its records belong to nodes and cannot move between shards"
-        ));
-    }
-    if partition_key.is_empty()
-        || def.key.get(..partition_key.len()).is_none_or(|first| first != partition_key)
-    {
-        return refused(format!(
-            "the partition key of table {name} must be one or more of the first fields of its key, which are {}",
-            def.key.join(", ")
-        ));
-    }
-    for index in def.indexes.iter().filter(|index| index.unique) {
-        if !partition_key.iter().all(|field| index.on.paths().iter().any(|path| path == field)) {
-            return refused(format!(
-                "the unique index {} of table {name} lacks the partition key, and no shard sees the values of the others; add {} to its fields",
-                index.name,
-                partition_key.join(", ")
-            ));
-        }
-    }
-    Ok(())
+fn no_table(name: &str) -> ShardError {
+    ShardError::Refused(format!("there is no sharded table {name}; `store-admin shards status` lists them"))
 }

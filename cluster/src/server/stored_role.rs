@@ -19,8 +19,8 @@ pub(super) fn refuse_voter_that_must_not_vote(
         return Ok(());
     }
     Err(StartError::Configuration(format!(
-        "voter = false, but {0} is a voter of its cluster; start it with voter = true, and make it a \
-             learner with `store-admin cluster demote {0}`",
+        "voter = false, but {0} is a voter of its cluster; start it with voter = true and without hold-only, \
+         and make it a learner with `store-admin cluster demote {0}`",
         replica.name
     )))
 }

@@ -26,12 +26,26 @@ fn a_table_is_loaded_into_shards_moved_backed_up_and_restored_into_other_shards(
     assert!(home.refused("get item.sharded 10").contains("no record"));
     assert!(home.refused("shards restore monday").contains("--merge"));
     home.done("shards verify");
+    home.done("table transform item.part --add note:string?");
+    assert!(home.refused("shards backup tuesday").contains("different fields"));
+    let written = (0..10)
+        .filter(|id| home.admin(&format!(r#"put item.sharded {{"id":{id},"note":"n"}}"#)).status.success())
+        .count();
+    second.done("table transform item.part --add note:string?");
+    assert_eq!(home.done("scan item.sharded --where note=n").lines().count(), written);
     second.done(&format!("load item.part {}/items", home.dir().display()));
     assert!(home.refused("shards verify").contains("in slots that it does not hold"));
 
+    other.done("table create taken.part --kind ordered-set --copy ram --field id:u64 --key id");
+    other.done(r#"put taken.part {"id":1}"#);
     other.done(&format!("shards create only={}", other.address));
     other.done(&format!("shards restore {folder}"));
     assert_eq!(other.done("dump item"), lines);
+    assert!(
+        other
+            .refused("shards create-table taken --like taken.part --partition-key id")
+            .contains("has records")
+    );
 }
 
 #[test]

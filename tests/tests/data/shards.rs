@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tabularaft::schema::TableOption;
 use tabularaft::{Node, Record};
 use tabularaft_shards::{Event, Shards, Version, run_mover};
 use tabularaft_tests::PATIENCE;
@@ -175,4 +176,31 @@ async fn what_shards_cannot_do_is_refused_with_its_reason() {
     says(shards.remove("b").await, "being moved");
     shards.cancel().await.unwrap();
     shards.remove("b").await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tables_change_on_every_shard_and_shards_that_differ_are_reported() {
+    let (nodes, shards) = start().await;
+    tokio::spawn(run_mover(nodes[0].clone()));
+    let seats = shards.table::<Seat>().await.unwrap();
+    seats.insert_many((0..20).map(|room| Seat { room, number: 0, guest: 0 })).await.unwrap();
+    shards.rebalance().await.unwrap();
+    shards.moved().await.unwrap();
+    let ends = [seats.first().await, seats.prev((7, 0)).await, seats.next((7, 0)).await, seats.last().await];
+    assert_eq!(ends.map(|seat| seat.unwrap().unwrap().room), [0, 6, 8, 19]);
+    shards.create_table::<NotedSeat>(&["room"]).await.unwrap();
+    shards.contract::<NotedSeat>().await.unwrap();
+    says(shards.create_table::<Seat>(&["room"]).await, "newer program");
+
+    let part = "shard_room.part".parse().unwrap();
+    nodes[2].set_table_option(&part, TableOption::TtlMs(Some(1_000))).await.unwrap();
+    assert!(shards.verify().await.unwrap()[0].contains("times to live"));
+    says(shards.drain("a").await, "times to live");
+    nodes[1].set_table_option(&part, TableOption::ReadOnly(true)).await.unwrap();
+    says(shards.drain("a").await, "read-only");
+    nodes[1].set_table_option(&part, TableOption::ReadOnly(false)).await.unwrap();
+    shards.drop_table("shard_room").await.unwrap();
+    shards.drain("a").await.unwrap();
+    shards.moved().await.unwrap();
+    assert_eq!(shards.table::<NotedSeat>().await.unwrap().count().await, Ok(20));
 }

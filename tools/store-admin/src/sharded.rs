@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft::TableName;
 use tabularaft::admin::gateway::Link;
 use tabularaft::admin::protocol::{
     AdminReply, AdminRequest, Comparison, Cursor, LayoutRequest, Page, ReadMode, ScanRequest, TableLayout,
@@ -15,6 +14,7 @@ use tabularaft::remote::Client;
 use tabularaft::remote::raw::{Edit, Merged as _, Row, Selection, Shape};
 use tabularaft::schema::TableDef;
 use tabularaft::store::IndexBounds;
+use tabularaft::{TableName, TransactionError, WriteError};
 use tabularaft_shards::{Parts, Shards};
 
 use crate::args::GlobalArgs;
@@ -105,11 +105,14 @@ impl Link for Sharded {
 
 impl Sharded {
     async fn put(&self, records: &[Bytes]) -> Answer {
-        // Other shards may have written their records.
-        self.parts
-            .edit(&puts(&self.parts.shape, records.iter().cloned())?)
-            .await
-            .map_err(AdminError::unknown)?;
+        let edited = self.parts.edit(&puts(&self.parts.shape, records.iter().cloned())?).await;
+        edited.map_err(|error| {
+            match records.len() > 1 || matches!(error, TransactionError::Write(WriteError::Unknown { .. })) {
+                // Other shards may have written their records.
+                true => AdminError::unknown(error),
+                false => AdminError::refused(error.to_string()),
+            }
+        })?;
         Ok(AdminReply::Written { records: records.len() as u64, log_index: 0 })
     }
 

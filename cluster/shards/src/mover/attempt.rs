@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tabularaft::ReadError;
-use tabularaft::remote::raw::{self, Edit, RawTable, Selection, Slotted};
+use tabularaft::remote::raw::{self, Edit, Selection, Slotted};
 use tabularaft::store::IndexBounds;
 
 use super::copy::{BATCH_RECORDS, SlotCopy};
 use crate::error::{ShardError, refused};
-use crate::records::{Holding, Report, stored_name};
+use crate::records::{Holding, Report};
 use crate::routing::{Known, Shard};
 
 pub(super) struct Attempt<'a> {
@@ -108,10 +107,8 @@ impl Attempt<'_> {
 }
 
 async fn purge_table(shard: &Shard, known: &Known, name: &str, slots: Slotted) -> Result<(), ShardError> {
-    let table = match RawTable::open(&shard.client, &stored_name(name)?, None).await {
-        Err(ReadError::NoSuchTable(_)) => return Ok(()),
-        table => table?.fenced(known.fence.clone()),
-    };
+    let Some(part) = shard.part(name).await? else { return Ok(()) };
+    let table = part.fenced(known.fence.clone());
     let mut strays = Selection::of_keys(table.shape(), IndexBounds::ALL);
     strays.slots = Some(slots);
     strays.limit = BATCH_RECORDS;

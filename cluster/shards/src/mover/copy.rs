@@ -16,10 +16,10 @@ use tabularaft::{ClusterPosition, TransactionError, TxError, WriteError};
 use tokio::time::Instant;
 
 use super::attempt::Attempt;
+use crate::definitions::{adopt, movable};
 use crate::error::ShardError;
-use crate::records::{Holding, Import, ONLY, stored_name};
+use crate::records::{Holding, Import, ONLY};
 use crate::routing::Known;
-use crate::tables::adopt;
 
 /// Writes of clients wait behind a batch.
 pub(super) const BATCH_RECORDS: usize = 2_000;
@@ -58,7 +58,7 @@ impl<'a> SlotCopy<'a> {
         let cursor = WatchCursor { position: raw::linearize(&attempt.source.client).await?, given: 0 };
         let mut tables = Vec::new();
         for (name, fields) in attempt.tables {
-            let from = RawTable::open(&attempt.source.client, &stored_name(name)?, None).await?;
+            let from = movable(&attempt.source, &attempt.target, name).await?;
             let to = adopt(&attempt.target, &from.shape())
                 .await
                 .map_err(|error| error.at(&attempt.target.name))?;

@@ -53,7 +53,9 @@ async fn work(context: SingletonContext) -> Result<(), Box<dyn std::error::Error
                 let Err(error) = outcome else { continue };
                 tracing::warn!(%error, "slots were not moved, it is tried again");
                 report.lock().problem = Some(error.to_string());
-                tokio::time::sleep(backoff.pause()).await;
+                if tokio::time::timeout(backoff.pause(), shards.changed()).await.is_ok() {
+                    report.lock().problem = None;
+                }
             } else {
                 *report.lock() = Report::default();
                 backoff = Backoff::new(REPORT_EVERY, RETRY_MAX);
@@ -89,6 +91,15 @@ impl Shards {
     #[doc(hidden)]
     pub async fn interfere(&self) -> Result<(), ShardError> {
         self.attempt(&Mutex::default()).await
+    }
+
+    /// Waits until the catalog changes.
+    async fn changed(&self) {
+        let version = || async { self.router.catalog().await.ok().map(|catalog| catalog.version) };
+        let before = version().await;
+        while version().await == before {
+            tokio::time::sleep(REPORT_EVERY).await;
+        }
     }
 
     /// Ends the attempt that an earlier mover has left, or makes a new one.

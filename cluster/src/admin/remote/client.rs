@@ -16,6 +16,7 @@ use super::transaction::{RemoteTx, Run};
 use crate::admin::client::link::hello;
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
+use crate::data::table::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::{ReadError, RemoteError, TableError, WriteError};
 use crate::node::handle::Node;
@@ -120,6 +121,19 @@ impl Client {
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
         Ok(self.declare(table, Shape::of(R::declaration())).await?)
+    }
+
+    /// As [`Node::contract`]. It first reads all records. Stop the clients of former record versions before, since no node knows them.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    pub async fn contract<R: Record>(&self) -> Result<(), TableError> {
+        let tried = async { self.table::<R>().await?.query().try_all().await };
+        tried.await.map_err(write_error)?;
+        let own = R::declaration();
+        let ask = Ask::Contract { name: own.def.name.clone(), own: Shape::of(own) };
+        self.link.ask(&ask, runtime::after(self.timeout)).await.map_err(WriteError::from)?;
+        Ok(())
     }
 
     /// Creates or expands a table.

@@ -239,7 +239,7 @@ impl State {
 fn changes(ask: &Ask) -> bool {
     match ask {
         Ask::Write { request, .. } => !request.ops.is_empty(),
-        other => matches!(other, Ask::Declare { .. }),
+        other => matches!(other, Ask::Declare { .. } | Ask::Contract { .. } | Ask::Drop(_)),
     }
 }
 

@@ -57,6 +57,11 @@ pub(super) enum Ask {
     },
     /// Creates a table with exactly the shape that one of another cluster has.
     Create(Shape),
+    Contract {
+        name: TableName,
+        own: Shape,
+    },
+    Drop(TableName),
 }
 
 /// A record that must have this version in the state that a request reads or writes.

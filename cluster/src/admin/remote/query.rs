@@ -100,6 +100,19 @@ impl<R: Record> RemoteScan<R> {
         }
     }
 
+    /// Fails unless the record type can read each record.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    #[doc(hidden)]
+    pub async fn try_all(&self) -> Result<(), ReadError> {
+        let mut next = self.page(None, usize::MAX).await?.next;
+        while next.is_some() {
+            next = self.page(next.as_ref(), usize::MAX).await?.next;
+        }
+        Ok(())
+    }
+
     /// Each shard has its own id for the table, so the cursor names none.
     async fn merged_page(
         &self,

@@ -28,7 +28,7 @@ use crate::data::table::sum::{Sum, sum};
 use crate::data::table::write::{bytes, write_error};
 use crate::data::transaction::TxError;
 use crate::engine::error::{ReadError, WriteError};
-use crate::engine::write::{Durability, Op, Request};
+use crate::engine::write::{Durability, Op, Request, not_applicable};
 
 /// A key of any table, in its stored form.
 #[derive(Debug)]
@@ -256,14 +256,45 @@ impl RawTable {
             .sum())
     }
 
-    /// Adds the edits to a transaction, converted to the table's shape.
+    /// Contracts it for a record type.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    pub async fn contract(&self, own: Shape) -> Result<(), WriteError> {
+        Ok(self
+            .0
+            .link
+            .ask(&Ask::Contract { name: self.0.name.clone(), own }, self.0.deadline())
+            .await
+            .map(drop)?)
+    }
+
+    /// Drops it.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    pub async fn drop_table(&self) -> Result<(), WriteError> {
+        Ok(self.0.link.ask(&Ask::Drop(self.0.name.clone()), self.0.deadline()).await.map(drop)?)
+    }
+
+    /// Adds the edits to a transaction, converted to the table's shape, which must have all their fields.
     pub fn edit(&self, tx: &RemoteTx, edits: &[Edit]) -> Result<(), TxError> {
         let opened = tx.enter(self.0.clone())?.opened();
         let Shape { def, layout } = &opened.shape;
         let table = opened.known.id;
         let mut ops = Vec::with_capacity(edits.len());
+        let mut served = layout;
         for edit in edits {
             let (Edit::Put(row) | Edit::Delete(row)) = edit;
+            let theirs = &row.shape.layout;
+            if !(Arc::ptr_eq(served, theirs) || layout.encodes_as(theirs) || layout.serves(theirs)) {
+                return Err(not_applicable(
+                    def,
+                    "it has another shape on this shard; make the same change on all shards",
+                )
+                .into());
+            }
+            served = theirs;
             let key =
                 Bytes::copy_from_slice(partition_of(def, def.key.len(), &row.place).unwrap_or(&row.place));
             let value = || match layout.encodes_as(&row.shape.layout) {

@@ -1,7 +1,7 @@
 //! The reads of a remote table, in a transaction and outside of one.
 
 use std::marker::PhantomData;
-use std::ops::RangeBounds;
+use std::ops::{Bound, RangeBounds};
 
 use tabularaft_schema::{IndexHandle, KeyFor, KeyPrefix, Record, TableKind, TableName};
 use tabularaft_store::IndexBounds;
@@ -87,6 +87,38 @@ impl<R: Record> RemoteReader<R> {
     /// Safe: dropping the future changes nothing.
     pub async fn contains(&self, key: impl KeyFor<R::Key>) -> Result<bool, ReadError> {
         Ok(self.source.rows(&[bytes(key.to_key())]).await?.found.pop().flatten().is_some())
+    }
+
+    /// The record with the lowest key.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn first(&self) -> Result<Option<R>, ReadError> {
+        self.query().first().await
+    }
+
+    /// The record with the highest key.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn last(&self) -> Result<Option<R>, ReadError> {
+        self.query().reverse().first().await
+    }
+
+    /// The record with the lowest key above this one, which need not exist.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn next(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
+        self.range((Bound::Excluded(key), Bound::Unbounded)).first().await
+    }
+
+    /// The record with the highest key below this one, which need not exist.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn prev(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
+        self.range(..key).reverse().first().await
     }
 
     /// How many records there are.

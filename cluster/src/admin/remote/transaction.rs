@@ -155,6 +155,11 @@ impl Run {
             if tables.is_empty() {
                 return Ok(true);
             }
+            if runtime::now() >= self.deadline {
+                let why =
+                    "the timeout has passed in the transaction's closure; shorten it, or use `with_timeout`";
+                return Err(WriteError::from(Failure::unavailable(why)).into());
+            }
             let reads_only = ops.is_empty();
             let known: Vec<_> = tables.iter().map(|(_, opened)| opened.known).collect();
             let request = Request::transaction(guards, ops, None).with_durability(durability);

@@ -93,8 +93,8 @@ impl Node {
 
 /// What a table is contracted to.
 #[derive(Clone, Copy)]
-pub(crate) enum Target {
-    Type(&'static Declaration),
+pub(crate) enum Target<D = &'static Declaration> {
+    Type(D),
     /// The type that a running member has for this record version, by default the table's newest.
     Version(Option<u32>),
 }
@@ -135,7 +135,7 @@ pub(crate) async fn losses(
 fn contraction(
     node: &NodeShared,
     table: &TableName,
-    target: Target,
+    target: Target<&Declaration>,
     members: &[MemberVersions],
 ) -> Result<LayoutChange, TableError> {
     let view = view_of(node)?;
@@ -193,4 +193,14 @@ fn contraction(
         None => "no running member has a record type for it; start a program that has one".to_owned(),
     };
     Err(refused(format!("table {table} is not contracted to record version {version}: {why}")).into())
+}
+
+/// For the record type of a client, which has tried the records itself.
+pub(crate) async fn contract_for_client(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    own: &Declaration,
+) -> Result<(), TableError> {
+    let change = contraction(node, table, Target::Type(own), &versions::of_members(node, table).await?)?;
+    reshape(node, table, Effect::Layout(change), None, Arc::new(|_| {})).await
 }

@@ -155,8 +155,10 @@ pub enum ReadError {
     /// The given value is not a key, or not a prefix of keys, of the table.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// The cursor belongs to another table, or to one that was dropped.
-    #[error("the cursor belongs to another table, or to one that was dropped: begin again without a cursor")]
+    /// The cursor belongs to another table or order, or to a table that was dropped.
+    #[error(
+        "the cursor belongs to another table or order, or to a table that was dropped: begin again without a cursor"
+    )]
     Cursor,
     /// The table on this cluster is not the one the record type declares.
     #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]

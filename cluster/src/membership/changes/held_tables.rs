@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
-use tabularaft_schema::{SchemaChange, Table, TableId, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, Table, TableId, TableName};
 
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
@@ -42,7 +42,7 @@ impl Reconcile for HeldTables {
             if self.decided.contains(&table.id) || table.def.name.check_not_reserved().is_err() {
                 continue;
             }
-            if let Some(change) = change(&node, named, table)
+            if let Some(change) = change(&node.name, named, table)
                 && let Err(error) = node.change_schema(change).await
             {
                 tracing::debug!(table = %table.def.name, %error, "a copy is not changed yet");
@@ -55,13 +55,34 @@ impl Reconcile for HeldTables {
     }
 }
 
-fn change(own: &NodeShared, named: &BTreeSet<TableName>, of: &Table) -> Option<SchemaChange> {
+fn change(own: &NodeName, named: &BTreeSet<TableName>, of: &Table) -> Option<SchemaChange> {
     let table = of.def.name.clone();
-    let node = own.name.clone();
+    let node = own.clone();
     match (named.contains(&table) || of.def.options.local_content, of.copies.get(&node)) {
         (true, Some(None)) => Some(SchemaChange::SetCopy { table, node, mode: of.def.copy }),
-        // A copy with a mode of its own stays: it may be the only one on a disk.
-        (false, None) => Some(SchemaChange::DeleteCopy { table, node }),
+        // A copy stays if it may be the only one on a disk: it has a mode of its own, or another node has left the disk.
+        (false, None) if !of.copies.values().any(|mode| *mode == Some(CopyMode::Ram)) => {
+            Some(SchemaChange::DeleteCopy { table, node })
+        }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_schema::{FieldType, Schema, TableDef};
+
+    use super::*;
+
+    #[test]
+    fn a_disc_table_is_not_given_up_while_another_node_holds_it_in_ram() {
+        let mut def = TableDef::builder("t").unwrap().field("id", FieldType::U64).key("id").build().unwrap();
+        def.copy = CopyMode::Disc;
+        let mut table =
+            (**Schema::default().apply(&def.into()).unwrap().unwrap().table("t").unwrap()).clone();
+        let own = "learner@host".parse().unwrap();
+        assert!(change(&own, &BTreeSet::new(), &table).is_some());
+        table.copies.insert("voter@host".parse().unwrap(), Some(CopyMode::Ram));
+        assert_eq!(change(&own, &BTreeSet::new(), &table), None);
     }
 }

@@ -74,6 +74,9 @@ async fn a_handle_keeps_unknown_fields_and_follows_a_restore() {
     while changes.next().await.unwrap().unwrap().kind != ChangeKind::Dropped {}
     assert_eq!(changes.next().await, Ok(None));
     assert_eq!(changes.resync().await.unwrap().len(), 1);
+
+    client.contract::<NamedPlayer>().await.unwrap();
+    assert!(matches!(client.table::<Player>().await, Err(ReadError::Definition { .. })));
 }
 
 #[tokio::test(flavor = "multi_thread")]

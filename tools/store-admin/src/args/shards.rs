@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use tabularaft::TableName;
 use tabularaft_shards::SLOTS;
 
+use super::YesFlag;
 use super::values::address;
 
 /// A shard's name, and its seeds.
@@ -34,6 +35,13 @@ pub(crate) enum ShardsCommand {
         /// The ordinary table [default: the one of the same name]
         #[arg(long, value_name = "TABLE")]
         like: Option<TableName>,
+    },
+    /// Drops a sharded table with all its records
+    DropTable {
+        /// The sharded table
+        table: TableName,
+        #[command(flatten)]
+        confirmed: YesFlag,
     },
     /// Shows the shards, their tables, and the moves
     Status {

@@ -45,6 +45,11 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
                 .await?;
             done(format!("the sharded table is {table}.sharded"))
         }
+        Do::DropTable { table, confirmed } => {
+            output::confirm(confirmed, &format!("Drop table {table} with all its records, on every shard?"))?;
+            shards.drop_table(table.strip_suffix(".sharded").unwrap_or(&table)).await?;
+            done(format!("dropped table {table}"))
+        }
         Do::Rebalance(plan) => balance(global, &shards, None, &plan).await,
         Do::Drain { name, plan } => balance(global, &shards, Some(&name), &plan).await,
         Do::Move { slots, to } => {

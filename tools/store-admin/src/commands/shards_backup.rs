@@ -33,6 +33,8 @@ struct Manifest {
     tables: BTreeMap<String, u32>,
     /// The log index of each shard's file, so that no file of another backup is taken for it.
     shards: BTreeMap<String, u64>,
+    /// The records in all files.
+    records: u64,
 }
 
 fn file_of(folder: &Path, shard: &str) -> PathBuf {
@@ -48,7 +50,9 @@ pub(super) async fn take(global: &GlobalArgs, shards: &Shards, folder: &Path) ->
     let before = shards.status().await?;
     // Each record must be in exactly one file.
     if let Some(fault) = shards.verify().await?.first() {
-        return Err(Failure::new(format_args!("{fault}; back up each shard with `store-admin backup`")));
+        return Err(Failure::new(format_args!(
+            "{fault}; correct that, or back up each shard with `store-admin backup`"
+        )));
     }
     if before.tables.is_empty() {
         return Err(Failure::new("there is no sharded table to back up"));
@@ -62,8 +66,8 @@ pub(super) async fn take(global: &GlobalArgs, shards: &Shards, folder: &Path) ->
         .collect::<Result<_, _>>()
         .map_err(Failure::new)?;
     let options = BackupOptions { tables, read: ReadMode::Linearizable };
-    let mut manifest = Manifest { format: FORMAT, tables: before.tables, shards: BTreeMap::new() };
-    let mut records = 0;
+    let mut manifest =
+        Manifest { format: FORMAT, tables: before.tables, shards: BTreeMap::new(), records: 0 };
     for shard in before.shards.iter().filter(|shard| shard.slots != Some(0)) {
         let client = connect_to(global, shard).await?;
         let file = file_of(unfinished.path(), &shard.name);
@@ -72,7 +76,7 @@ pub(super) async fn take(global: &GlobalArgs, shards: &Shards, folder: &Path) ->
             .await
             .context(&title)?;
         manifest.shards.insert(shard.name.clone(), report.log_index);
-        records += report.records;
+        manifest.records += report.records;
     }
     if !before.moves.is_empty() || shards.epoch().await? != before.epoch {
         return Err(Failure::new("slots were moved meanwhile, so no backup is left; run it again"));
@@ -86,27 +90,12 @@ pub(super) async fn take(global: &GlobalArgs, shards: &Shards, folder: &Path) ->
         File::open(&parent)?.sync_all()
     };
     finish().context(&named)?;
-    output::print(&format!("wrote {} to {}\n", output::records(records), folder.display()))
+    output::print(&format!("wrote {} to {}\n", output::records(manifest.records), folder.display()))
 }
 
 pub(super) async fn restore(global: &GlobalArgs, shards: &Shards, folder: &Path, merges: bool) -> Outcome {
-    let manifest: Manifest = serde_json::from_str(&text_file::read(&folder.join(MANIFEST))?)
-        .context(format_args!("{MANIFEST} in {}", folder.display()))?;
-    if manifest.format != FORMAT {
-        return Err(Failure::new(format_args!(
-            "the backup has format {}; use the store-admin that has written it",
-            manifest.format
-        )));
-    }
-    // All files are checked before anything is written.
-    let mut done = Progress::default();
-    for (shard, log_index) in &manifest.shards {
-        let mut reader = BackupReader::open(&file_of(folder, shard)).map_err(Failure::new)?;
-        done.records_total += reader.verify().map_err(Failure::new)?.records;
-        if reader.header().log_index.0 != *log_index {
-            return Err(Failure::new(format_args!("{shard}.backup is of another backup than {MANIFEST}")));
-        }
-    }
+    let manifest = checked(folder)?;
+    let mut done = Progress { records_total: manifest.records, ..Progress::default() };
     for name in
         shards.status().await?.tables.keys().filter(|name| manifest.tables.contains_key(*name) && !merges)
     {
@@ -125,7 +114,14 @@ pub(super) async fn restore(global: &GlobalArgs, shards: &Shards, folder: &Path,
         let mut reader = BackupReader::open(&file_of(folder, shard)).map_err(Failure::new)?;
         let mut tables = Vec::new();
         for (table, layout) in reader.tables().iter().zip(reader.layouts()) {
-            let shape = Shape { def: Arc::clone(&table.def), layout: Arc::clone(layout) };
+            let mut def = (*table.def).clone();
+            if std::mem::take(&mut def.options.read_only) {
+                output::warn(&format!(
+                    "table {} was read-only in shard {shard}, and is restored as writable",
+                    def.name
+                ));
+            }
+            let shape = Shape { def: Arc::new(def), layout: Arc::clone(layout) };
             tables.push((prepare(shards, &manifest, &shape).await?, shape));
         }
         while let Some((place, records)) = reader.next_records().map_err(Failure::new)? {
@@ -153,4 +149,32 @@ async fn prepare(shards: &Shards, manifest: &Manifest, shape: &Shape) -> Outcome
     let partition_key: Vec<_> = shape.def.key.iter().take(*fields as usize).map(String::as_str).collect();
     shards.define(&TableName::new(name).map_err(Failure::new)?, shape.clone(), &partition_key, true).await?;
     Ok(shards.parts(name, None).await?)
+}
+
+/// Checks all files, before anything is written.
+fn checked(folder: &Path) -> Outcome<Manifest> {
+    let manifest: Manifest = serde_json::from_str(&text_file::read(&folder.join(MANIFEST))?)
+        .context(format_args!("{MANIFEST} in {}", folder.display()))?;
+    if manifest.format != FORMAT {
+        return Err(Failure::new(format_args!(
+            "the backup has format {}; use the store-admin that has written it",
+            manifest.format
+        )));
+    }
+
+    let mut records = 0;
+    for (shard, log_index) in &manifest.shards {
+        let mut reader = BackupReader::open(&file_of(folder, shard)).map_err(Failure::new)?;
+        records += reader.verify().map_err(Failure::new)?.records;
+        if reader.header().log_index.0 != *log_index {
+            return Err(Failure::new(format_args!("{shard}.backup is of another backup than {MANIFEST}")));
+        }
+    }
+    match records == manifest.records {
+        true => Ok(manifest),
+        false => Err(Failure::new(format_args!(
+            "the files that {MANIFEST} lists have {records} of {} records; use an unchanged backup",
+            manifest.records
+        ))),
+    }
 }

@@ -12,7 +12,10 @@ pub(crate) fn plan(moves: &[Move]) -> String {
 }
 
 pub(crate) fn one_move(Move { from, to, slots, .. }: &Move) -> String {
-    format!("move {} slots from {from} to {to}", slots.len())
+    match slots.as_slice() {
+        [slot] => format!("move slot {slot} from {from} to {to}"),
+        _ => format!("move {} slots from {from} to {to}", slots.len()),
+    }
 }
 
 pub(crate) fn status(status: &Status) -> String {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft_schema::TableName;
+use tabularaft_schema::{SchemaChange, TableName};
 
 use super::tables::{Origin, open, seen};
 use super::{changes, reads, writes};
@@ -17,6 +17,7 @@ use crate::admin::remote::message::{Ask, Head, Outcome, Reply, Seen};
 use crate::admin::remote::shape::Shape;
 use crate::base::budget::Part;
 use crate::base::runtime;
+use crate::data::ddl::contract::contract_for_client;
 use crate::data::ddl::declare::ensure;
 use crate::data::ddl::wanted::Wanted;
 use crate::engine::error::{ReadError, RemoteError, TableError};
@@ -96,6 +97,10 @@ pub(in crate::admin::remote) fn answer<'a>(
             Ask::Linearize => linearize(&replica, deadline).await,
             Ask::Declare { name, own } => declare(node, name, own).await,
             Ask::Create(shape) => create(node, shape).await,
+            Ask::Contract { name, own } => {
+                changed(Box::pin(contract_for_client(node, name, &own.declaration())).await)
+            }
+            Ask::Drop(name) => changed(node.change_schema(SchemaChange::DropTable(name.clone())).await),
             Ask::Write { tables, request } => {
                 writes::write(node, &replica, tables, request, origin, deadline).await
             }
@@ -171,7 +176,11 @@ async fn linearize(replica: &Replica, deadline: Instant) -> Result<Outcome, Fail
 async fn declare(node: &Arc<NodeShared>, name: &TableName, own: &Shape) -> Result<Outcome, Failure> {
     // This node may not know yet that the table was dropped.
     crate::data::ddl::declare::catch_up(node).await?;
-    match ensure(node, &Wanted::named(name, &own.declaration())).await {
+    changed(ensure(node, &Wanted::named(name, &own.declaration())).await)
+}
+
+fn changed<T>(outcome: Result<T, TableError>) -> Result<Outcome, Failure> {
+    match outcome {
         Ok(_) => Ok(Outcome::Done),
         Err(TableError::Write(error)) => Err(error.into()),
         Err(other) => Err(Failure::Rejected(Rejection::Schema(other.to_string()))),
