@@ -17,6 +17,7 @@ mod subscription;
 mod table;
 mod tables;
 mod transaction;
+mod version;
 
 pub use error::ShardError;
 pub use mover::run_mover;
@@ -27,6 +28,7 @@ pub use records::Move;
 pub use shards::Shards;
 pub use status::{ShardStatus, Status};
 pub use subscription::{Event, ShardedSubscription};
-pub use table::{ShardedTable, Version};
+pub use table::ShardedTable;
 pub use tabularaft::remote::raw::SLOTS;
 pub use transaction::ShardedTx;
+pub use version::Version;

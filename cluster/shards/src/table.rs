@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tabularaft::remote::raw::{self, Encoded, SLOTS};
 use tabularaft::remote::{RemoteIndex, RemoteQuery, RemoteTable};
 use tabularaft::schema::{FieldUpdate, IndexHandle, Key, KeyFor, KeyPrefix};
@@ -19,30 +19,10 @@ use tabularaft::{Durability, Function, ReadError, Record, RemoteError, Sum, Tran
 use crate::partition::Partition;
 use crate::parts::Parts;
 use crate::setback::Setback;
+use crate::version::Version;
 
 /// How many records [`ShardedTable::insert_many`] takes at once.
 const STEP_RECORDS: usize = 4_000;
-
-/// The version of a record in a sharded table. It grows with each write, and when the record's slot moves.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Version {
-    epoch: u64,
-    in_shard: u64,
-}
-
-impl Version {
-    /// There is no record.
-    pub const ABSENT: Self = Self::new(0, 0);
-
-    const fn new(epoch: u64, in_shard: u64) -> Self {
-        Self { epoch, in_shard }
-    }
-
-    /// The version of another epoch is that of no record.
-    fn in_epoch(self, epoch: u64) -> u64 {
-        if self.epoch == epoch || self == Self::ABSENT { self.in_shard } else { u64::MAX }
-    }
-}
 
 /// A table whose records are spread over shards, with the verbs and the errors of a [`RemoteTable`]. Clones are cheap.
 pub struct ShardedTable<R> {

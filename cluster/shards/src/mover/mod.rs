@@ -7,6 +7,7 @@
 
 mod attempt;
 mod copy;
+mod steps;
 mod task;
 
 pub use task::run_mover;
