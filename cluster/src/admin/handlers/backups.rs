@@ -126,7 +126,6 @@ fn refused(error: BackupError) -> AdminError {
     match error {
         BackupError::NoSuchTable { .. } => AdminError::not_found(message),
         BackupError::Store(StoreError::TableLoading { .. }) => AdminError::not_ready(message),
-
         _ => AdminError::internal(message),
     }
 }

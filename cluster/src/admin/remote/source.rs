@@ -229,7 +229,6 @@ impl Source {
     /// With the layout of the record type the leader converts the records, and keeps the fields that the type does not know.
     fn complete(&self, own: Option<&Declaration>, request: Request, table: &Opened) -> Request {
         let layout = &table.shape.layout;
-
         let mut request =
             request.with_durability(self.durability).with_record_version(table.known.id, table.known.version);
         request.guards.splice(..0, self.required());

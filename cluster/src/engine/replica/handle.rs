@@ -97,8 +97,9 @@ pub(crate) struct Replica {
     pub(crate) tasks: Tasks,
     /// Set before Raft is stopped on purpose.
     pub(super) is_pausing: AtomicBool,
-    /// Held by the leader while it changes the members: nodes join and leave one at a time.
-    pub(crate) membership: tokio::sync::Mutex<()>,
+    /// Held by the leader while it changes the members: nodes join and leave one at a time. It has the time at which
+    /// the request arrived, for each member that this node has admitted.
+    pub(crate) membership: tokio::sync::Mutex<BTreeMap<NodeName, Instant>>,
     pub(crate) crash_state: CrashState,
     /// The reports of the failure detectors.
     pub(crate) matrix: watch::Sender<Matrix>,
@@ -172,7 +173,7 @@ impl Replica {
             })),
             tasks,
             is_pausing: AtomicBool::new(false),
-            membership: tokio::sync::Mutex::new(()),
+            membership: tokio::sync::Mutex::default(),
             crash_state: CrashState::default(),
             matrix: watch::Sender::default(),
             round_trips: Mutex::default(),

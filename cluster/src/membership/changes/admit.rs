@@ -6,6 +6,7 @@ use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 use super::leader_answer::{leading, write, write_in_term};
 use super::presence::{is_alive, reach};
 use super::vote_changes::take_vote;
+use crate::base::runtime;
 use crate::engine::raft::{Peer, RaftError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
@@ -29,11 +30,17 @@ pub(crate) async fn admit(
     if !replica.is_leading() {
         return Err(RaftError::NotLeader);
     }
+    let asked_at = runtime::now();
     if let Err(why) = reach(replica, &name, &address, replica.config.patience_ms(REACH_MS)).await {
         return Ok(Answer::Failed(format!("the leader cannot reach {name} at {address}: {why}")));
     }
     let raft = leading(replica)?;
-    let _one_at_a_time = replica.membership.lock().await;
+    let mut admitted = replica.membership.lock().await;
+    admitted.retain(|name, _| replica.store.read().system().member_named(name).is_some());
+    // The sender has died, and its next process was reached. That does not answer as a member while it copies the tables.
+    if admitted.get(&name).is_some_and(|other| *other > asked_at) {
+        return Ok(Answer::Failed(format!("a later join of {name} has been admitted")));
+    }
     let former = replica.store.view().system().member_named(&name).map(|(id, member)| (id, member.clone()));
     // One entry replaces the former id by the new one: a node that found neither would consider itself removed.
     let mut ops = Vec::new();
@@ -58,6 +65,7 @@ pub(crate) async fn admit(
         ops.extend(labels.map(|label| Op::Member(MemberChange::Override { node, label })));
     }
     let mut at = write_in_term(replica, ops).await?;
+    admitted.insert(name.clone(), asked_at);
     if let Some((former, _)) = former
         && let Err(error) = raft.drop_learner(former).await
     {

@@ -22,7 +22,6 @@ use crate::engine::replica::{Replica, disk_failure};
 use crate::engine::rpc::leader::LeaderClient;
 use crate::engine::rpc::member_outcome::{Joined, RemoveOptions};
 use crate::engine::rpc::message::{Answer, Call};
-
 use crate::membership::changes::incarnation::open_replica;
 use crate::membership::changes::incarnation::start_member_tasks;
 use crate::node::lifecycle::Lifecycle;
