@@ -29,8 +29,8 @@ pub enum Group {
     Reads,
     /// Single writes, and read-modify-write, on three nodes.
     Writes,
-/// Callers in a process of their own.
-Clients,
+    /// Callers in a process of their own.
+    Clients,
     /// The bank.
     Tpcb,
     /// The register of subscribers.

@@ -25,8 +25,8 @@ pub enum Peer {
     Diskless,
     /// The same with `worker_threads(0)`, on a runtime with one thread.
     Inline,
-/// Tabularaft with its callers in a process that is no member.
-Client,
+    /// Tabularaft with its callers in a process that is no member.
+    Client,
     /// Erlang's.
     Mnesia,
     /// The one beside Kubernetes.
@@ -50,7 +50,7 @@ impl Peer {
             Self::Diskless => "Tabularaft, diskless",
             Self::Inline => "Tabularaft with worker_threads(0)",
             Self::Client => "Tabularaft's client",
-Self::Mnesia => "Mnesia",
+            Self::Mnesia => "Mnesia",
             Self::Etcd => "etcd",
             Self::Hiqlite => "hiqlite",
             Self::HiqliteInMemory => "hiqlite with its log in memory",
@@ -84,7 +84,8 @@ pub struct Cluster {
     /// Processes with callers in them; for a store that is embedded, its nodes.
     pub nodes: Vec<Process>,
     /// Servers beside them.
-    _servers: Vec<Child>,_members: Vec<Process>,
+    _servers: Vec<Child>,
+    _members: Vec<Process>,
     data: TempDir,
 }
 
@@ -97,22 +98,23 @@ impl Cluster {
     /// When a node does not start, or the cluster does not form.
     pub async fn form(peer: Peer, dir: &Path, nodes: usize, synced: bool) -> Result<Self, Failure> {
         let data = TempDir::with_prefix_in("tabularaft-compare-", dir)?;
-        let mut servers = Vec::new();let mut members = Vec::new();
+        let mut servers = Vec::new();
+        let mut members = Vec::new();
         let nodes = match peer {
             Peer::Tabularaft => tabularaft::form(data.path(), nodes, None).await?,
             Peer::Diskless => tabularaft::form(data.path(), nodes, Some("--diskless")).await?,
             Peer::Inline => tabularaft::form(data.path(), nodes, Some("--inline")).await?,
             Peer::Client => {
-members = tabularaft::form(data.path(), nodes, None).await?;
-let seed = &members.first().ok_or("a cluster without nodes")?.address;
-vec![tabularaft::start(data.path(), 0, Some(&format!("--client-of={seed}"))).await?]
-}
-Peer::Mnesia => mnesia::form(data.path(), nodes).await?,
+                members = tabularaft::form(data.path(), nodes, None).await?;
+                let seed = &members.first().ok_or("a cluster without nodes")?.address;
+                vec![tabularaft::start(data.path(), 0, Some(&format!("--client-of={seed}"))).await?]
+            }
+            Peer::Mnesia => mnesia::form(data.path(), nodes).await?,
             Peer::Etcd => etcd::form(data.path(), nodes, &mut servers).await?,
             Peer::Hiqlite => hiqlite::form(data.path(), nodes, synced.then_some("--synced")).await?,
             Peer::HiqliteInMemory => hiqlite::form(data.path(), nodes, Some("--log-in-memory")).await?,
         };
-        Ok(Self { nodes, _servers: servers,_members: members, data })
+        Ok(Self { nodes, _servers: servers, _members: members, data })
     }
 
     /// Where the cluster keeps its data.

@@ -1,7 +1,7 @@
 //! The comparison: every scene with its workloads and contenders.
 
-use crate::peers::Peer::{Diskless, Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
 use crate::peers::Peer;
+use crate::peers::Peer::{Diskless, Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
 use compare_lines::Line;
 use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, MANY_KEYS, RANGE_RECORDS};
 
@@ -185,11 +185,20 @@ fn disc_writes(sizes: Sizes) -> Scene {
 }
 
 fn clients(sizes: Sizes) -> Scene {
-let peers = &[Peer::Client, Etcd];
-let of = |title, verb, promise| of_callers(title, verb, sizes.written, 64).against(peers.map(|peer| Contender::new(peer, "item", promise)));
-Scene { title: "A client, three nodes, disc", group: Group::Clients, nodes: 3, synced: true, callers_on: CallersOn::Leader,
-tables: vec![Table { name: "item", copy: "disc", records: sizes.written, fields: &[], peers }],
-workloads: vec![of("get", "read", Promise::View), of("put", "write", Promise::Synced)] }
+    let peers = &[Peer::Client, Etcd];
+    let of = |title, verb, promise| {
+        of_callers(title, verb, sizes.written, 64)
+            .against(peers.map(|peer| Contender::new(peer, "item", promise)))
+    };
+    Scene {
+        title: "A client, three nodes, disc",
+        group: Group::Clients,
+        nodes: 3,
+        synced: true,
+        callers_on: CallersOn::Leader,
+        tables: vec![Table { name: "item", copy: "disc", records: sizes.written, fields: &[], peers }],
+        workloads: vec![of("get", "read", Promise::View), of("put", "write", Promise::Synced)],
+    }
 }
 
 fn write(sizes: Sizes, copy: &str, callers: usize) -> Workload {
