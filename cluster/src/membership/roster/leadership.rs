@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Member;
 
+use crate::base::simulation;
 use crate::engine::config::membership::MembershipConfig;
 use crate::engine::error::MembershipError;
 use crate::engine::replica::Replica;
@@ -82,6 +83,11 @@ pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Mem
             && raft.has_newest_log(node, &replica.config).await
         {
             let _no_change_of_voters = replica.membership.lock().await;
+            // It may have lost its vote since. The only voter would then wait forever for it, and refuse all writes.
+            if !raft.membership().voters.contains(&node) {
+                simulation::mark!("successor that has lost its vote");
+                continue;
+            }
             replica.hand_over_to(raft, node).await;
             return true;
         }

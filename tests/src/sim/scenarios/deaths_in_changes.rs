@@ -1,4 +1,4 @@
-//! Membership changes during which a node dies: the next leader completes them, or they have not begun.
+//! Membership changes during which a node dies or hands over: the next leader completes them, or they have not begun.
 
 use std::collections::BTreeSet;
 
@@ -154,4 +154,24 @@ fn a_join_in_the_middle_of_which_somebody_dies_comes_to_be() {
             assert!(serves(&mut world), "{context}");
         }
     }
+}
+
+#[test]
+fn a_leader_whose_successor_leaves_during_the_hand_over_keeps_writing() {
+    let mut races = 0;
+    for asked_after_ms in (0..36).step_by(3) {
+        let mut world = formed(1, 2);
+        let leaving = world.machine(1).spawn(|node| async move { node.leave().await }).unwrap();
+        world.wait(asked_after_ms, |_| false);
+        drop(world.machine(LEADER).spawn(|node| async move { node.transfer_leader(None).await }));
+        assert!(world.wait(60_000, |_| leaving.is_finished()), "after {asked_after_ms} ms");
+        let written = world
+            .machine(LEADER)
+            .spawn(|node| async move { node.table::<DiscWord>().unwrap().clear().await })
+            .unwrap();
+        assert!(world.wait(30_000, |_| written.is_finished()));
+        written.now_or_never().unwrap().unwrap().unwrap();
+        races += crate::sim::marks::counted().get("successor that has lost its vote").copied().unwrap_or(0);
+    }
+    assert!(races > 0);
 }
