@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use tabularaft::Secret;
 use tabularaft::admin::protocol::TableRef;
-use tabularaft::admin::{AdminClient, TableInfo};
+use tabularaft::admin::{AdminClient, AdminErrorKind, TableInfo};
 use tabularaft::schema::{Layout, TableName};
 use tabularaft_http::toolkit::client;
 
@@ -81,8 +81,13 @@ impl OpenTable {
     /// Connects and asks for the definition of `table`.
     pub(crate) async fn open(global: &GlobalArgs, table: &TableName) -> Outcome<Self> {
         let client = connect(global).await?;
-        let sharded = crate::sharded::find(global, &client, table).await?;
-        Self::on(sharded.unwrap_or(client), table).await
+        match client.table(table).await {
+            Err(missing) if missing.kind == AdminErrorKind::NotFound && !is_url(&global.node) => {
+                let sharded = crate::sharded::find(global, &client, table).await?;
+                Self::on(sharded.ok_or(missing)?, table).await
+            }
+            info => Self::described(client, table, info?).await,
+        }
     }
 
     /// As [`OpenTable::open`], but refuses the store's own tables before any record is read.
@@ -100,6 +105,10 @@ impl OpenTable {
     /// Asks the connected node for the definition of `table`.
     pub(crate) async fn on(client: AdminClient, table: &TableName) -> Outcome<Self> {
         let info = client.table(table).await?;
+        Self::described(client, table, info).await
+    }
+
+    async fn described(client: AdminClient, table: &TableName, info: TableInfo) -> Outcome<Self> {
         if !info.def.is_system() {
             table.check_not_reserved().map_err(|error| Failure::of(&error))?;
         }

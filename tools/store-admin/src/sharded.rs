@@ -9,7 +9,7 @@ use tabularaft::admin::gateway::Link;
 use tabularaft::admin::protocol::{
     AdminReply, AdminRequest, Comparison, Cursor, LayoutRequest, Page, ReadMode, ScanRequest, TableLayout,
 };
-use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo};
+use tabularaft::admin::{AdminClient, AdminError, TableInfo};
 use tabularaft::remote::Client;
 use tabularaft::remote::raw::{Edit, Merged as _, Row, Selection, Shape};
 use tabularaft::schema::TableDef;
@@ -36,17 +36,12 @@ pub(crate) async fn home(global: &GlobalArgs) -> Outcome<Client> {
         .with_timeout(global.timeout))
 }
 
-/// A client of the sharded table of this name, unless there is none, or an ordinary one.
+/// A client of the sharded table of this name; `None` if the cluster is the home of no shards.
 pub(crate) async fn find(
     global: &GlobalArgs,
     node: &AdminClient,
     table: &TableName,
 ) -> Outcome<Option<AdminClient>> {
-    if !node.table(table).await.is_err_and(|error| error.kind == AdminErrorKind::NotFound)
-        || is_url(&global.node)
-    {
-        return Ok(None);
-    }
     let Ok(catalog) = node.table(&"shards.catalog".parse().expect("it is a name")).await else {
         return Ok(None);
     };
