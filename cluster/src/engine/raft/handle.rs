@@ -13,17 +13,16 @@ use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Position};
 
+use super::busy_core::BusyCore;
 use super::commit_lag::CommitLag;
-use super::confirmations::{Confirmations, Stamp};
 use super::disk_times::DiskTimes;
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
-use super::intake::Intake;
 use super::pacing::Pacing;
 use super::restored_log::RestoredLogCheck;
 use super::state_machine::StateMachine;
 use super::streams::Streams;
-use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, position};
+use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, Vote, position};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;
@@ -37,8 +36,6 @@ const NEWEST_ENTRY_MS: u64 = 1_000;
 const METRICS_MS: u64 = 1_000;
 /// How long a purge waits for a follower that still receives the entries.
 const PURGE_WAIT_MS: u64 = 1_000;
-/// How often openraft is asked for a read index that the followers have not confirmed. Each time it sends heartbeats.
-const READ_ATTEMPTS: u32 = 16;
 
 /// Why Raft did not carry out a request.
 #[derive(Debug, thiserror::Error)]
@@ -71,9 +68,8 @@ pub(crate) struct RaftHandle {
     pub(super) divergence: Arc<DivergenceCheck>,
     pub(super) restored_log: Arc<RestoredLogCheck>,
     pub(super) majority: MajorityWatch,
-    pub(super) intake: Arc<Intake>,
+    pub(super) busy_core: Arc<BusyCore>,
     pub(super) streams: Arc<Streams>,
-    pub(super) confirmations: Arc<Confirmations>,
     pub(super) lag: Arc<Mutex<CommitLag>>,
     pub(crate) times: Arc<DiskTimes>,
     pub(crate) pacing: Arc<Pacing>,
@@ -150,20 +146,12 @@ impl RaftHandle {
     /// Confirms with a majority that this node still leads, and returns the read index: what a linearizable read
     /// must have applied. It is at least an entry of the leader's own term.
     pub(crate) async fn read_index(&self) -> Result<Position, ReadError> {
-        let round = self.confirmations.begin_read();
-        for _ in 0..READ_ATTEMPTS {
-            let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.map_err(|error| {
-                tracing::debug!(%error, "no read index");
-                ReadError::NoLeader
-            })?;
-            let at = position(linearizer.read_log_id().log_id());
-            let metrics = self.metrics.borrow_watched();
-            let voters = metrics.membership_config.get_joint_config();
-            if self.confirmations.confirm(Stamp { term: at.term, round }, metrics.id, voters) {
-                return Ok(at);
-            }
-        }
-        Err(ReadError::NoLeader)
+        let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.map_err(|error| {
+            tracing::debug!(%error, "no read index");
+            ReadError::NoLeader
+        })?;
+
+        Ok(position(linearizer.read_log_id().log_id()))
     }
 
     /// Initializes a cluster of one node; done exactly once per cluster.
@@ -280,8 +268,7 @@ impl RaftHandle {
     /// deposed, so a dead leader is treated as if it had transferred leadership to this node. Reads never depend
     /// on the lease: they ask a majority.
     pub(crate) async fn elect_in_place_of_dead_leader(&self) -> Result<(), RaftError> {
-        let vote = self.metrics.borrow_watched().vote;
-        let request = TransferLeaderRequest::new(vote, self.node(), None);
+        let request = TransferLeaderRequest::new(self.vote(), self.node(), None);
         self.raft.handle_transfer_leader(request).await.map_err(failed)?.map_err(failed)
     }
 
@@ -385,9 +372,13 @@ impl RaftHandle {
         self.metrics.borrow_watched().state.is_leader()
     }
 
+    pub(super) fn vote(&self) -> Vote {
+        self.metrics.borrow_watched().vote
+    }
+
     /// The newest term in which this node has voted, and for whom.
     pub(crate) fn voted(&self) -> (u64, NodeId) {
-        let vote = self.metrics.borrow_watched().vote;
+        let vote = self.vote();
         (vote.leader_id.term, vote.leader_id.voted_for)
     }
 
@@ -405,6 +396,8 @@ impl RaftHandle {
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
+        // openraft would wait for the answers to the last appends.
+        self.streams.end(|_| true);
     }
 }
 

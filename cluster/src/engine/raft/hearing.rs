@@ -188,11 +188,6 @@ impl HeardLeaders {
         }
     }
 
-    /// When `after_ms` will have passed since the last message from a leader, if no other arrives.
-    pub(super) fn silent_at(&self, after_ms: u64) -> Option<Instant> {
-        self.0.lock().last.map(|leader| leader.at + runtime::ms(after_ms))
-    }
-
     /// The term of the leader with a majority from which this node has heard within `within_ms`.
     pub(super) fn majority_term(&self, within_ms: u64) -> Option<u64> {
         lately(self.0.lock().with_majority, within_ms).map(|leader| leader.term)

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+use super::role_watch::{RoleWatch, Stopped};
 use super::types::{Metrics, TypeConfig};
 use crate::base::{runtime, simulation};
 use crate::engine::rpc::client::Peers;
@@ -62,15 +63,16 @@ pub(super) async fn watch(
     mut applied: watch::Receiver<u64>,
 ) {
     use openraft::async_runtime::watch::WatchReceiver;
-    let (mut metrics, mut server) = (raft.metrics(), raft.server_metrics());
+    let mut metrics = raft.metrics();
+    let mut role = RoleWatch::new(&raft);
     let mut learned = peers.learned();
     loop {
         applied.borrow_and_update();
         learned.borrow_and_update();
         let (now, is_stable) = {
-            let (metrics, server) = (metrics.borrow_and_update(), server.borrow_and_update());
+            let metrics = metrics.borrow_and_update();
             let now = Leadership::of(&metrics, &peers);
-            let is_shown = metrics.vote == server.vote && metrics.state == server.state;
+            let is_shown = role.look(|role| metrics.vote == role.vote && metrics.state == role.state);
             let is_ready = matches!(now, Leadership::Leading { .. }) || !metrics.state.is_leader();
             (now, is_shown && is_ready)
         };
@@ -87,9 +89,9 @@ pub(super) async fn watch(
             changed
         });
         // `metrics` changes several times per log entry and wakes its waiters each time, so a stable state waits
-        // for `server`.
+        // for `role`.
         let changed = match is_stable {
-            false => metrics.changed().await,
+            false => metrics.changed().await.map_err(|_| Stopped),
             true if has_address => {
                 let address_changed = async {
                     tokio::select! {
@@ -102,11 +104,11 @@ pub(super) async fn watch(
                 tokio::select! {
                     // All of it is cancel-safe: a change that was not looked at yet is found again.
                     biased;
-                    changed = server.changed() => changed,
+                    changed = role.changed() => changed,
                     () = address_changed => Ok(()),
                 }
             }
-            true => server.changed().await,
+            true => role.changed().await,
         };
         if changed.is_err() {
             leadership.send_replace(Leadership::UNKNOWN);

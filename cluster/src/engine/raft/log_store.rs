@@ -118,10 +118,9 @@ impl RaftLogReader<TypeConfig> for LogStore {
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
         let bytes_max = if start == self.read_until { READ_BYTES_MAX } else { PROBE_BYTES_MAX };
         let read = self.read(self.range(start..end), bytes_max);
-        // openraft may purge under a stream that it has just replaced. Later entries, or an error that would stop
-        // Raft, are both wrong for that stream; with no entries it sends a heartbeat and ends.
+        // A read that begins at a purged entry would return later entries in its place.
         if self.log.bounds().purged.is_some_and(|purged| purged.index >= start) {
-            return Ok(Vec::new());
+            return Err(io::Error::other(format!("log entry {start} is purged")));
         }
         let entries = read?;
         self.read_until = start + entries.len() as u64;
@@ -226,7 +225,7 @@ mod tests {
         written(|done| log.append(entries, done)).await.unwrap();
         written(|done| log.purge(Position::new(1, 2), done)).await.unwrap();
         let mut store = LogStore::new(log, Arc::default());
-        assert_eq!(store.limited_get_log_entries(2, 6).await.unwrap().len(), 0);
+        store.limited_get_log_entries(2, 6).await.unwrap_err();
         assert_eq!(store.limited_get_log_entries(3, 6).await.unwrap().len(), 3);
     }
 

@@ -51,8 +51,8 @@ impl From<open::AppendEntriesRequest<TypeConfig>> for AppendRequest {
 impl From<AppendRequest> for open::AppendEntriesRequest<TypeConfig> {
     fn from(AppendRequest { vote, previous, entries, committed }: AppendRequest) -> Self {
         let vote = types::Vote::from(vote);
-        // A leader that is deposed while it builds a request may put its successor's commit index into it. The
-        // follower would then commit entries of the former leader that the successor has replaced.
+        // A leader of a release up to 0.1.2 that is deposed while it builds a request may put its successor's commit
+        // index into it. The follower would then commit entries of the former leader that the successor has replaced.
         let committed = committed.filter(|committed| committed.term <= vote.leader_id.term);
         Self {
             vote,
@@ -74,13 +74,12 @@ pub(super) enum AppendAnswer {
     HigherVote(Vote),
 }
 
-impl From<open::AppendEntriesResponse<TypeConfig>> for AppendAnswer {
-    fn from(response: open::AppendEntriesResponse<TypeConfig>) -> Self {
-        match response {
-            open::AppendEntriesResponse::Success => Self::Accepted,
-            open::AppendEntriesResponse::PartialSuccess(at) => Self::AcceptedUpTo(at.as_ref().map(position)),
-            open::AppendEntriesResponse::Conflict => Self::Conflict,
-            open::AppendEntriesResponse::HigherVote(vote) => Self::HigherVote(vote.into()),
+impl From<open::AppendResult<TypeConfig>> for AppendAnswer {
+    fn from(result: open::AppendResult<TypeConfig>) -> Self {
+        match result {
+            Ok(_) => Self::Accepted,
+            Err(open::AppendError::Conflict { .. }) => Self::Conflict,
+            Err(open::AppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
         }
     }
 }
@@ -92,15 +91,15 @@ impl AppendAnswer {
         self,
         previous: Option<LogId>,
         last: Option<LogId>,
-    ) -> Option<open::AppendEntriesResponse<TypeConfig>> {
+    ) -> Option<open::AppendResult<TypeConfig>> {
         match self {
-            Self::Accepted => Some(open::AppendEntriesResponse::Success),
+            Self::Accepted => Some(Ok(last)),
             Self::AcceptedUpTo(at) => {
                 let at = at.map(log_id);
-                (previous..=last).contains(&at).then_some(open::AppendEntriesResponse::PartialSuccess(at))
+                (previous..=last).contains(&at).then_some(Ok(at))
             }
-            Self::Conflict => previous.map(|_| open::AppendEntriesResponse::Conflict),
-            Self::HigherVote(vote) => Some(open::AppendEntriesResponse::HigherVote(vote.into())),
+            Self::Conflict => previous.map(|log_id| Err(open::AppendError::Conflict { log_id, hint: None })),
+            Self::HigherVote(vote) => Some(Err(open::AppendError::HigherVote(vote.into()))),
         }
     }
 }
@@ -115,19 +114,24 @@ pub(super) struct VoteRequest {
 
 impl From<open::VoteRequest<TypeConfig>> for VoteRequest {
     fn from(
-        open::VoteRequest { vote, last_log_id, leadership_transfer }: open::VoteRequest<TypeConfig>,
+        open::VoteRequest { vote, last_log_id, leadership_transfer_from }: open::VoteRequest<TypeConfig>,
     ) -> Self {
         Self {
             vote: vote.into(),
             last: last_log_id.as_ref().map(position),
-            overrides_lease: leadership_transfer,
+            overrides_lease: leadership_transfer_from.is_some(),
         }
     }
 }
 
-impl From<VoteRequest> for open::VoteRequest<TypeConfig> {
-    fn from(VoteRequest { vote, last, overrides_lease }: VoteRequest) -> Self {
-        Self { vote: vote.into(), last_log_id: last.map(log_id), leadership_transfer: overrides_lease }
+impl VoteRequest {
+    /// The request for a voter that has this vote. openraft overrides a lease only if the request names that vote.
+    pub(super) fn for_voter(self, own: types::Vote) -> open::VoteRequest<TypeConfig> {
+        open::VoteRequest {
+            vote: self.vote.into(),
+            last_log_id: self.last.map(log_id),
+            leadership_transfer_from: self.overrides_lease.then_some(own),
+        }
     }
 }
 

@@ -1,9 +1,9 @@
 //! The adapter to openraft; no other module names an openraft type.
 
 mod applied;
+mod busy_core;
 mod codec;
 mod commit_lag;
-mod confirmations;
 #[cfg(feature = "test-hooks")]
 mod decoders;
 mod disk_times;
@@ -11,7 +11,6 @@ mod divergence;
 mod force_single_voter;
 mod handle;
 mod hearing;
-mod intake;
 mod leadership;
 mod log_filter;
 mod log_store;
@@ -21,6 +20,7 @@ mod offline_apply;
 mod pacing;
 mod pipeline;
 mod restored_log;
+mod role_watch;
 mod runtime;
 mod server;
 mod snapshot;
@@ -31,7 +31,6 @@ mod step_down;
 #[cfg(test)]
 mod storage_suite;
 mod streams;
-mod timeout;
 mod types;
 mod watch;
 mod wire;

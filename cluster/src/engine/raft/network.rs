@@ -13,12 +13,11 @@ use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
+    AppendEntriesRequest, AppendResult, SnapshotResponse,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
 use super::codec;
-use super::confirmations::Confirmations;
 use super::disk_times::DiskTimes;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
@@ -27,7 +26,6 @@ use super::pipeline;
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::streams::Streams;
-use super::timeout;
 use super::types::{LogId, Peer, TypeConfig, Vote};
 use crate::base::simulation::{self, Mutation};
 use crate::engine::rpc::client::Peers;
@@ -54,7 +52,6 @@ pub(crate) struct Network {
     pub(super) offering: Offering,
     pub(super) majority: MajorityWatch,
     pub(super) streams: Arc<Streams>,
-    pub(super) confirmations: Arc<Confirmations>,
     pub(super) times: Arc<DiskTimes>,
     pub(super) pacing: Arc<Pacing>,
 }
@@ -110,6 +107,12 @@ impl Link {
     }
 
     async fn connection(&self, lane: Lane) -> Rpc<Connection> {
+        let connected = self.dial(lane).await;
+        self.gate.note_dial(connected.is_ok());
+        connected
+    }
+
+    async fn dial(&self, lane: Lane) -> Rpc<Connection> {
         let address = self.address();
         let connected = tokio::select! {
             // Both arms are cancel-safe. A dial to an address that is gone ends only by its timeout.
@@ -137,6 +140,36 @@ impl Link {
         let answer = crate::base::runtime::within(limit, exchange).await;
         decode(&answer.ok_or_else(|| unreachable_because("no answer in time"))??)
     }
+
+    /// The answers to a stream of entries.
+    async fn send_entries(
+        &self,
+        requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    ) -> BoxStream<'_, Rpc<AppendResult<TypeConfig>>> {
+        let answers = match self.connection(Lane::Raft).await {
+            Ok(connection) => {
+                let send = move |request| self.send_append(connection.clone(), request);
+                pipeline::answers(Box::pin(self.gate.paced(requests)), send).left_stream()
+            }
+            Err(error) => {
+                // openraft backs off between requests of a stream, not between attempts to open one.
+                crate::base::runtime::sleep(RECONNECT_PAUSE).await;
+                // The longer pause is part of the stream, so that a purge of the log can end it.
+                self.gate.await_redial().map(|()| Err(error)).into_stream().right_stream()
+            }
+        };
+
+        let ended = || Err(unreachable_because("the stream was ended"));
+        self.network.streams.open(self.target, answers, ended).boxed()
+    }
+
+    fn send_append(
+        &self,
+        connection: Connection,
+        request: AppendEntriesRequest<TypeConfig>,
+    ) -> BoxFuture<'static, BoxFuture<'static, Rpc<AppendResult<TypeConfig>>>> {
+        append(connection, request, self.network.majority.report_for(self.target)).boxed()
+    }
 }
 
 impl RaftNetworkV2<TypeConfig> for Link {
@@ -146,7 +179,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
+    ) -> Rpc<AppendResult<TypeConfig>> {
         let (previous, last) = span(&rpc);
         let report = self.network.majority.report_for(self.target);
         let answer =
@@ -154,55 +187,27 @@ impl RaftNetworkV2<TypeConfig> for Link {
         append_response(answer, previous, last)
     }
 
-    /// Pipelined: requests leave in order over one connection, and answers arrive in order.
+    /// Entries are pipelined: requests leave in order over one connection, and answers arrive in order.
     fn stream_append<'s, S>(
         &'s mut self,
-        input: S,
-        _option: RPCOption,
-    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<StreamAppendResult<TypeConfig>>>>>
+        mut input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<TypeConfig>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let has_entries = self.appends == Lane::Raft;
-            let gate = &*self.gate;
-            if !has_entries && !gate.admits_heartbeat().await {
-                return Ok(futures::stream::empty().boxed());
+            if self.appends == Lane::Raft {
+                return Ok(self.send_entries(input).await);
             }
-            let connected = self.connection(self.appends).await;
-            gate.note_dial(connected.is_ok());
-            let connection = match connected {
-                Ok(connection) => connection,
-                Err(error) if !has_entries => return Err(error),
-                Err(error) => {
-                    // openraft backs off between requests of a stream, not between attempts to open one.
-                    crate::base::runtime::sleep(RECONNECT_PAUSE).await;
-                    // The longer pause is part of the stream, which openraft drops when this node stops leading.
-                    return Ok(gate.await_redial().map(|()| Err(error)).into_stream().boxed());
-                }
-            };
-            let (majority, target) = (self.network.majority.clone(), self.target);
-            let confirmations = &self.network.confirmations;
-            let send = move |request: AppendEntriesRequest<TypeConfig>| {
-                let confirmations = Arc::clone(confirmations);
-                let sent = confirmations.stamp(request.vote.leader_id.term);
-                let on_accepted = move || confirmations.note(target, sent);
-                append(connection.clone(), request, majority.report_for(target), on_accepted).boxed()
-            };
 
-            let streams = &self.network.streams;
-            if has_entries {
-                let answers = pipeline::answers(Box::pin(gate.paced(input)), send, true);
-                let ended = || Err(unreachable_because("the stream was ended"));
-                return Ok(streams.open(target, answers, ended).boxed());
-            }
-            // The follower has lost entries. openraft would still count an answer that it gave before.
-            let answers = pipeline::answers(input, send, false).inspect(move |answer| {
-                if matches!(answer, Ok(Err(StreamAppendError::Conflict(_)))) {
-                    streams.end(|follower| follower == target);
-                }
-            });
-            Ok(answers.boxed())
+            let is_admitted = self.gate.admits_heartbeat().await;
+            let answer = match input.next().await.filter(|_| is_admitted) {
+                // openraft sends no other heartbeat until this one has ended, which takes `hard_ttl` at most.
+                Some(heartbeat) => Some(self.append_entries(heartbeat, option).await),
+                None => None,
+            };
+            Ok(futures::stream::iter(answer).boxed())
         })
     }
 
@@ -216,7 +221,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         } else {
             option.hard_ttl().max(VOTE_TIMEOUT)
         };
-        match timeout::exempt(self.call(&RaftMessage::Vote(rpc.into()), limit)).await? {
+        match self.call(&RaftMessage::Vote(rpc.into()), limit).await? {
             RaftAnswer::Vote(answer) => Ok(answer.into()),
             _ => Err(unexpected()),
         }
@@ -280,8 +285,7 @@ async fn append(
     connection: Connection,
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
-    on_accepted: impl FnOnce() + Send + 'static,
-) -> BoxFuture<'static, Rpc<StreamAppendResult<TypeConfig>>> {
+) -> BoxFuture<'static, Rpc<AppendResult<TypeConfig>>> {
     let (previous, last) = span(&request);
     let sent = match encode(&RaftMessage::Append { request: request.into(), report }) {
         Ok(bytes) => connection.start(bytes, Order::Kept).await.map_err(|error| unreachable(&error)),
@@ -290,11 +294,7 @@ async fn append(
     Box::pin(async move {
         let answer =
             connection.reply_of(sent?, APPEND_IDLE_TIMEOUT).await.map_err(|error| unreachable(&error))?;
-        let response = append_response(decode(&answer)?, previous, last)?;
-        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-            on_accepted();
-        }
-        Ok(response.into_stream_result(previous, last))
+        append_response(decode(&answer)?, previous, last)
     })
 }
 
@@ -307,7 +307,7 @@ fn append_response(
     answer: RaftAnswer,
     previous: Option<LogId>,
     last: Option<LogId>,
-) -> Rpc<AppendEntriesResponse<TypeConfig>> {
+) -> Rpc<AppendResult<TypeConfig>> {
     let RaftAnswer::Append(answer) = answer else { return Err(unexpected()) };
     answer.response(previous, last).ok_or_else(|| unreachable_because("the answer does not fit the append"))
 }

@@ -12,7 +12,6 @@ use tabularaft_schema::NodeId;
 use tokio::sync::{Notify, watch};
 
 use super::hearing::MajorityWatch;
-use super::timeout;
 use super::types::TypeConfig;
 use crate::base::{runtime, simulation};
 
@@ -144,15 +143,12 @@ impl Gate {
         }
         // Further reads do not wake a task that waits here.
         let next_beat = async {
-            let next = async {
-                beats.wait_for(|now| now.is_none() || *now != beat).await.is_ok_and(|now| now.is_some())
-            };
-            if runtime::within(2 * self.pacing.heartbeat, next).await == Some(true) {
-                // Meanwhile the periodic heartbeat replaces that of the last read, whose time would count as the last contact.
-                runtime::sleep(runtime::ms(1)).await;
-            }
+            beats.wait_for(|now| now.is_none() || *now != beat).await.is_ok_and(|now| now.is_some())
         };
-        timeout::exempt(next_beat).await;
+        if runtime::within(2 * self.pacing.heartbeat, next_beat).await == Some(true) {
+            // Meanwhile the periodic heartbeat replaces that of the last read, whose time would count as the last contact.
+            runtime::sleep(runtime::ms(1)).await;
+        }
         false
     }
 

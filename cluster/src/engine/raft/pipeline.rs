@@ -34,7 +34,6 @@ const STREAK_AFTER_MISS: u32 = 512;
 pub(super) fn answers<T, E, F>(
     requests: impl Stream<Item = Request> + Unpin,
     send: impl FnMut(Request) -> Sending<Result<Result<T, E>, F>>,
-    may_hold: bool,
 ) -> impl Stream<Item = Result<Result<T, E>, F>> {
     let pipeline = Pipeline {
         requests: Some(requests),
@@ -43,7 +42,7 @@ pub(super) fn answers<T, E, F>(
         in_flight: VecDeque::new(),
         held: None,
         timer: None,
-        pace: may_hold.then(Pace::default),
+        pace: Pace::default(),
     };
     futures::stream::unfold(Some(pipeline), |pipeline| async {
         let mut pipeline = pipeline?;
@@ -63,8 +62,7 @@ struct Pipeline<R, S, A> {
     held: Option<(Request, Instant)>,
     /// It is left running from one held request to the next, because a new timer may have to wake a thread.
     timer: Option<Pin<Box<Sleep>>>,
-    /// `None` for heartbeats.
-    pace: Option<Pace>,
+    pace: Pace,
 }
 
 impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipeline<R, S, A> {
@@ -103,7 +101,7 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
                 break;
             };
             let (now, due) = (runtime::now(), self.held.take().map(|(_, due)| due));
-            if !self.pace.as_mut().is_some_and(|pace| pace.holds(request.entries.is_empty(), now)) {
+            if !self.pace.holds(request.entries.is_empty(), now) {
                 return Poll::Ready(Some(request));
             }
             self.held = Some((request, due.unwrap_or(now + HOLD)));
@@ -118,7 +116,7 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
                 }
                 timer.as_mut().reset(due.into());
             }
-            self.pace = Some(Pace { needed: STREAK_AFTER_MISS, committed_at: None });
+            self.pace = Pace { needed: STREAK_AFTER_MISS, committed_at: None };
         }
         Poll::Ready(self.held.take().map(|(request, _)| request))
     }

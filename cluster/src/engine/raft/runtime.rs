@@ -13,7 +13,6 @@ use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 
 use super::log_filter;
-use super::timeout::{Elapsed, Timeout};
 use crate::base::{handover, runtime};
 
 /// As [`TokioRuntime`], but randomness and blocking work come from sources that a simulation owns.
@@ -34,8 +33,8 @@ impl AsyncRuntime for RaftRuntime {
     type JoinHandle<T: OptionalSend + 'static> = BoxFuture<'static, Result<T, JoinError>>;
     type Sleep = Either<<TokioRuntime as AsyncRuntime>::Sleep, Ready<()>>;
     type Instant = <TokioRuntime as AsyncRuntime>::Instant;
-    type TimeoutError = Elapsed;
-    type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
+    type TimeoutError = <TokioRuntime as AsyncRuntime>::TimeoutError;
+    type Timeout<R, T: Future<Output = R> + OptionalSend> = <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = RaftRng;
     type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
     type Watch = super::watch::PlainWatch;
@@ -81,14 +80,14 @@ impl AsyncRuntime for RaftRuntime {
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        Timeout::new(TokioRuntime::sleep(duration), future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
         deadline: Self::Instant,
         future: F,
     ) -> Self::Timeout<R, F> {
-        Timeout::new(TokioRuntime::sleep_until(deadline), future)
+        TokioRuntime::timeout_at(deadline, future)
     }
 
     fn is_panic(join_error: &Self::JoinError) -> bool {

@@ -1,8 +1,9 @@
 //! Raft messages from one peer, handed to openraft in the order of their arrival.
 
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError};
 use tokio::sync::mpsc;
 
 use super::codec;
@@ -101,10 +102,10 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
         RaftMessage::Vote(request) => {
-            raft.vote(request.into()).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
+            raft.vote(request.for_voter(handle.vote())).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
         }
         RaftMessage::PreVote(request) => {
-            raft.pre_vote(request.into()).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
+            raft.pre_vote(request.for_voter(handle.vote())).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
         }
         RaftMessage::TransferLeader(request) => {
             let answer = raft.handle_transfer_leader(request.into()).await;
@@ -129,12 +130,14 @@ async fn append(
     let vote = request.vote;
     let committed = request.leader_commit;
     let at = runtime::now();
-    let result = if lane == Lane::Heartbeats && request.entries.is_empty() {
-        handle.intake.heartbeat(request).await?
-    } else {
-        handle.intake.append(request).await?
+    let previous = request.prev_log_id;
+    let is_heartbeat = lane == Lane::Heartbeats && request.entries.is_empty();
+    let answer = handle.raft.append_entries(request).map(Result::ok);
+    let result = match is_heartbeat {
+        true => handle.busy_core.answer_heartbeat(vote, previous, answer).await?,
+        false => answer.await?,
     };
-    if !matches!(result, AppendEntriesResponse::HigherVote(_)) {
+    if !matches!(result, Err(AppendError::HigherVote(_))) {
         // The lag first: a node that hears a leader, and knows of no lag, is ready.
         if let Some(committed) = &committed {
             handle.lag.lock().note(at, position(committed));

@@ -12,6 +12,7 @@ use tabularaft_schema::{CopyMode, NodeId, TableId};
 use tabularaft_store::{LogIndex, Position, Store, View};
 
 use super::handle::RaftHandle;
+use super::role_watch::vote_after;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::types::{TypeConfig, Vote, log_id, position};
@@ -127,7 +128,7 @@ impl RaftHandle {
         let taken = tokio::select! {
             // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
             biased;
-            newer = self.newer_vote(term) => return SnapshotAnswer::Answered(newer.into()),
+            Ok(newer) = vote_after(&self.raft, term) => return SnapshotAnswer::Answered(newer.into()),
             taken = self.try_take_snapshot(store, peers, offer) => taken,
         };
         match taken {
@@ -139,15 +140,6 @@ impl RaftHandle {
                 }
                 SnapshotAnswer::Failed(why)
             }
-        }
-    }
-
-    /// The vote of this node once it is of a later term; pending for ever if Raft stops before.
-    async fn newer_vote(&self, term: u64) -> Vote {
-        let is_newer = |vote: &Option<Vote>| vote.is_some_and(|vote| vote.leader_id.term > term);
-        match self.raft.watch_vote_progress().wait_until(is_newer).await {
-            Ok(Some(vote)) => vote,
-            _ => std::future::pending().await,
         }
     }
 
@@ -177,6 +169,7 @@ impl RaftHandle {
             meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
             snapshot: SnapshotData::Received(Box::new(staging)),
         };
-        self.intake.snapshot(vote, snapshot).await.map_err(|error| error.to_string())
+        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        installed.map(|answer| answer.vote).map_err(|error| error.to_string())
     }
 }

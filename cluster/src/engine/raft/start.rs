@@ -9,12 +9,11 @@ use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
 
 use super::applied::AppliedSignals;
+use super::busy_core::BusyCore;
 use super::commit_lag::CommitLag;
-use super::confirmations::Confirmations;
 use super::divergence::DivergenceCheck;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
-use super::intake::Intake;
 use super::leadership::{self, Leadership};
 use super::log_filter;
 use super::log_store::{LogStore, saved_vote};
@@ -62,7 +61,6 @@ pub(crate) async fn start(
     log_store.executor = parts.peers.runtimes().own.clone();
     let times = Arc::clone(&log_store.times);
     let streams = Arc::new(Streams::default());
-    let confirmations = Arc::new(Confirmations::default());
     let pacing = Pacing::new(majority.clone(), runtime::ms(parts.config.heartbeat_ms));
     let network = Network {
         pacing: Arc::clone(&pacing),
@@ -70,7 +68,6 @@ pub(crate) async fn start(
         offering: parts.offering,
         majority: majority.clone(),
         streams: Arc::clone(&streams),
-        confirmations: Arc::clone(&confirmations),
         times: Arc::clone(&times),
     };
     let starting = Raft::new(
@@ -92,7 +89,7 @@ pub(crate) async fn start(
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
     let lag_window = runtime::ms(parts.config.write_timeout_ms.max(parts.config.election_ms));
     let handle = RaftHandle {
-        intake: Arc::new(Intake::new(raft.clone(), parts.log, parts.config.hung_after())),
+        busy_core: Arc::new(BusyCore::new(parts.log, parts.config.hung_after())),
         raft,
         metrics,
         heard: HeardLeaders::default(),
@@ -101,7 +98,6 @@ pub(crate) async fn start(
         restored_log: Arc::new(restored_log),
         majority,
         streams,
-        confirmations,
         times,
         pacing,
         placement: Arc::default(),
@@ -113,14 +109,15 @@ fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openr
     let (election_timeout_min, election_timeout_max) = election_timeouts(config);
     Config {
         cluster_name: config.cluster_name.clone(),
-        // How long openraft waits for the answer to a heartbeat; `step_down` sends the heartbeats.
+        // How long a link waits for the answer to a heartbeat; `step_down` sends the heartbeats.
         heartbeat_interval: election_timeout_min - 1,
         enable_heartbeat: false,
+        enable_tick: false,
         election_timeout_min,
         election_timeout_max,
         max_payload_entries: 1_024,
         // The sequencer has made batches already.
-        api_batch_capacity: 1,
+        api_batch_capacity: Some(1),
         // Snapshots are held views, taken when the log is to be purged up to a checkpoint, or a follower needs
         // one.
         snapshot_policy: SnapshotPolicy::Never,

@@ -1,13 +1,7 @@
-//! Raft's timers. A leader sends heartbeats, and steps down when no majority answers them; the other nodes check
-//! whether an election is due.
+//! A leader's timer: the leader sends heartbeats, and steps down when no majority answers them.
 //!
-//! openraft checks for that a dozen times a second. No election is due while this node leads or hears from a
-//! leader, so openraft's ticks are off then. A leader that stops sending is noticed here before any election
-//! timeout expires.
-//!
-//! openraft would give up on a heartbeat that is not answered before the next one is due, so a link with a round
-//! trip of 200 ms would never answer in time. So openraft is configured to wait longer, and this module sends the
-//! heartbeats.
+//! This module sends the heartbeats in place of openraft, because the pacing of learners has to tell periodic
+//! heartbeats from those of linearizable reads.
 //!
 //! Followers that hear from a leader do not start an election, whether it can commit or not. One of them may be
 //! the only node that could commit:
@@ -33,6 +27,7 @@ use openraft::raft::VoteRequest;
 use tabularaft_store::Position;
 
 use super::handle::{RaftError, RaftHandle};
+use super::role_watch::RoleWatch;
 use super::types::{TypeConfig, Vote, log_id};
 use crate::base::runtime;
 use crate::base::simulation;
@@ -41,23 +36,15 @@ use crate::engine::config::node::NodeConfig;
 /// Runs until openraft stops. A leader without other nodes sends no heartbeats.
 pub(crate) async fn run(raft: RaftHandle, config: NodeConfig) {
     let (timeout, look_every) = (runtime::ms(config.election_ms), runtime::ms(config.heartbeat_ms));
-    let mut server = raft.raft.server_metrics();
+    let mut role = RoleWatch::new(&raft.raft);
     loop {
-        let (leads, is_alone, vote) = {
-            let server = server.borrow_and_update();
-            let is_alone = server.membership_config.membership().nodes().count() == 1;
-            (server.state.is_leader(), is_alone, server.vote)
-        };
-        let now = runtime::now();
-        let silent_at = raft.heard.silent_at(config.election_ms).filter(|at| vote.committed && *at > now);
-        raft.raft.runtime_config().tick(!leads && silent_at.is_none());
-        let continues = match leads {
-            true if is_alone => server.changed().await.is_ok(),
-            true => lead(&raft, vote.leader_id.term, timeout, look_every).await.is_ok(),
-            false => {
-                let changed = runtime::until(silent_at.unwrap_or(now + timeout), server.changed()).await;
-                changed.is_none_or(|changed| changed.is_ok())
-            }
+        let led_term = role.look(|role| {
+            let has_others = role.membership_config.membership().nodes().count() > 1;
+            (role.state.is_leader() && has_others).then_some(role.vote.leader_id.term)
+        });
+        let continues = match led_term {
+            Some(term) => lead(&raft, term, timeout, look_every).await.is_ok(),
+            None => role.changed().await.is_ok(),
         };
         if !continues {
             return;

@@ -29,7 +29,7 @@ pub(crate) type Vote = openraft::Vote<LeaderId<u64, u64>>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId<u64>, EntryPayload>;
 pub(super) type Membership = openraft::Membership<u64, Peer>;
 pub(crate) type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;
-pub(crate) type EntryPayload = openraft::EntryPayload<Payload, u64, Peer>;
+pub(crate) type EntryPayload = openraft::EntryPayload<Payload, Membership>;
 
 /// One encoded batch of effects; cloning shares the bytes.
 #[derive(Clone, PartialEq, Eq)]
