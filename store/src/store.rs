@@ -144,6 +144,12 @@ impl Store {
         self.shared.is_overloaded()
     }
 
+    /// A number that changes as long as a checkpoint makes progress.
+    #[doc(hidden)]
+    pub fn checkpoint_steps(&self) -> u64 {
+        self.shared.checkpointing.steps()
+    }
+
     /// Records that this process has had contact with a leader of this term; only the first call counts. Must be
     /// called before any entry of that leader is applied.
     ///

@@ -13,6 +13,7 @@ use crate::entry::position::Position;
 use crate::error::StoreError;
 use crate::history::History;
 use crate::options::StoreOptions;
+use crate::os::activity::Activity;
 use crate::os::drop_thread::DropThread;
 use crate::os::threads::Running;
 use crate::view::View;
@@ -28,6 +29,7 @@ pub(crate) struct Shared {
     pub(crate) control: CheckpointControl,
     /// How many checkpoints were written, and how long the last one took.
     pub(crate) checkpoints: parking_lot::Mutex<(u64, Duration)>,
+    pub(crate) checkpointing: Arc<Activity>,
     pub(crate) volume: MeasuredVolume,
     pub(crate) drop_thread: DropThread,
     pub(crate) options: StoreOptions,
@@ -60,6 +62,7 @@ impl Shared {
             history,
             control: CheckpointControl::default(),
             checkpoints: parking_lot::Mutex::default(),
+            checkpointing: Arc::default(),
             volume: MeasuredVolume::default(),
             drop_thread,
             options,

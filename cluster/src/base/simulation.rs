@@ -19,6 +19,8 @@ pub enum NodeFault {
     LosesRecords,
     /// Its sequencer ends before its next proposal, as if it had panicked.
     SequencerEnds,
+    /// The disk read that the next log entry needs does not return, while everything else continues.
+    ReadsHang,
 }
 
 /// A bug reintroduced on purpose, to check that a test finds it.
@@ -84,6 +86,10 @@ pub enum Mutation {
     SlowDisksGivenUp,
     /// A purge of the log waits for the slowest member.
     LogPinned,
+    /// A leader that makes no progress keeps leading.
+    StalledLeaderStays,
+    /// The age of records is the difference between this node's clock and times that another leader has logged since.
+    ClocksMixed,
     /// A write to a shard does not check that the shard holds its slot.
     WritesUnfenced,
     /// The same for a read.
@@ -193,9 +199,9 @@ pub(crate) fn has(mutation: Mutation) -> bool {
     process_has(mutation) || running(|simulation| simulation.mutation == Some(mutation)).unwrap_or(false)
 }
 
-/// Waits while the node is starved, which only happens in a simulation.
-pub(crate) async fn wait_for_processor(node: u64) {
-    while has_fault(NodeFault::Starved, node) {
+/// Waits while the node has the fault, which only happens in a simulation.
+pub(crate) async fn wait_out(fault: NodeFault, node: u64) {
+    while has_fault(fault, node) {
         tokio::time::sleep(std::time::Duration::from_millis(1)).await;
     }
 }

@@ -35,7 +35,6 @@ use crate::membership::changes::remove::MemberChanges;
 use crate::membership::changes::{LocalData, disk_recovery, join};
 use crate::membership::roster::autopilot::Autopilot;
 use crate::membership::roster::full_volumes::FullVolumes;
-use crate::membership::roster::hung_disk::HungDisk;
 use crate::membership::roster::own_status::OwnStatus;
 use crate::membership::roster::placement::Placement;
 use crate::membership::roster::settings_drift;
@@ -48,11 +47,10 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 34] = [
+const TASKS: [(&str, When, Run); 33] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
-    ("hung disk", When::Raft, |_, replica| run(HungDisk::default(), replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
     ("failover", When::Raft, |_, replica| failover::run(replica).boxed()),

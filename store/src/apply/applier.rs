@@ -15,6 +15,7 @@ use crate::entry::request::Decided;
 use crate::error::StoreError;
 use crate::indexes;
 use crate::maps::STAGED_KEYS;
+use crate::os::activity::note_step;
 use crate::replicated::member_change::MemberChange;
 use crate::store_shared::Shared;
 use crate::table::key_deletion::on_records;
@@ -230,6 +231,7 @@ impl<'a> Applier<'a> {
                 self.state.prefetch(effects.as_slice());
             }
             let Some(effect) = effects.next() else { break };
+            note_step();
             let last_version = self.state.cluster.last_version;
             let version = effect.version().unwrap_or(last_version);
             // Only the rewrite of a record in the present shape reuses a version.

@@ -10,6 +10,7 @@ use redb::{BackendError, StorageBackend};
 
 use super::failure::StoreFailure;
 use crate::error::StoreError;
+use crate::os::activity::note_step;
 use crate::os::files::DiskFile;
 
 /// One open file as redb sees it.
@@ -47,6 +48,7 @@ impl Backend {
     /// Returns the result, and records its error: after one, redb rejects all further operations, so the whole store
     /// has failed.
     fn noted<T>(&self, result: io::Result<T>) -> io::Result<T> {
+        note_step();
         if let Err(error) = &result {
             let copy = || io::Error::new(error.kind(), error.to_string());
             // If the file is too short, redb reports what is wrong with it.

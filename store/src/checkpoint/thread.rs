@@ -77,7 +77,7 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     shared.options.purge_limit.sync_log();
     let position = job.cluster.applied;
     let is_current = || shared.epoch() == epoch;
-    let written = job.write(file, is_current)?;
+    let written = shared.checkpointing.during(|| job.write(file, is_current))?;
     // Before the writer continues, which has only the space that is left now.
     shared.measure_volume();
 

@@ -65,6 +65,7 @@ impl Duplicates {
         let mut before: Option<(&[u8], &[u8])> = None;
         let mut again = false;
         for (value, key) in entries {
+            crate::os::activity::note_step();
             let same = before.filter(|(before, _)| *before == value);
             if let Some((_, first)) = same {
                 if !again {

@@ -2,6 +2,8 @@
 //!
 //! The traits let tests and the simulation put their own disk and threads here.
 
+#[doc(hidden)]
+pub mod activity;
 pub(crate) mod atomic_file;
 pub(crate) mod checksummed;
 pub(crate) mod drop_thread;

@@ -103,6 +103,12 @@ pub(super) enum Fault {
     Shutdown(Host),
     /// The next read of a file fails.
     FailRead(Host),
+    /// The reads of the node's disk do not return, so it applies no entry.
+    HangReads(Host),
+    /// All reads return.
+    EndHungReads,
+    /// The links of a machine drop the large packets that it sends, and perhaps those for it, until the network is whole.
+    DropLargePackets { of: Host, both_ways: bool },
     /// The node's sequencer ends.
     EndSequencer(Host),
     /// The disk completes work only this often, in milliseconds.
@@ -156,6 +162,9 @@ impl Fault {
             Self::LoseIdentity(_) => "lost identity file",
             Self::Shutdown(_) => "clean stop",
             Self::FailRead(_) => "failing read",
+            Self::HangReads(_) => "hung reads",
+            Self::EndHungReads => return None,
+            Self::DropLargePackets { .. } => "lost large packets",
             Self::EndSequencer(_) => "end of a sequencer",
             Self::DiskPeriod(_, 1) => return None,
             Self::DiskPeriod(..) => "very slow or hung disk",

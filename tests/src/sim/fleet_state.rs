@@ -216,7 +216,9 @@ impl FleetState {
 
     /// Cancels the faults that have yet to strike, and those that no node can notice.
     pub(super) fn disarm(&self) {
-        for fault in [NodeFault::Starved, NodeFault::LosesRecords, NodeFault::SequencerEnds] {
+        for fault in
+            [NodeFault::Starved, NodeFault::LosesRecords, NodeFault::SequencerEnds, NodeFault::ReadsHang]
+        {
             simulation::clear(fault);
         }
         for machine in self.world.machines() {

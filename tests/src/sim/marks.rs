@@ -40,8 +40,11 @@ pub(super) fn filter(directives: &str) -> EnvFilter {
 /// As [`World::new`], and counts the marks of its nodes from zero.
 pub(super) fn counting_world(seed: u64, machines: usize, config: NodeConfig) -> World {
     static SUBSCRIBE: Once = Once::new();
-    // This fails if the log is printed: that subscriber counts, too.
-    SUBSCRIBE.call_once(|| drop(tracing_subscriber::registry().with(filter("off")).with(Marks).try_init()));
+    SUBSCRIBE.call_once(|| match std::env::var("SCENARIO_LOG") {
+        Ok(directives) if cfg!(test) => super::log_output::print_log(&directives),
+        // This fails if the log is printed: that subscriber counts, too.
+        _ => drop(tracing_subscriber::registry().with(filter("off")).with(Marks).try_init()),
+    });
     COUNTS.take();
     World::new(seed, machines, config)
 }

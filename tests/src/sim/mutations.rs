@@ -31,12 +31,13 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
 ];
 
 /// The bugs that only runs with an operator find.
-pub(super) const OPERATOR_MUTATIONS: [Mutation; 5] = [
+pub(super) const OPERATOR_MUTATIONS: [Mutation; 6] = [
     Mutation::VoteWithoutTables,
     Mutation::DisksNotAwaited,
     Mutation::DeadEngineUnnoticed,
     Mutation::SlowDisksGivenUp,
     Mutation::LogPinned,
+    Mutation::StalledLeaderStays,
 ];
 
 /// Those bugs, and the ones that the trials of durability, of shards and of services find.

@@ -1,6 +1,7 @@
 //! One run of one seed: a cluster forms, clients use it while faults happen, everything heals, and then all is checked.
 
 mod operated;
+mod stalled_leader;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

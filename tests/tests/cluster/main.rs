@@ -11,4 +11,5 @@ mod panics;
 mod restarts;
 mod slow_links;
 mod small_disk;
+mod stalled_leader;
 mod upkeep;

@@ -18,10 +18,11 @@ use super::commit_lag::CommitLag;
 use super::disk_times::DiskTimes;
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
+use super::network::Network;
 use super::pacing::Pacing;
 use super::restored_log::RestoredLogCheck;
+use super::stall::StallWatch;
 use super::state_machine::StateMachine;
-use super::streams::Streams;
 use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, Vote, position};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
@@ -69,7 +70,8 @@ pub(crate) struct RaftHandle {
     pub(super) restored_log: Arc<RestoredLogCheck>,
     pub(super) majority: MajorityWatch,
     pub(super) busy_core: Arc<BusyCore>,
-    pub(super) streams: Arc<Streams>,
+    pub(super) network: Arc<Network>,
+    pub(super) stalls: Arc<StallWatch>,
     pub(super) lag: Arc<Mutex<CommitLag>>,
     pub(crate) times: Arc<DiskTimes>,
     pub(crate) pacing: Arc<Pacing>,
@@ -297,7 +299,9 @@ impl RaftHandle {
         let is_purged = |metrics: &Metrics| metrics.purged.is_some_and(|purged| purged.index >= index);
         let purged = self.raft.wait(Some(runtime::ms(PURGE_WAIT_MS))).metrics(is_purged, "the purge").await;
         if purged.is_err() && !simulation::has(Mutation::LogPinned) {
-            self.streams.end(|follower| self.acknowledged_by(follower).is_none_or(|at| at.index < index));
+            self.network
+                .streams
+                .end(|follower| self.acknowledged_by(follower).is_none_or(|at| at.index < index));
         }
         Ok(())
     }
@@ -312,7 +316,7 @@ impl RaftHandle {
         let membership = metrics.membership_config.membership();
         MembershipView {
             voters: membership.voter_ids().collect(),
-            learners: membership.learner_ids().collect(),
+            learners: membership.non_write_voter_ids().collect(),
             is_changing: membership.get_joint_config().len() > 1,
         }
     }
@@ -397,7 +401,7 @@ impl RaftHandle {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         // openraft would wait for the answers to the last appends.
-        self.streams.end(|_| true);
+        self.network.streams.end(|_| true);
     }
 }
 

@@ -12,10 +12,15 @@ use super::wire::{Entry, Vote};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum RaftMessage {
-    Append { request: AppendRequest, report: LeaderReport },
+    Append {
+        request: AppendRequest,
+        report: LeaderReport,
+    },
     Vote(VoteRequest),
     PreVote(VoteRequest),
     TransferLeader(TransferRequest),
+    /// A stalled leader asks whether the voter would do better. The heartbeat lane carries it, which has no large packets.
+    CanWork,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -25,6 +30,7 @@ pub(super) enum RaftAnswer {
     TransferLeader(Result<(), TransferRefusal>),
     /// This node's Raft is not running.
     Stopped,
+    CanWork(bool),
 }
 
 /// Entries for a follower, or none in a heartbeat.

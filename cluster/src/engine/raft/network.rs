@@ -13,12 +13,14 @@ use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 
 use super::codec;
+use super::deliveries::{Attempt, Deliveries, Delivery};
 use super::disk_times::DiskTimes;
+use super::give_way::Abstention;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
 use super::pacing::{Gate, Pacing};
@@ -52,6 +54,8 @@ pub(crate) struct Network {
     pub(super) offering: Offering,
     pub(super) majority: MajorityWatch,
     pub(super) streams: Arc<Streams>,
+    pub(super) deliveries: Arc<Deliveries>,
+    pub(super) abstention: Arc<Abstention>,
     pub(super) times: Arc<DiskTimes>,
     pub(super) pacing: Arc<Pacing>,
 }
@@ -65,19 +69,27 @@ pub(crate) struct Link {
     /// The lane that its appends use.
     appends: Lane,
     gate: Arc<Gate>,
+    delivery: Arc<Delivery>,
+}
+
+impl Network {
+    pub(super) fn link(&self, target: u64, address: String) -> Link {
+        Link {
+            network: self.clone(),
+            target,
+            address,
+            appends: Lane::Raft,
+            gate: self.pacing.gate(target),
+            delivery: self.deliveries.to(target),
+        }
+    }
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Link;
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> Link {
-        Link {
-            network: self.clone(),
-            target,
-            address: node.address.clone(),
-            appends: Lane::Raft,
-            gate: self.pacing.gate(target),
-        }
+        self.link(target, node.address.clone())
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> Link {
@@ -141,6 +153,12 @@ impl Link {
         decode(&answer.ok_or_else(|| unreachable_because("no answer in time"))??)
     }
 
+    /// `None` if the peer does not answer.
+    pub(super) async fn ask_whether_it_can_work(&self, limit: Duration) -> Option<bool> {
+        let answer = self.call(&RaftMessage::CanWork, limit).await.ok()?;
+        Some(matches!(answer, RaftAnswer::CanWork(true)))
+    }
+
     /// The answers to a stream of entries.
     async fn send_entries(
         &self,
@@ -168,7 +186,8 @@ impl Link {
         connection: Connection,
         request: AppendEntriesRequest<TypeConfig>,
     ) -> BoxFuture<'static, BoxFuture<'static, Rpc<AppendResult<TypeConfig>>>> {
-        append(connection, request, self.network.majority.report_for(self.target)).boxed()
+        append(connection, request, self.network.majority.report_for(self.target), self.delivery.attempt())
+            .boxed()
     }
 }
 
@@ -235,6 +254,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
         if self.network.times.is_electing() {
             return Err(unreachable_because("an election is under way"));
         }
+        if self.network.abstention.holds() {
+            return Err(unreachable_because("this node has given way"));
+        }
         match self.call(&RaftMessage::PreVote(rpc.into()), option.hard_ttl()).await? {
             RaftAnswer::Vote(answer) => Ok(answer.into()),
             _ => Err(unexpected()),
@@ -248,6 +270,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let attempt = self.delivery.attempt();
+        let last = snapshot.meta.last_log_id;
         let offered = snapshot::offer(
             Arc::clone(&self.network.peers),
             self.network.offering.clone(),
@@ -259,7 +283,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         tokio::select! {
             // Both arms may be dropped: an offer that is dropped releases the held view.
             biased;
-            answer = offered => answer,
+            answer = offered => answer.inspect(|_| attempt.answered(last)),
             closed = cancel => Err(StreamingError::Closed(closed)),
         }
     }
@@ -285,6 +309,7 @@ async fn append(
     connection: Connection,
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
+    attempt: Attempt,
 ) -> BoxFuture<'static, Rpc<AppendResult<TypeConfig>>> {
     let (previous, last) = span(&request);
     let sent = match encode(&RaftMessage::Append { request: request.into(), report }) {
@@ -294,7 +319,9 @@ async fn append(
     Box::pin(async move {
         let answer =
             connection.reply_of(sent?, APPEND_IDLE_TIMEOUT).await.map_err(|error| unreachable(&error))?;
-        append_response(decode(&answer)?, previous, last)
+        let response = append_response(decode(&answer)?, previous, last)?;
+        attempt.answered(response.as_ref().ok().copied().flatten());
+        Ok(response)
     })
 }
 

@@ -165,10 +165,10 @@ mod tests {
     }
 
     impl Link {
-        fn new(may_hold: bool) -> Self {
+        fn new() -> Self {
             let (requests, waiting) = mpsc::channel(4);
             let send = |request: Request| ready(ready(Ok(Ok(request.entries.len()))).boxed()).boxed();
-            Self { requests, answers: answers(waiting, send, may_hold).boxed() }
+            Self { requests, answers: answers(waiting, send).boxed() }
         }
 
         /// Whether the request is sent at once.
@@ -196,14 +196,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_a_commit_that_an_entry_follows_closely_is_left_out() {
-        assert_eq!(Link::new(true).commits_sent(100, HOLD / 10).await, STREAK);
-        assert_eq!(Link::new(true).commits_sent(100, 2 * HOLD).await, 100);
-        assert_eq!(Link::new(false).commits_sent(100, HOLD / 10).await, 100);
+        assert_eq!(Link::new().commits_sent(100, HOLD / 10).await, STREAK);
+        assert_eq!(Link::new().commits_sent(100, 2 * HOLD).await, 100);
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_last_commit_arrives_and_the_next_ones_are_not_held_back() {
-        let mut link = Link::new(true);
+        let mut link = Link::new();
         link.commits_sent(100, HOLD / 10).await;
         let began = runtime::now();
         assert_eq!(link.answers.next().await, Some(Ok(Ok(0))));
@@ -213,7 +212,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_held_commit_is_sent_when_the_requests_end() {
-        let mut link = Link::new(true);
+        let mut link = Link::new();
         link.commits_sent(100, HOLD / 10).await;
         drop(link.requests);
         assert_eq!(link.answers.collect::<Vec<_>>().now_or_never(), Some(vec![Ok(Ok(0))]));

@@ -101,16 +101,21 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
         RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
-        RaftMessage::Vote(request) => {
-            raft.vote(request.for_voter(handle.vote())).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
-        }
-        RaftMessage::PreVote(request) => {
-            raft.pre_vote(request.for_voter(handle.vote())).await.ok().map(|answer| RaftAnswer::Vote(answer.into()))
-        }
+        RaftMessage::Vote(request) => raft
+            .vote(request.for_voter(handle.vote()))
+            .await
+            .ok()
+            .map(|answer| RaftAnswer::Vote(answer.into())),
+        RaftMessage::PreVote(request) => raft
+            .pre_vote(request.for_voter(handle.vote()))
+            .await
+            .ok()
+            .map(|answer| RaftAnswer::Vote(answer.into())),
         RaftMessage::TransferLeader(request) => {
             let answer = raft.handle_transfer_leader(request.into()).await;
             answer.ok().map(|answer| RaftAnswer::TransferLeader(TransferRefusal::of(answer)))
         }
+        RaftMessage::CanWork => Some(RaftAnswer::CanWork(handle.can_work())),
     };
     reply.send_encoded(&answer.unwrap_or(RaftAnswer::Stopped));
 }

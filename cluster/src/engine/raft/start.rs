@@ -12,6 +12,7 @@ use super::applied::AppliedSignals;
 use super::busy_core::BusyCore;
 use super::commit_lag::CommitLag;
 use super::divergence::DivergenceCheck;
+use super::give_way::Abstention;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
 use super::leadership::{self, Leadership};
@@ -21,8 +22,8 @@ use super::network::Network;
 use super::pacing::Pacing;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
+use super::stall::{Decisions, StallWatch};
 use super::state_machine::StateMachine;
-use super::streams::Streams;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::rpc::client::Peers;
@@ -43,6 +44,7 @@ pub(crate) struct RaftParts {
     pub(crate) complete_until: Option<Position>,
     /// Whether this node starts elections; see [`RaftHandle::campaigns`].
     pub(crate) campaigns: bool,
+    pub(crate) decisions: Decisions,
 }
 
 /// Starts Raft. The second value is the task that watches the leadership, for the caller to run.
@@ -60,29 +62,31 @@ pub(crate) async fn start(
     let mut log_store = LogStore::new(parts.log.clone(), Arc::clone(&counters));
     log_store.executor = parts.peers.runtimes().own.clone();
     let times = Arc::clone(&log_store.times);
-    let streams = Arc::new(Streams::default());
     let pacing = Pacing::new(majority.clone(), runtime::ms(parts.config.heartbeat_ms));
     let network = Network {
         pacing: Arc::clone(&pacing),
         peers: Arc::clone(&parts.peers),
         offering: parts.offering,
         majority: majority.clone(),
-        streams: Arc::clone(&streams),
+        streams: Arc::default(),
+        deliveries: Arc::default(),
+        abstention: Arc::new(Abstention::new(&parts.config)),
         times: Arc::clone(&times),
     };
-    let starting = Raft::new(
-        parts.node,
-        Arc::new(config),
-        network,
-        log_store,
-        StateMachine::new(
-            parts.store,
-            parts.log.clone(),
-            parts.applied,
-            counters,
-            parts.peers.runtimes().clone(),
-        ),
-    );
+    let runtimes = parts.peers.runtimes().clone();
+    let state_machine =
+        StateMachine::new(Arc::clone(&parts.store), parts.log.clone(), parts.applied, counters, runtimes)
+            .of_node(parts.node);
+    let stalls = StallWatch {
+        store: parts.store,
+        log: parts.log.clone(),
+        decisions: parts.decisions,
+        applying: Arc::clone(&state_machine.activity),
+        hung_after: parts.config.hung_after(),
+        waits: Mutex::default(),
+    };
+
+    let starting = Raft::new(parts.node, Arc::new(config), network.clone(), log_store, state_machine);
     let raft = log_filter::filtered(starting).await.map_err(failed)?;
     let metrics = raft.metrics();
     majority.begin(metrics.clone());
@@ -97,7 +101,8 @@ pub(crate) async fn start(
         divergence: Arc::new(divergence),
         restored_log: Arc::new(restored_log),
         majority,
-        streams,
+        network: Arc::new(network),
+        stalls: Arc::new(stalls),
         times,
         pacing,
         placement: Arc::default(),

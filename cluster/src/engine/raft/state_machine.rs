@@ -12,6 +12,7 @@ use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tabularaft_store::log::RaftLog;
+use tabularaft_store::os::activity::Activity;
 use tabularaft_store::{Batch, Staging, Store, StoreError, View};
 
 use super::applied::AppliedSignals;
@@ -20,7 +21,7 @@ use super::{codec, wire};
 use crate::base::counters::Counters;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
-use crate::base::simulation::{self, Mutation};
+use crate::base::simulation::{self, Mutation, NodeFault};
 
 /// How many entries are applied before the view is published and other tasks may run.
 const RUN_ENTRIES_MAX: usize = 256;
@@ -44,6 +45,9 @@ pub(crate) struct StateMachine {
     applied: AppliedSignals,
     counters: Arc<Counters>,
     runtimes: Runtimes,
+    pub(super) activity: Arc<Activity>,
+    /// Names the node to the faults of a simulation.
+    node: u64,
 }
 
 impl StateMachine {
@@ -54,7 +58,11 @@ impl StateMachine {
         counters: Arc<Counters>,
         runtimes: Runtimes,
     ) -> Self {
-        Self { store, log, applied, counters, runtimes }
+        Self { store, log, applied, counters, runtimes, activity: Arc::default(), node: 0 }
+    }
+
+    pub(super) fn of_node(self, node: u64) -> Self {
+        Self { node, ..self }
     }
 
     /// Waits while the checkpoint is too far behind: this is the backpressure of a slow disk on writers of disc
@@ -168,14 +176,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        let activity = Arc::clone(&self.activity);
         let mut runs = entries.ready_chunks(RUN_ENTRIES_MAX);
         while let Some(run) = runs.next().await {
             let began = runtime::now();
             let mut run = run.into_iter().collect::<io::Result<Vec<_>>>()?.into_iter();
             while !run.as_slice().is_empty() {
                 self.wait_for_checkpoint().await;
+                simulation::wait_out(NodeFault::ReadsHang, self.node).await;
                 self.runtimes.before_long_step().await;
-                for (responder, applied) in self.apply_run(&mut run)? {
+                for (responder, applied) in activity.during(|| self.apply_run(&mut run))? {
                     responder.send(applied);
                 }
             }
@@ -200,7 +210,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         simulation::mark!("snapshot taken on");
         let store = Arc::clone(&self.store);
-        runtime::blocking(move || store.install(*staging))
+        let activity = Arc::clone(&self.activity);
+        runtime::blocking(move || activity.during(|| store.install(*staging)))
             .await
             .map_err(io::Error::other)?
             .map_err(io::Error::other)?;

@@ -43,7 +43,12 @@ pub(crate) async fn run(raft: RaftHandle, config: NodeConfig) {
             (role.state.is_leader() && has_others).then_some(role.vote.leader_id.term)
         });
         let continues = match led_term {
-            Some(term) => lead(&raft, term, timeout, look_every).await.is_ok(),
+            Some(term) => tokio::select! {
+                // Both arms may be dropped. Asking the voters must not delay a heartbeat.
+                biased;
+                led = lead(&raft, term, timeout, look_every) => led.is_ok(),
+                never = raft.give_way_when_stalled(&config) => match never {},
+            },
             None => role.changed().await.is_ok(),
         };
         if !continues {

@@ -38,6 +38,13 @@ impl ClusterTime {
         }
     }
 
+    /// The clock, for a comparison with the marks of a view that has this logged value. The clock of another leader
+    /// may be far behind this node's, so the marks that it has logged would look old at once.
+    pub(super) fn now_beside(&mut self, logged_ms: Option<u64>, now: Instant) -> u64 {
+        self.follow(logged_ms, now);
+        self.at(now)
+    }
+
     /// Called when the value that this node created at `made` is certain to be the last logged one.
     pub(super) fn logged(&mut self, at_ms: u64, made: Instant) {
         *self = Self { logged_ms: Some(at_ms), since: made };

@@ -7,6 +7,7 @@ use super::Replica;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::error::WriteError;
+use crate::engine::raft::Stage;
 
 /// What has stopped this node from writing.
 #[derive(Debug, Clone)]
@@ -33,10 +34,7 @@ impl Replica {
 
     /// For how long the log has waited for the disk, at least.
     pub(crate) fn sync_pending_for(&self) -> Option<Duration> {
-        let (now, mut pending) = (runtime::now(), self.pending_sync.lock());
-        let since = |index| pending.filter(|(before, _)| *before == index).map_or(now, |(_, since)| since);
-        *pending = self.log.first_pending().map(|index| (index, since(index)));
-        pending.map(|(_, since)| now - since)
+        self.raft()?.waited_at(Stage::Sync)
     }
 
     /// The same, if that counts as hung.

@@ -19,7 +19,7 @@ use crate::base::runtimes::Tasks;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::{StartError, WriteError};
-use crate::engine::raft::{AppliedSignals, Hearing, Leadership, Offering, RaftHandle, RaftParts};
+use crate::engine::raft::{AppliedSignals, Decisions, Hearing, Leadership, Offering, RaftHandle, RaftParts};
 use crate::engine::replica::crash_state::CrashState;
 use crate::engine::replica::read_index::ReadIndex;
 use crate::engine::rpc::client::Peers;
@@ -72,8 +72,6 @@ pub(crate) struct Replica {
     pub(crate) peers: Arc<Peers>,
     pub(crate) sources: Arc<ViewLeases>,
     pub(crate) held_views: HeldViews,
-    /// The first entry that waited for the disk at the last check, and since when it has.
-    pub(super) pending_sync: Mutex<Option<(u64, Instant)>>,
     /// See `members::details::drain_order`.
     pub(crate) drained_at: Mutex<Option<u64>>,
     /// Tells the sequencer how much it may accept for the disk.
@@ -151,7 +149,6 @@ impl Replica {
             sources: Arc::new(ViewLeases::new(COPIES_MAX, peers.runtimes().own.clone())),
             peers,
             held_views: HeldViews::default(),
-            pending_sync: Mutex::default(),
             drained_at: Mutex::default(),
             voter_space: Arc::default(),
             digests: Digests::default(),
@@ -213,6 +210,7 @@ impl Replica {
     pub(crate) async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
         let Some(mut idle) = self.idle.lock().take() else { return Ok(false) };
         idle.applied.send_all(&self.store.view());
+        let activity = Arc::default();
         let parts = RaftParts {
             node: self.node(),
             config: self.config.clone(),
@@ -225,6 +223,7 @@ impl Replica {
             contradicted_by: idle.contradicted_by,
             complete_until: self.complete_until(),
             campaigns,
+            decisions: Decisions::new(Arc::clone(&activity), &self.work),
         };
         let (raft, watching) =
             crate::engine::raft::start(parts).await.map_err(|error| StartError::Raft(error.to_string()))?;
@@ -246,6 +245,7 @@ impl Replica {
             },
             voter_space: Arc::clone(&self.voter_space),
             unconfirmed,
+            activity,
             runtimes: self.peers.runtimes().clone(),
         };
         let _ = self.raft.set((raft, read_index));

@@ -71,19 +71,25 @@ impl Reconcile for Expiry {
             log_time(replica, &view, &tables, time, now).await?;
             // A held view would keep the space of all that is deleted meanwhile.
             drop(view);
-            let now_ms = match simulation::has(Mutation::WallClockTrusted) {
-                true => time.at(now).max(runtime::unix_ms().saturating_sub(began_unix_ms)),
-                false => time.at(now),
-            };
             for (table, ttl_ms) in &tables {
+                let view = replica.store.view();
+                let now_ms = if simulation::has(Mutation::ClocksMixed) {
+                    time.at(now)
+                } else {
+                    time.now_beside(view.logged_ms(), runtime::now())
+                };
+                let now_ms = match simulation::has(Mutation::WallClockTrusted) {
+                    true => now_ms.max(runtime::unix_ms().saturating_sub(began_unix_ms)),
+                    false => now_ms,
+                };
                 // The clock has not yet counted a whole time to live, so no record is certain to have expired.
                 let Some(written_by_ms) = now_ms.checked_sub(*ttl_ms) else { continue };
-                delete_expired(replica, *table, written_by_ms, &mut self.looked).await?;
+                delete_expired(replica, view, *table, written_by_ms, &mut self.looked).await?;
             }
             Ok::<(), Failure>(())
         };
         match done.await {
-            Ok(()) => next_look(&replica.store.view(), &tables, time, now),
+            Ok(()) => next_look(&replica.store.view(), &tables, time, runtime::now()),
             Err(why) => {
                 tracing::debug!(%why, "records whose time has passed are not deleted yet");
                 Next::Soon
@@ -148,11 +154,11 @@ async fn log_time(
 /// Deletes what was certainly written at or before a time, and not written again since.
 async fn delete_expired(
     replica: &Replica,
+    view: Arc<View>,
     table: TableId,
     written_by_ms: u64,
     looked: &mut BTreeMap<TableId, u64>,
 ) -> Result<(), Failure> {
-    let view = replica.store.view();
     let Some(version) = view.written_by(written_by_ms) else { return Ok(()) };
     if looked.get(&table).is_some_and(|gone| version <= *gone)
         || view.table(table).is_none_or(|copy| copy.is_loading())

@@ -1,5 +1,6 @@
 //! The sequencer's pure core: requests go in, effects or a rejection come out.
 
+use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
 use super::bag_forms::BagForms;
@@ -61,10 +62,12 @@ impl Decider {
         let mut pending =
             PendingEffects::new(state, &mut self.bags, self.rules, owner, self.next_version, request);
         for guard in &request.guards {
+            note_step();
             check(guard, &pending, &mut self.recent)?;
         }
         let mut results = Vec::with_capacity(request.ops.len());
         for op in &request.ops {
+            note_step();
             results.push(operate(&mut pending, op)?);
             pending.check_bytes()?;
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{IndexValues, TableId};
+use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{IndexView, TableView};
 
 use super::guard::Space;
@@ -52,6 +53,7 @@ pub(super) fn changed_entries(
         emptied.map(|(table, entry)| ChangedEntry { table, space: Space::Primary, entry }).collect();
     let (mut old, mut new) = (IndexValues::default(), IndexValues::default());
     for ((table, key), row) in &pending.rows {
+        note_step();
         let Some(followed) = followed.0.get(table) else { continue };
         let Some(copy) = pending.state.view.table(*table) else { continue };
         let before = pending.state.row(copy, key)?;

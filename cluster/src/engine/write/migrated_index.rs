@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, TableDef, Upgrade};
+use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Duplicates, StoredRecord, TableView};
 
 use crate::engine::write::{DUPLICATES_LISTED_MAX, Rejection, refuse_duplicates};
@@ -78,7 +79,10 @@ impl Migrated<'_> {
                 }
             },
         );
-        entries.sort_unstable();
+        entries.sort_unstable_by(|one, other| {
+            note_step();
+            one.cmp(other)
+        });
         let in_order = entries.iter().map(|(value, key)| (value.as_slice(), key.as_slice()));
         let found = Duplicates::among(in_order, DUPLICATES_LISTED_MAX);
         refuse_duplicates(self.copy, self.index, Some(&self.keys), &found)
@@ -88,7 +92,9 @@ impl Migrated<'_> {
     /// cannot be read or migrated: another check finds those.
     fn each(&self, of: impl Fn(&StoredRecord<'_>) -> bool, mut take: impl FnMut(&[u8], &[u8])) {
         let mut values = IndexValues::default();
-        for stored in self.copy.rows().filter_map(Result::ok).filter(|stored| of(stored)) {
+        for stored in
+            self.copy.rows().inspect(|_| note_step()).filter_map(Result::ok).filter(|stored| of(stored))
+        {
             let record = self.upgrade.record(stored.record_version(), stored.value());
             let Ok(record) = record else { continue };
             if self.keys.values(&self.next.shape, &record, &mut values).is_ok() {

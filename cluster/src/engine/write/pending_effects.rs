@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{Layout, TableId};
+use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
 
 use super::bag_forms::BagForms;
@@ -158,6 +159,7 @@ impl<'a> PendingEffects<'a> {
         self.bags.candidates((table, key), layout, record, |forms| {
             let failed = |error| not_applicable(copy.def(), error);
             for stored in copy.prefix(key) {
+                note_step();
                 let stored = stored.map_err(failed)?;
                 forms.add(copy, stored.key(), &copy.record_bytes(&stored).map_err(failed)?);
             }
@@ -187,6 +189,7 @@ impl<'a> PendingEffects<'a> {
     }
 
     pub(super) fn push(&mut self, effect: Effect) {
+        note_step();
         self.bytes += effect.bytes_max();
         self.effects.push(effect);
     }

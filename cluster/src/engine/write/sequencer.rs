@@ -6,6 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 
+use tabularaft_store::os::activity::Activity;
 use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -39,6 +40,7 @@ pub(crate) struct Sequencer {
     pub(crate) voter_space: SharedVoterSpace,
     pub(crate) unconfirmed: mpsc::Sender<Unconfirmed>,
     pub(crate) runtimes: Runtimes,
+    pub(crate) activity: Arc<Activity>,
 }
 
 /// What the sequencer knows while it leads one term.
@@ -185,10 +187,12 @@ impl Sequencer {
         while let Some(work) = next {
             match work {
                 Work::Batch { batch, reply } => self.take(state, &mut open, batch, reply).await?,
-                Work::Lock { node, keys, reply } => {
-                    state.locks.ask(node, keys, reply, state.decider.state(&open.view))
+                Work::Lock { node, keys, reply } => self
+                    .activity
+                    .during(|| state.locks.ask(node, keys, reply, state.decider.state(&open.view))),
+                Work::Unlock(lock) => {
+                    self.activity.during(|| state.locks.release(lock, state.decider.state(&open.view)))
                 }
-                Work::Unlock(lock) => state.locks.release(lock, state.decider.state(&open.view)),
             }
             let has_room = open.entry == entry && open.bytes < ENTRY_BYTES;
             next = if has_room { self.waiting(state) } else { None };
@@ -234,7 +238,7 @@ impl Sequencer {
             }
 
             let (exclusive, releases) = (request.is_exclusive(), request.releases);
-            outcomes.push(self.decide(state, open, id, completed_below, request));
+            outcomes.push(self.activity.during(|| self.decide(state, open, id, completed_below, request)));
             if let Some(lock) = releases {
                 state.locks.release(lock, state.decider.state(&open.view));
             }
@@ -350,7 +354,7 @@ impl Sequencer {
         if open.needs_sync {
             state.of.unsynced.end();
         }
-        simulation::wait_for_processor(self.raft.node()).await;
+        simulation::wait_out(NodeFault::Starved, self.raft.node()).await;
         if simulation::take_fault(NodeFault::SequencerEnds, self.raft.node()) {
             self.work.close();
             return Err(SessionOver);

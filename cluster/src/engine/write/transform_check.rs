@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::__private::{Reader, unless_it_panics};
 use tabularaft_schema::{IndexDef, Layout, Schema, SchemaError, TableDef, TableName, Upgrade};
+use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, StoreError, StoredRecord, TableView};
 
 use crate::base::progress::Progress;
@@ -57,6 +58,7 @@ impl Reshaping {
         on_progress: &dyn Fn(Progress),
     ) -> Result<(), Rejection> {
         for (number, stored) in (0..).zip(copy.rows()) {
+            note_step();
             if number % RECORDS_PER_REPORT == 0 {
                 on_progress(Progress::of_records(number, copy.len()));
             }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tabularaft_schema::{IndexDef, IndexError, IndexKeys, IndexValues, SchemaChange, TableDef, TableName};
+use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Duplicates, IndexBounds, IndexState, IndexView, TableView, View, key_of_storage_key};
 
 use super::index_changes::gather;
@@ -23,6 +24,7 @@ pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<Unique
     let mut claims = BTreeMap::new();
     let mut values = IndexValues::default();
     for ((table, key), row) in &pending.rows {
+        note_step();
         let (Some(row), Some(copy)) = (row, pending.state.view.table(*table)) else { continue };
         for (position, index) in copy.indexes().iter().enumerate().filter(|(_, index)| index.is_enforced()) {
             require_complete(copy, index)?;

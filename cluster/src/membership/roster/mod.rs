@@ -4,7 +4,6 @@ mod api;
 pub(crate) mod autopilot;
 pub(crate) mod details;
 pub(crate) mod full_volumes;
-pub(crate) mod hung_disk;
 pub(crate) mod leadership;
 pub(crate) mod own_status;
 pub(crate) mod placement;

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use crate::base::text::duration_text;
-use crate::engine::raft::Hearing;
+use crate::engine::raft::{Hearing, Stage, Stall};
 
 /// What a node knows about itself.
 pub(super) struct Facts {
@@ -31,6 +30,7 @@ pub(super) struct ReplicaFacts {
     /// It has applied the entry that announces this incarnation, and so all that was committed before its start.
     pub(super) is_announced: bool,
     pub(super) is_behind: bool,
+    pub(super) stall: Option<Stall>,
 }
 
 /// Why a node does not participate in Raft.
@@ -137,7 +137,7 @@ fn member(replica: &ReplicaFacts) -> Option<String> {
 }
 
 fn disk(replica: &ReplicaFacts) -> Option<String> {
-    let hung = |waited| format!("an fsync of the log has been pending for {}", duration_text(waited));
+    let hung = |waited| Stall { stage: Stage::Sync, waited }.to_string();
     replica.disk_failure.clone().or_else(|| replica.disk_hung_for.map(hung))
 }
 
@@ -155,7 +155,10 @@ fn quorum(replica: &ReplicaFacts) -> Option<String> {
 }
 
 fn caught_up(replica: &ReplicaFacts) -> Option<String> {
-    if replica.is_leading {
+    // The checks `disk` and `quorum` report the other stages.
+    if let Some(stall @ Stall { stage: Stage::Decide | Stage::Apply, .. }) = replica.stall {
+        Some(stall.to_string())
+    } else if replica.is_leading {
         None
     } else if !replica.is_announced {
         Some("this node has not caught up with the log yet".to_owned())

@@ -84,6 +84,9 @@ impl FleetState {
             Fault::KillAll => self.kill_all(),
             Fault::Shutdown(host) => self.shut_down(*host),
             Fault::FailRead(host) => self.world.machine(*host).disk.fail_next_read(true),
+            Fault::HangReads(host) => self.inject_node_fault(NodeFault::ReadsHang, *host),
+            Fault::EndHungReads => simulation::clear(NodeFault::ReadsHang),
+            Fault::DropLargePackets { of, both_ways } => self.drop_large_packets(*of, *both_ways),
             Fault::EndSequencer(host) => self.inject_node_fault(NodeFault::SequencerEnds, *host),
             Fault::DiskPeriod(host, ms) => self.world.machine(*host).disk_period_ms = *ms,
             Fault::SmallVolume(host, bytes) => self.world.machine(*host).disk.leave_free(Some(*bytes)),
@@ -221,6 +224,16 @@ impl FleetState {
         let mut wires = self.world.network.wires();
         wires.block(a, b);
         wires.block(b, a);
+    }
+
+    fn drop_large_packets(&self, of: Host, both_ways: bool) {
+        let mut wires = self.world.network.wires();
+        for other in (0..self.world.machines().len()).filter(|other| *other != of) {
+            wires.drop_large_packets(of, other);
+            if both_ways {
+                wires.drop_large_packets(other, of);
+            }
+        }
     }
 
     fn cut_all(&mut self) {

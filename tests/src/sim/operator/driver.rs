@@ -231,7 +231,7 @@ impl Operator {
         let machines = stage.world.machines();
         let Some(machine) = self.random.pick(machines) else { return };
         let host = machine.number;
-        let chosen = match self.random.below(7) {
+        let chosen = match self.random.below(9) {
             0 => vec![Fault::Shutdown(host)],
             1 => (0..machines.len()).map(Fault::Shutdown).collect(),
             2 => vec![Fault::FailRead(host)],
@@ -239,6 +239,14 @@ impl Operator {
             5 if !self.swarm.has_slow_disks() => {
                 faults.later(now_ms, 1_000, 9_000, Fault::DiskPeriod(host, 1));
                 vec![Fault::DiskPeriod(host, u64::MAX)]
+            }
+            6 => {
+                faults.later(now_ms, 1_000, 14_000, Fault::EndHungReads);
+                vec![Fault::HangReads(host)]
+            }
+            7 => {
+                faults.later(now_ms, 1_000, 14_000, Fault::Heal);
+                vec![Fault::DropLargePackets { of: host, both_ways: self.random.once_in(2) }]
             }
             _ => Vec::new(),
         };

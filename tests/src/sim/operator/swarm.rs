@@ -45,6 +45,10 @@ impl Swarm {
         self.has("slow disks", 8)
     }
 
+    pub(in crate::sim) fn stalls_the_leader(&self) -> bool {
+        self.has("stalled leader", 5)
+    }
+
     pub(super) fn deploys(&self) -> bool {
         self.has("deployments", 2)
     }

@@ -48,6 +48,10 @@ impl Run {
             }
             self.heal()?;
         }
+        if swarm.stalls_the_leader() {
+            self.stall_the_leader()?;
+            self.heal()?;
+        }
         if swarm.diskless().is_none() && random.once_in(3) {
             self.restart_unevenly(&mut random)?;
         }
@@ -217,7 +221,7 @@ impl Run {
         Ok(())
     }
 
-    fn pass(&mut self, ms: u64) -> Result<(), String> {
+    pub(super) fn pass(&mut self, ms: u64) -> Result<(), String> {
         (0..ms).try_for_each(|_| self.step())
     }
 

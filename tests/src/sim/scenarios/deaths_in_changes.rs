@@ -159,9 +159,14 @@ fn a_join_in_the_middle_of_which_somebody_dies_comes_to_be() {
 #[test]
 fn a_leader_whose_successor_leaves_during_the_hand_over_keeps_writing() {
     let mut races = 0;
-    for asked_after_ms in (0..36).step_by(3) {
+    // The leave begins after 12 ms, so the hand-over begins before it or after it.
+    for asked_after_ms in (0..30).step_by(2) {
         let mut world = formed(1, 2);
-        let leaving = world.machine(1).spawn(|node| async move { node.leave().await }).unwrap();
+        let leaving = world.machine(1).spawn(|node| async move {
+            tokio::time::sleep(std::time::Duration::from_millis(12)).await;
+            node.leave().await
+        });
+        let leaving = leaving.unwrap();
         world.wait(asked_after_ms, |_| false);
         drop(world.machine(LEADER).spawn(|node| async move { node.transfer_leader(None).await }));
         assert!(world.wait(60_000, |_| leaving.is_finished()), "after {asked_after_ms} ms");

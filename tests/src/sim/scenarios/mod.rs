@@ -17,4 +17,6 @@ pub(crate) mod narrow_links;
 pub(crate) mod new_addresses;
 pub(crate) mod paused_leader;
 pub(crate) mod record_ends;
+mod stalled_leaders;
+mod time_to_live;
 pub(crate) mod voters_lose_power;

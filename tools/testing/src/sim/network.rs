@@ -4,6 +4,7 @@
 //! again; packets that a partition holds back are delivered once it is healed. Everything that happens goes into a
 //! digest.
 
+mod large_packets;
 mod sockets;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,6 +14,7 @@ use std::task::Waker;
 
 use parking_lot::{Mutex, MutexGuard};
 
+use self::large_packets::LargePackets;
 use super::event_counts::EventCounts;
 use super::pace::Paces;
 use super::packet::{Event, What};
@@ -69,6 +71,7 @@ pub struct Wires {
     /// What a partition holds back, by when it was sent.
     held: BTreeMap<u64, Event>,
     blocked: BTreeSet<(Host, Host)>,
+    large_packets: LargePackets,
     slow_ms: u64,
     loses_one_in: u64,
     pub paces: Paces,
@@ -150,6 +153,7 @@ impl Wires {
             sent: 0,
             held: BTreeMap::new(),
             blocked: BTreeSet::new(),
+            large_packets: LargePackets::default(),
             slow_ms: 0,
             loses_one_in: 0,
             paces: Paces::default(),
@@ -178,13 +182,16 @@ impl Wires {
         while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 <= now_ms) {
             let ((_, number), event) = entry.remove_entry();
             let Some(way) = self.way(event.connection, event.to) else { continue };
-            if self.blocked.contains(&way) {
+            if self.large_packets.hold(way, &event, now_ms) {
+                self.held.insert(number, event);
+            } else if self.blocked.contains(&way) {
                 self.tally.count("packet held back by a partition");
                 self.held.insert(number, event);
             } else if !self.dark.contains(&way.1) {
                 self.deliver(event);
             }
         }
+        self.give_up_large_packets();
         self.connections.retain(|_, ends| ends.iter().any(|end| end.stage != Stage::Gone));
     }
 
@@ -196,6 +203,7 @@ impl Wires {
     /// Ends all partitions.
     pub fn heal(&mut self) {
         self.blocked.clear();
+        self.large_packets = LargePackets::default();
         // They arrive before everything that was sent later: what was due by now has been held back too.
         for (number, event) in std::mem::take(&mut self.held) {
             self.events.insert((self.now_ms + 1, number), event);

@@ -1,0 +1,122 @@
+//! A leader whose work is stalled gives way to a voter that can work; see decision 0022.
+//!
+//! An ordinary hand-over waits until the successor has the whole log, which is what a stalled leader may be unable to
+//! send. So the leader only tells the voters that its lease is over, stops its heartbeats, and does not stand:
+//!
+//! ```text
+//! unsafe: n1 cannot send entry 8 -> it stops leading -> its log is the longest -> it is elected again -> ...
+//! safe:   n1 cannot send entry 8 -> it stops leading, and abstains -> n2 and n3 elect one of them
+//! ```
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tabularaft_schema::NodeId;
+
+use super::handle::RaftHandle;
+use super::stall::{Stage, Stall};
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::config::node::NodeConfig;
+
+/// For how many election timeouts a node that has given way does not stand. Afterwards it may be the only voter that
+/// can win.
+const ABSTAINED_ELECTIONS: u32 = 5;
+/// For how long no leader prefers such a node as its successor. Only a leader notices that a link drops its entries.
+const AVOIDED_FOR: Duration = Duration::from_secs(600);
+
+/// When this node last gave way.
+pub(super) struct Abstention {
+    since: Mutex<Option<Instant>>,
+    lasts: Duration,
+}
+
+impl Abstention {
+    pub(super) fn new(config: &NodeConfig) -> Self {
+        Self { since: Mutex::default(), lasts: runtime::ms(config.election_ms) * ABSTAINED_ELECTIONS }
+    }
+
+    /// Whether this node starts no election now.
+    pub(super) fn holds(&self) -> bool {
+        self.began_within(self.lasts)
+    }
+
+    fn began_within(&self, duration: Duration) -> bool {
+        self.since.lock().is_some_and(|since| runtime::now() < since + duration)
+    }
+}
+
+impl RaftHandle {
+    /// Runs beside the heartbeats of a leader.
+    pub(super) async fn give_way_when_stalled(&self, config: &NodeConfig) -> Infallible {
+        loop {
+            runtime::sleep(runtime::ms(config.election_ms / 2)).await;
+            let Some(stall) = self.lasting_stall() else { continue };
+            let Some(successor) = self.working_successor(stall, config).await else { continue };
+            // The work may have continued while the voters were asked.
+            if self.lasting_stall().is_none() {
+                continue;
+            }
+
+            simulation::mark!("leader that gave way");
+            tracing::warn!(why = %stall, successor, "this leader makes no progress, and gives way");
+            *self.network.abstention.since.lock() = Some(runtime::now());
+            if let Err(error) = self.hand_over_to(successor).await {
+                tracing::warn!(%error, "the leader cannot give way");
+            }
+        }
+    }
+
+    /// A stall that has lasted twice as long as it takes to count as one. So voters that wait for the same reason,
+    /// and began a little later, know of their own stalls by now.
+    fn lasting_stall(&self) -> Option<Stall> {
+        let may_give_way = !self.network.abstention.holds() && !simulation::has(Mutation::StalledLeaderStays);
+        self.stall().filter(|stall| may_give_way && stall.waited >= 2 * self.stalls.hung_after)
+    }
+
+    /// The voter with the longest log among those that can work, if those can elect a leader.
+    async fn working_successor(&self, stall: Stall, config: &NodeConfig) -> Option<NodeId> {
+        let others = self.membership().voters.into_iter().filter(|voter| *voter != self.node());
+        let asked =
+            others.map(|voter| async move { self.voter_can_work(voter, config).await.then_some(voter) });
+        let mut working: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().collect();
+        let successor = self.most_up_to_date(&working)?;
+
+        // This node cannot save a vote while its log hangs, and refuses a candidate that lacks its last entries.
+        if matches!(stall.stage, Stage::Decide | Stage::Apply) {
+            working.insert(self.node());
+        }
+        let elects = self
+            .voter_sets()
+            .iter()
+            .all(|voters| voters.keys().filter(|voter| working.contains(voter)).count() > voters.len() / 2);
+
+        elects.then_some(successor)
+    }
+
+    async fn voter_can_work(&self, voter: NodeId, config: &NodeConfig) -> bool {
+        let limit = runtime::ms(config.election_ms);
+        let link = self.network.link(voter, self.address_of(voter).unwrap_or_default());
+        if let Some(can_work) = link.ask_whether_it_can_work(limit).await {
+            return can_work;
+        }
+
+        // Releases up to 0.1.2 do not know the question. They answer no heartbeat while their disk hangs.
+        let last_contact = self.last_contacts().get(&voter).copied().flatten();
+        last_contact.is_some_and(|at| runtime::now() < at + limit)
+    }
+
+    /// Whether this node would do better than a stalled leader.
+    pub(super) fn can_work(&self) -> bool {
+        let has_slow_disk = self.times.last_sync().is_some_and(|took| took >= self.stalls.hung_after);
+        self.stall().is_none() && !has_slow_disk && self.status().fatal.is_none()
+    }
+
+    /// Whether this node has given way in the last minutes.
+    pub(crate) fn has_given_way(&self) -> bool {
+        self.network.abstention.began_within(AVOIDED_FOR)
+    }
+}
