@@ -40,6 +40,8 @@ pub(super) struct FleetState {
     /// When each machine was last asked to join.
     asked: BTreeMap<Host, u64>,
     pub(super) data_dirs: DataDirs,
+    /// The machines whose disk reads do not return.
+    pub(super) hung_reads: BTreeSet<Host>,
     ram_copies: RamCopies,
     copy_modes: CopyModes,
 }
@@ -66,6 +68,7 @@ impl FleetState {
             failed: BTreeSet::new(),
             asked: BTreeMap::new(),
             data_dirs: DataDirs::default(),
+            hung_reads: BTreeSet::new(),
             ram_copies: RamCopies::default(),
             copy_modes: CopyModes::default(),
         }
@@ -215,7 +218,8 @@ impl FleetState {
     }
 
     /// Cancels the faults that have yet to strike, and those that no node can notice.
-    pub(super) fn disarm(&self) {
+    pub(super) fn disarm(&mut self) {
+        self.hung_reads.clear();
         for fault in
             [NodeFault::Starved, NodeFault::LosesRecords, NodeFault::SequencerEnds, NodeFault::ReadsHang]
         {

@@ -84,8 +84,8 @@ impl FleetState {
             Fault::KillAll => self.kill_all(),
             Fault::Shutdown(host) => self.shut_down(*host),
             Fault::FailRead(host) => self.world.machine(*host).disk.fail_next_read(true),
-            Fault::HangReads(host) => self.inject_node_fault(NodeFault::ReadsHang, *host),
-            Fault::EndHungReads => simulation::clear(NodeFault::ReadsHang),
+            Fault::HangReads(host) => self.hang_reads(*host),
+            Fault::EndHungReads => self.end_hung_reads(),
             Fault::DropLargePackets { of, both_ways } => self.drop_large_packets(*of, *both_ways),
             Fault::EndSequencer(host) => self.inject_node_fault(NodeFault::SequencerEnds, *host),
             Fault::DiskPeriod(host, ms) => self.world.machine(*host).disk_period_ms = *ms,
@@ -224,6 +224,16 @@ impl FleetState {
         let mut wires = self.world.network.wires();
         wires.block(a, b);
         wires.block(b, a);
+    }
+
+    fn hang_reads(&mut self, host: Host) {
+        self.hung_reads.insert(host);
+        self.inject_node_fault(NodeFault::ReadsHang, host);
+    }
+
+    fn end_hung_reads(&mut self) {
+        self.hung_reads.clear();
+        simulation::clear(NodeFault::ReadsHang);
     }
 
     fn drop_large_packets(&self, of: Host, both_ways: bool) {

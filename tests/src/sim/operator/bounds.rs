@@ -38,7 +38,9 @@ impl Bounds {
                 }
                 let metrics = node.metrics();
                 check_always(node, &metrics)?;
-                let long_log = why_too_long(&metrics).filter(|_| machine.disk_period_ms == 1);
+                // A purge needs a checkpoint, and so a disk that answers.
+                let can_purge = machine.disk_period_ms == 1 && !stage.hung_reads.contains(&machine.number);
+                let long_log = why_too_long(&metrics).filter(|_| can_purge);
                 Ok(long_log.or_else(|| self.why_stale(node, now_ms).filter(|_| metrics.ready)))
             });
             let broken = broken.transpose().map_err(|why: String| format!("{}: {why}", machine.name))?;

@@ -41,6 +41,8 @@ impl Run {
         };
         self.stage.apply(&fault);
         self.stage.tally.count("checked: writes while the leader is stalled");
+        // The leader needs waiting work of its own, since a link may drop the writes that others forward.
+        drop(self.stage.world.machine(leader).spawn(|node| probe(node, LARGE_BYTES)));
 
         let writing =
             self.stage.world.machine(writer).spawn(write_until_steady).ok_or("the writer is gone")?;
