@@ -12,6 +12,8 @@ pub const FIRST: u8 = 1;
 pub const LAYOUTS: u8 = 2;
 
 /// Layouts remember declarations, describe tagged enums, and mark fields, such as that at which a record expires.
+///
+/// Release 0.1.2 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const DECLARATIONS: u8 = 3;
 
 /// The newest level that this build understands. New clusters start at it.

@@ -86,6 +86,25 @@ pub(crate) const SINCE_LEVEL_TWO: &str = "
     support gather support.json
     node compact";
 
+/// The commands that release 0.1.2 has added. They run at the home of two shards, of which `FIRST` is the other.
+const SHARDS: &str = "
+    shards add b=FIRST
+    shards set-seeds b=FIRST
+    table create w --kind set --copy disc --field k:u64 --key k
+    shards create-table w --partition-key k
+    put w.sharded {\"k\":1}
+    shards rebalance --dry-run --json
+    shards move 0-9 --to b
+    shards wait
+    shards status --json
+    shards verify
+    shards backup shards.backup
+    shards restore shards.backup --merge
+    shards drain b --json
+    shards cancel
+    shards remove b
+    shards drop-table w --yes";
+
 #[derive(Default)]
 pub(crate) struct Session {
     /// Further command lines, for a release that has them.
@@ -128,6 +147,21 @@ impl Session {
         self.done(first, "table drop t", "");
         self.done(first, "cluster prepare-shutdown", "");
         spare
+    }
+
+    /// Uses the commands for shards and for scheduled backups, on nodes of their own.
+    pub(crate) fn run_since_level_three(&mut self, store_admin: &Path) {
+        let mut home = NodeProcess::of_program(0, store_admin);
+        home.restart(&["--backup-to", "scheduled", "--backup-every", "2s"]);
+        let mut other = NodeProcess::of_program(1, store_admin);
+        other.restart(&[]);
+
+        self.done(&home, "shards create a=FIRST", &home.address);
+        for line in SHARDS.trim().lines() {
+            self.done(&home, line.trim(), &other.address);
+        }
+        home.until_done("backup-info scheduled");
+        self.done(&home, "backup-list scheduled --json", "");
     }
 
     fn with_a_fourth_node(&mut self, first: &NodeProcess) -> NodeProcess {

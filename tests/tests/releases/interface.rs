@@ -1,6 +1,6 @@
 //! Every command, flag, variable, setting and JSON field of the release's programs still exists.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -100,8 +100,26 @@ fn all_settings(program: &Path, line: &str) -> BTreeSet<String> {
 #[ignore = "`cargo xtask compat` runs it"]
 fn every_command_flag_and_variable_is_kept() {
     for (old, new, _) in programs() {
-        assert_kept("commands, flags and variables", &commands(&old, ""), &commands(&new, ""));
+        let (old_required, old_rest) = split_off_required(commands(&old, ""));
+        let (new_required, new_rest) = split_off_required(commands(&new, ""));
+        assert_kept("commands, flags and variables", &old_rest, &new_rest);
+        for (command, mut before) in old_required {
+            for argument in &new_required[&command] {
+                let place = before.iter().position(|known| known == argument);
+                before.remove(place.unwrap_or_else(|| panic!("{command}: {argument} is newly required")));
+            }
+        }
     }
+}
+
+/// The required arguments of each command, and the other facts. An argument may become optional.
+fn split_off_required(facts: BTreeSet<String>) -> (BTreeMap<String, Vec<String>>, BTreeSet<String>) {
+    let (required, rest): (BTreeSet<_>, _) = facts.into_iter().partition(|fact| fact.starts_with("required"));
+    let required = required.iter().map(|fact| {
+        let (command, arguments) = fact.split_once(':').unwrap();
+        (command.to_owned(), arguments.split_whitespace().map(str::to_owned).collect())
+    });
+    (required.collect(), rest)
 }
 
 #[test]
@@ -121,6 +139,9 @@ fn every_json_field_of_store_admin_is_kept() {
         |(store_admin, application)| {
             let nodes = cluster_of(&store_admin, "");
             let mut session = Session { more, ..Session::default() };
+            if all.contains("command shards") {
+                session.run_since_level_three(&store_admin);
+            }
             session.run(&nodes[0], &program(application));
             session
         },

@@ -11,3 +11,4 @@ mod mixed;
 mod rolling;
 mod samples;
 mod stored;
+mod stored_shards;

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
 use tabularaft_processes::{NodeProcess, await_one_cluster, leader_of, on_loopback, poll, static_seeds};
 use tabularaft_tests::binary;
 use tabularaft_tests::releases::program;
@@ -12,6 +13,11 @@ pub(crate) fn released() -> PathBuf {
 
 pub(crate) fn todays() -> PathBuf {
     binary::store_admin()
+}
+
+/// The version of the release, which runs on this node.
+pub(crate) fn version_of(node: &NodeProcess) -> String {
+    node.json::<Value>("cluster status")["version"].as_str().unwrap().to_owned()
 }
 
 /// Three nodes of this program, which have formed a cluster. Each is operated by the same program.

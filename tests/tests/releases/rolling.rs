@@ -9,10 +9,10 @@ use tabularaft::remote::Client;
 use tabularaft_processes::{NodeProcess, await_one_cluster, create_table, poll};
 use tabularaft_tests::fleet::{Writer, Writes, longest_gap};
 use tabularaft_tests::releases::program;
-use tabularaft_tests::tables::DiscWord;
+use tabularaft_tests::tables::{DiscWord, RamWord};
 
 use crate::every_command::Session;
-use crate::mixed::{cluster_of, make_leader, released, start_as, todays};
+use crate::mixed::{cluster_of, make_leader, released, start_as, todays, version_of};
 
 /// The log is purged soon, so that a node which has missed a load needs a snapshot.
 const SHORT_LOG: &str = "checkpoint_bytes = 65536\nlog_keep_bytes = 1\n";
@@ -173,7 +173,8 @@ fn a_node_of_the_release_takes_no_narrow_token_for_a_wide_one() {
     node.program = released();
     node.restart(&[]);
     // Release 0.1.0 has no tokens.
-    if node.json::<Value>("cluster status")["version"] == "0.1.0" {
+    let version = version_of(&node);
+    if version == "0.1.0" {
         return;
     }
     create_table(&node);
@@ -194,15 +195,25 @@ fn a_node_of_the_release_takes_no_narrow_token_for_a_wide_one() {
     let scan = format!("scan item --node {}", line.rsplit_once("http=").unwrap().1);
     let opens = tokens
         .map(|token| node.command(&scan).env("STORE_TOKEN", token.trim()).output().unwrap().status.success());
-    assert_eq!(opens, [true, false, false, false]);
+    // Release 0.1.1 refuses every narrow token, also the one that has not expired.
+    assert_eq!(opens, [true, false, false, version != "0.1.1"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "`cargo xtask upgrade` runs it"]
 async fn a_client_names_a_release_that_is_too_old_and_needs_only_one_upgraded_voter() {
     let mut nodes = cluster_of(&released(), "");
-    let refusal = Client::connect([&nodes[0].address], None).await.unwrap_err();
-    assert_eq!(refusal, RemoteError::OlderRelease(nodes[0].address.clone()));
+    let connected = Client::connect([&nodes[0].address], None).await;
+    if ["0.1.0", "0.1.1"].contains(&version_of(&nodes[0]).as_str()) {
+        assert_eq!(connected.unwrap_err(), RemoteError::OlderRelease(nodes[0].address.clone()));
+    } else {
+        // Only nodes of the release run so far.
+        let client = connected.unwrap();
+        client.create_table::<RamWord>().await.unwrap();
+        let words = client.table::<RamWord>().await.unwrap();
+        words.insert(&RamWord::new("k", "a")).await.unwrap();
+        assert_eq!(words.get("k").await.unwrap(), Some(RamWord::new("k", "a")));
+    }
     nodes[2].stop();
     start_as(&mut nodes[2], &todays());
     let client = Client::connect(nodes.iter().map(|node| &node.address), None).await.unwrap();

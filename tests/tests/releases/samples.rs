@@ -62,13 +62,21 @@ impl Samples {
         self.check("backup", &nodes);
     }
 
+    /// Restores the newest of the scheduled backups into a new node.
+    pub(crate) fn check_scheduled(&self) {
+        let nodes = self.start(&self.path("none"), 1);
+        nodes[0].done(&format!("restore {} --timeout 60", self.path("scheduled").display()));
+        self.check("scheduled", &nodes);
+    }
+
     fn check(&self, case: &str, nodes: &[NodeProcess]) {
         let expected = self.path("expected").join(case);
         let files =
             fs::read_dir(&expected).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
         let tables: Vec<String> =
             files.filter_map(|file| Some(file.strip_suffix(".ndjson")?.to_owned())).collect();
-        assert!(tables.len() >= 16, "{tables:?}");
+        let tables_min = if case == "scheduled" { 3 } else { 16 };
+        assert!(tables.len() >= tables_min, "{tables:?}");
         for (at, node) in nodes.iter().enumerate() {
             for table in &tables {
                 let read =
@@ -92,6 +100,8 @@ fn check_table(node: &NodeProcess, table: &str, definition: &Value, expected: &[
         let (condition, holds): (_, fn(&&Value) -> bool) = match index["name"].as_str().unwrap() {
             "g" => ("g=3", |row| row["g"] == 3),
             "u" => ("u=b260", |row| row["u"] == "b260"),
+            // The store's own index of the records that expire.
+            name if name.starts_with("tabularaft_") => continue,
             _ => ("each:tags=t4", |row| row["tags"].as_array().unwrap().contains(&"t4".into())),
         };
         node.await_text(&format!("scan {table} --where {condition} --explain"), "index");

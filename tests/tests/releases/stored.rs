@@ -29,6 +29,9 @@ fn backups_and_dumps_are_restored_whole() {
     for samples in samples() {
         samples.check_loaded("restore", &samples.path("all.backup"));
         samples.check_loaded("load --all", &samples.path("all.ndjson"));
+        if samples.path("scheduled").is_dir() {
+            samples.check_scheduled();
+        }
     }
 }
 

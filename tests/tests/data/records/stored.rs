@@ -1,5 +1,4 @@
-//! Backups and dumps with layouts are read by every build. `TABULARAFT_WRITE_FIXTURES=1` writes those of format 3 again, which is
-//! right only before the release of that format.
+//! Backups and dumps with layouts are read by every build. Release 0.1.1 has format 2, and release 0.1.2 has format 3.
 
 use std::time::{Duration, SystemTime};
 
@@ -47,15 +46,6 @@ async fn a_table_is_restored_with_its_declarations_its_tagged_enums_and_the_ends
     let cart = |count| Cart { id: 1, items: vec![Item::Book { isbn: 2, count, gift: Some(3) }], until: None };
     let [backup, dump] = ["carts.backup", "carts.ndjson"]
         .map(|file| format!("{}/fixtures/backup-v3/{file}", env!("CARGO_MANIFEST_DIR")));
-    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
-        let node = node().await;
-        node.create_table::<OldCart>().await.unwrap();
-        node.create_table::<Cart>().await.unwrap();
-        let ending = Cart { id: 2, until: Some(SystemTime::now() + Duration::from_secs(5)), ..cart(1) };
-        node.table::<Cart>().unwrap().insert_many([cart(1), ending]).await.unwrap();
-        Admin::of(&node).done(&["backup", &backup, "--overwrite"]);
-        Admin::of(&node).done(&["dump", "--all", &dump, "--overwrite"]);
-    }
     for command in [&["restore", &backup][..], &["load", "--all", &dump]] {
         let node = node().await;
         Admin::of(&node).done(command);

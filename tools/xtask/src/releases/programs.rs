@@ -15,6 +15,8 @@ use crate::{step, unlocked};
 
 /// How long one program may run, for the command `timeout`.
 const RUN_SECONDS: &str = "120";
+/// What the programs of the guide use besides `tabularaft` and its dependencies.
+const GUIDE_LIBRARIES: [&str; 2] = ["tabularaft_testing", "tabularaft_shards"];
 
 /// Those of the README, the guide and the examples compile and run, and the release's tools compile. The programs of
 /// a release that needs a migration only have to compile.
@@ -65,8 +67,9 @@ pub(super) fn link(build: &Build, package: &Value, file: &Path, folder: &Path) -
 fn compiler(build: &Build, package: &Value, file: &Path) -> Command {
     let mut rustc = build.on_file("rustc", file, package);
     rustc.args(build.extern_flag(&library_name(package), text(package, "/version")));
-    // For the chapter on testing.
-    rustc.args(build.extern_flag("tabularaft_testing", text(package, "/version")));
+    for library in GUIDE_LIBRARIES {
+        rustc.args(build.extern_flag(library, text(package, "/version")));
+    }
     rustc
 }
 
