@@ -60,7 +60,7 @@ const TASKS: [(&str, When, Run); 33] = [
     ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
     ("record ends", When::Leading, |_, replica| run(RecordEnds::default(), replica)),
     ("owned records", When::Leading, |_, replica| run(OwnerCleanup::default(), replica)),
-    ("member changes", When::Leading, |_, replica| run(MemberChanges, replica)),
+    ("member changes", When::Leading, |_, replica| run(MemberChanges::default(), replica)),
     ("placement", When::Leading, |node, replica| run(Placement::new(node), replica)),
     ("index completion", When::Leading, |_, replica| run(IndexCompletion::default(), replica)),
     ("migrations", When::Leading, |_, replica| run(Migrations, replica)),

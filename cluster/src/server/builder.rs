@@ -158,7 +158,7 @@ impl NodeBuilder {
 
     /// Joins the cluster of this peer, `host:port`, unless the node is a member of it already. Then the address is
     /// a hint where to find a member, if addresses have changed while this node was away. With a discovery it is one
-    /// more address to probe.
+    /// more address to probe. With `name@host:port`, a join through a node of another name is refused.
     ///
     #[doc = example!(
         r#"let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");"#

@@ -21,6 +21,7 @@ use crate::engine::raft::RaftSession;
 use crate::engine::rpc::client;
 use crate::engine::transfer::BulkSession;
 use crate::membership::changes::join_checks::JoinChecks;
+use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::formation::state::Formation;
 use crate::membership::state::MembershipState;
 use crate::node::handle::Node;
@@ -66,7 +67,7 @@ pub(crate) async fn listen(
         coordination,
         stopped: watch::Sender::new(None),
         tasks: Tasks::new(runtimes),
-        hint: builder.join.clone(),
+        hint: join.as_deref().map(|peer| JoinPeer::of(peer).address.to_owned()),
         storage,
         lifecycle: builder.lifecycle.clone(),
         cycle: Arc::new(AsyncMutex::new(())),

@@ -267,7 +267,7 @@ async fn a_joiner_at_an_address_that_nobody_reaches_is_refused_and_nothing_has_c
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_disk_that_is_stopped_and_started_again_takes_no_vote_with_it() {
-    let mut cluster = TestCluster::start(1).await;
+    let mut cluster = TestCluster::builder(1).diskless().start().await;
     cluster.create::<DiscWord>().await;
     let guest = cluster.add("n2@localhost");
     let peer = cluster[0].address();
@@ -337,4 +337,18 @@ async fn a_voter_does_not_start_with_a_setting_that_forbids_its_vote() {
     let said = refused.unwrap_err().to_string();
     assert!(said.contains("cluster demote"), "{said}");
     cluster.restart(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_peer_with_a_name_is_joined_only_if_it_has_that_name() {
+    let mut cluster = TestCluster::start(1).await;
+    let joiner = cluster.add("n2@localhost");
+    let address = cluster[0].address();
+    let wrong = format!("n7@{address}");
+    let refused = cluster.start_with(joiner, |builder| builder.join(wrong)).await.unwrap_err().to_string();
+    assert!(refused.contains(&format!("the node at {address} is n1@localhost, and not n7")), "{refused}");
+    assert_eq!(cluster[0].node().members().len(), 1);
+
+    cluster.start_with(joiner, |builder| builder.join(format!("n1@{address}"))).await.unwrap();
+    assert_eq!(cluster[joiner].node().members().len(), 2);
 }

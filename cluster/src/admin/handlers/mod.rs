@@ -5,6 +5,7 @@ pub(crate) mod coordination;
 pub(crate) mod indexes;
 pub(crate) mod layouts;
 pub(crate) mod listings;
+mod member_notes;
 pub(crate) mod members;
 pub(crate) mod operations;
 pub(crate) mod records;

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft_schema::{NodeId, NodeName, TableName};
-use tabularaft_store::{Incarnation, Member, MemberStatus, Recovery, SystemState};
+use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
 
 use super::listings::missing_needs;
+use super::member_notes::MemberNotes;
 use super::response::{no_table, replica};
 use crate::admin::AdminError;
 use crate::admin::protocol::document::{
@@ -24,7 +25,6 @@ use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::engine::system::backup_record::BackupRecord;
-use crate::membership::changes::{Candidate, why_no_vote};
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
 use crate::membership::roster::{placement, settings_drift};
@@ -156,10 +156,12 @@ async fn of_member(
         None => crate::engine::raft::voters_of(&view).into_keys().collect(),
     };
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
+    let running = descriptions.iter().filter(|(_, report)| report.runs()).map(|(id, _)| *id).collect();
+    let notes = MemberNotes::new(replica, reports, &voters, running);
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
         let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
-        let note = note(replica, *id, member, report.description().is_some(), &voters);
+        let note = notes.of(*id, member, report.description().is_some());
         let note = reported(member)
             .and_then(|it| health_note(it, voters.len() > 1 && voters.contains(id)))
             .into_iter()
@@ -248,44 +250,6 @@ fn without_cluster(node: &NodeShared) -> ClusterStatus {
     }
 }
 
-/// Why a member has no vote, or cannot rejoin.
-fn note(
-    replica: &Replica,
-    node: NodeId,
-    member: &Member,
-    answers: bool,
-    voters: &BTreeSet<NodeId>,
-) -> Option<String> {
-    let votes = voters.contains(&node);
-    if votes && !answers && replica.electorate().gone.contains(&node) {
-        return Some(
-            "it runs without the data of this member, and cannot rejoin under its id; while writes continue it joins \
-             again by itself, else `store-admin recover` at a stopped member continues without it"
-                .to_owned(),
-        );
-    }
-    if member.status == MemberStatus::Down && !answers {
-        return Some(format!(
-            "it is down; if it will not return, run `store-admin cluster remove {}`",
-            member.name
-        ));
-    }
-    if member.draining && answers {
-        return Some("it is drained; `store-admin node undrain` on that node ends the drain".to_owned());
-    }
-    if let Some(why) = placement::why_incomplete(&replica.store.view(), node).filter(|_| member.may_vote) {
-        return Some(why);
-    }
-    if votes {
-        return None;
-    }
-    let leads = false;
-    let candidate = Candidate { node, may_vote: member.may_vote, votes, is_able: answers, leads };
-    let view = replica.store.view();
-    let may_vote = view.system().members.values().filter(|member| member.may_vote).count();
-    Some(why_no_vote(&candidate, voters.len(), may_vote, replica.config.voters_max as usize))
-}
-
 /// The recoveries of the cluster from a lost majority.
 fn recoveries(system: &SystemState) -> Vec<RecoveryStatus> {
     let shown = |recovery: &Recovery| RecoveryStatus {
@@ -312,6 +276,10 @@ impl MemberReport {
             Self::Description(description) => Some(description),
             Self::Nothing | Self::Gone | Self::Unreachable => None,
         }
+    }
+
+    fn runs(&self) -> bool {
+        matches!(self, Self::Description(_) | Self::Nothing)
     }
 
     fn applied(&self) -> Option<u64> {

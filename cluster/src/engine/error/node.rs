@@ -9,6 +9,10 @@ use tabularaft_store::{DataDirError, IdentityError, StoreError};
 use crate::base::text::{duration_text, joined};
 use crate::transport::{ConnectError, Refusal, SecretError, TransportError};
 
+/// What an error advises in place of a command that needs a quorum.
+pub(crate) const WITHOUT_QUORUM: &str = "if a majority of the voters is missing, start those nodes; if they are lost, \
+     `store-admin cluster status` says how to recover";
+
 /// Why a node did not start. Nothing was changed on disk unless the variant says so.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -79,6 +83,16 @@ pub enum JoinError {
         peer: String,
         /// Why.
         refusal: Refusal,
+    },
+    /// The peer was given as `NAME@HOST:PORT`, and the node at that address has another name.
+    #[error("the node at {address} is {found}, and not {expected}; correct the name or the address")]
+    WrongPeer {
+        /// The address that was dialed.
+        address: String,
+        /// The name that was given, without the host.
+        expected: String,
+        /// The name of the node that answered.
+        found: NodeName,
     },
     /// This node is in that cluster, or in another.
     #[error("this node is already a member of cluster {cluster} with {members} nodes; leave it first")]
@@ -218,8 +232,8 @@ pub enum MembershipError {
         /// The reason that it gave.
         why: String,
     },
-    /// No leader completed the request in time.
-    #[error("the cluster did not complete the change: {0}")]
+    /// No leader completed the request in time. The change may still take effect.
+    #[error("the change is not complete: {0}")]
     NotDone(String),
     /// Another membership change of this node is under way.
     #[error("another membership change of this node is under way")]

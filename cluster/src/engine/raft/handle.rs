@@ -48,13 +48,17 @@ pub(crate) enum RaftError {
     InProgress,
     #[error("{0}")]
     Failed(String),
+    /// The change was proposed, and may still be committed.
+    #[error("{0}")]
+    Unknown(String),
 }
 
 impl RaftError {
     /// Puts what a failure has prevented before its text. `NotLeader` is no failure: the next leader is asked.
+    /// After `Unknown`, nothing is certain to be prevented.
     pub(crate) fn context(self, prevented: String) -> Self {
         match self {
-            Self::NotLeader => self,
+            Self::NotLeader | Self::Unknown(_) => self,
             why => Self::Failed(format!("{prevented}: {why}")),
         }
     }
@@ -223,7 +227,7 @@ impl RaftHandle {
         match runtime::within(runtime::ms(CHANGE_MS), changed).await {
             Some(changed) => changed.map(|_| ()).map_err(write_failed),
             None => {
-                Err(RaftError::Failed("a majority did not agree to the change of voters in time".to_owned()))
+                Err(RaftError::Unknown("a majority did not agree to the change of voters in time".to_owned()))
             }
         }
     }
@@ -421,7 +425,7 @@ fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) 
             );
         }
         OpenraftError::Fatal(_) => {
-            return RaftError::Failed("the Raft of this leader has stopped".to_owned());
+            return RaftError::Unknown("the Raft of this leader has stopped".to_owned());
         }
     };
     match refused {

@@ -108,7 +108,7 @@ impl CopyLoader {
             } else {
                 wanted.floor
             };
-            let Some(why) = why_waiting(&replica.store.view(), &wanted.table, sources, needed) else {
+            let Some(why) = why_waiting(replica, &wanted.table, sources, needed) else {
                 continue;
             };
             reasons.insert(wanted.table.def.name.clone(), why);

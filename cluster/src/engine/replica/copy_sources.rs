@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
-use tabularaft_store::{LogIndex, View};
+use tabularaft_store::LogIndex;
 
 use super::Replica;
 use super::progress::Waiting;
@@ -56,11 +56,12 @@ impl Source {
 
 /// Whether a table waits for a member's disk, because no copy has reached the index `needed`.
 pub(super) fn why_waiting(
-    view: &View,
+    replica: &Replica,
     table: &Table,
     sources: &[Source],
     needed: LogIndex,
 ) -> Option<Waiting> {
+    let view = replica.store.view();
     let name = &table.def.name;
     let newest =
         sources.iter().filter(|source| source.has_loaded(table.id)).max_by_key(|source| source.applied());
@@ -76,7 +77,10 @@ pub(super) fn why_waiting(
     let first =
         absent.iter().find(|node| !is_half_joined(node)).or(absent.first().filter(|_| newest.is_none()));
     if let Some(first) = first {
-        let gives_up = format!("`store-admin cluster remove {first} --force` gives that copy up");
+        let gives_up = match replica.hearing().leader(replica.node()) {
+            Some(_) => format!("`store-admin cluster remove {first} --force` gives that copy up"),
+            None => "that copy can be given up as soon as the cluster has a leader".to_owned(),
+        };
         let why = if is_half_joined(&first) {
             format!(
                 "table {name} waits for {first}, whose join was interrupted: start that node; if it does not \

@@ -12,6 +12,7 @@ use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 
 use super::held_views::HeldViews;
+use super::member_disks::MemberDisks;
 use super::progress::{Loading, Rewriting};
 use crate::base::handover::chained;
 use crate::base::runtime;
@@ -98,6 +99,7 @@ pub(crate) struct Replica {
     /// Held by the leader while it changes the members: nodes join and leave one at a time. It has the time at which
     /// the request arrived, for each member that this node has admitted.
     pub(crate) membership: tokio::sync::Mutex<BTreeMap<NodeName, Instant>>,
+    pub(crate) member_disks: MemberDisks,
     pub(crate) crash_state: CrashState,
     /// The reports of the failure detectors.
     pub(crate) matrix: watch::Sender<Matrix>,
@@ -171,6 +173,7 @@ impl Replica {
             tasks,
             is_pausing: AtomicBool::new(false),
             membership: tokio::sync::Mutex::default(),
+            member_disks: MemberDisks::default(),
             crash_state: CrashState::default(),
             matrix: watch::Sender::default(),
             round_trips: Mutex::default(),

@@ -30,6 +30,9 @@ pub(crate) enum LeaderError {
     /// A leader rejected the request: it did not happen.
     #[error("{0}")]
     Refused(String),
+    /// A leader has proposed the change, and does not know whether it will be committed.
+    #[error("{0}")]
+    Unknown(String),
     /// No leader has confirmed the request; it may have happened nevertheless.
     #[error("no leader completed the request within {} s; last error: {last}", .timeout.as_secs())]
     NoAnswer { timeout: Duration, last: String },
@@ -88,6 +91,7 @@ impl LeaderClient {
                         in_vain = Some(address);
                     }
                     Ok(Answer::Failed(why)) => return Err(LeaderError::Refused(why)),
+                    Ok(Answer::Unknown(why)) => return Err(LeaderError::Unknown(why)),
                     Ok(answer) => return Ok(answer),
                     Err(error) if error.removed_at().is_some() => return Err(LeaderError::Removed),
                     Err(error) => {

@@ -184,6 +184,9 @@ pub(crate) enum Answer {
     /// Of [`Call::TryChange`]: what is in its way.
     Obstacle(Option<String>),
     Remote(Bytes),
+    /// A change of the members was proposed, and may still happen. Releases up to 0.1.2 cannot read this answer, so they
+    /// repeat their request as if the answer were lost.
+    Unknown(String),
 }
 
 /// Requests of one incarnation, in order.

@@ -47,6 +47,7 @@ pub(super) fn is_eligible(view: &View, node: NodeId) -> bool {
 }
 
 pub(super) async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
+    replica.member_disks.forget_former_members(replica.node(), replica.store.view().system());
     let group = &raft.membership();
     let is_asked = |node: NodeId| {
         group.voters.contains(&node)
@@ -72,6 +73,7 @@ async fn stops(replica: &Replica, member: &KnownMember) -> Option<bool> {
     let purged = replica.log.bounds().purged;
     let presence =
         presence_of(replica, member.id, &member.address).await.filter(|its| !its.crash_recovering)?;
+    replica.member_disks.note(member.id, !presence.diskless);
     let reported = details::of_other(replica, member.clone(), replica.config.patience_ms(ANSWER_MS)).await;
     // It acknowledges nothing until it has copied all tables, and refuses that while it has the last copy of one.
     let needs_snapshot = presence.last < purged;

@@ -10,7 +10,8 @@ use tabularaft_schema::NodeName;
 
 /// # Joining and leaving
 impl Node {
-    /// Joins the cluster of `peer` (`host:port`). Refused when this node holds records; see [`Node::join_with`].
+    /// Joins the cluster of `peer`: `host:port`, or `name@host:port` if the node there must have that name. Refused
+    /// when this node holds records outside `owned` tables; see [`Node::join_with`].
     ///
     #[doc = example!(
         r#"let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0").start().await?;"#
@@ -50,7 +51,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// See [`MembershipError`].
+    /// See [`MembershipError`]. After [`MembershipError::NotDone`] the outcome is unknown: the cluster may still remove
+    /// this node. Another call completes the leave in both cases.
     ///
     /// # Cancel safety
     ///
@@ -74,7 +76,7 @@ impl Node {
     }
 
     /// Lets a member be a voter from now on. It becomes one when its log is up to date, the number of voters
-    /// stays odd and there are at most `voters_max`.
+    /// stays odd and there are at most `voters_max`. A diskless member is never the second voter beside one with a disk.
     ///
     /// # Errors
     ///

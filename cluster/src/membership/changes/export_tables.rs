@@ -10,7 +10,7 @@ use tabularaft_store::os::files::{FileSystem as _, OsFiles};
 use tabularaft_store::os::system::private_file;
 use tabularaft_store::{TableView, View};
 
-/// What happens to records that a node has when it joins a cluster.
+/// What happens to records that a node has when it joins a cluster. Records of `owned` tables are always discarded.
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, serde::Serialize, serde::Deserialize)]
@@ -26,19 +26,23 @@ pub enum LocalData {
     Discard,
 }
 
-/// The tables that hold records.
+/// The tables whose records a join would discard, with their counts.
 pub(crate) fn holdings(view: &View) -> Vec<(TableName, u64)> {
-    let held = view.tables().filter(|copy| !copy.is_empty() && !copy.def().is_system());
-    held.map(|copy| (copy.def().name.clone(), copy.len())).collect()
+    view.tables().filter(|copy| has_data(copy)).map(|copy| (copy.def().name.clone(), copy.len())).collect()
 }
 
-/// Writes every table with records, and its definition, to files of their own. Only their owner can read them, and
+/// Owned records end with the incarnation of their node anyway.
+fn has_data(copy: &TableView) -> bool {
+    !copy.is_empty() && !copy.def().is_system() && !copy.def().options.owned
+}
+
+/// Writes every table of [`holdings`], and its definition, to files of their own. Only their owner can read them, and
 /// they are synced before this returns.
 pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, String)> {
     let failed = |path: &Path, error: &dyn std::fmt::Display| (path.to_owned(), error.to_string());
     fs::create_dir_all(dir).map_err(|error| failed(dir, &error))?;
     let mut files = Vec::new();
-    for copy in view.tables().filter(|copy| !copy.is_empty() && !copy.def().is_system()) {
+    for copy in view.tables().filter(|copy| has_data(copy)) {
         let [definition, records] =
             free_paths(dir, copy.def().name.as_str()).map_err(|error| failed(dir, &error))?;
         let json = serde_json::to_string_pretty(&copy.layout().with_definition(copy.def()))

@@ -39,7 +39,9 @@ pub(crate) fn open_replica(node: &Arc<NodeShared>, opened: Opened) -> Arc<Replic
     let is_member = identity.is_none_or(|identity| identity.removed.is_none());
     let introduction = if is_member { introduction } else { introduction.anonymous() };
     let peers = Peers::new(node.transport.clone(), introduction, Some(Arc::clone(&opened.store)));
-    Replica::open(node.name.clone(), node.config.clone(), opened, Arc::new(peers))
+    let replica = Replica::open(node.name.clone(), node.config.clone(), opened, Arc::new(peers));
+    replica.member_disks.note(replica.node(), !node.storage.is_diskless());
+    replica
 }
 
 /// Begins an incarnation on the data of the last one, and participates in Raft as soon as that is safe. A

@@ -5,17 +5,19 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use tabularaft_schema::{NodeId, TableId, TableName};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
 use super::copy_hooks::{self, Copies};
 use super::export_tables::{self, LocalData};
 use super::former_state::Former;
+use super::join_peer::JoinPeer;
 use super::join_request::{Welcome, check};
 use super::last_copy;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
+use crate::base::text::duration_text;
 use crate::data::ddl::boot_tables;
 use crate::engine::error::JoinError;
 use crate::engine::replica::{Replica, disk_failure};
@@ -34,6 +36,11 @@ use crate::node::shutdown_hooks::HookFailed;
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long catching up with the log and the promotion may take.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a node that catches up waits for a cluster without a leader. The start of the node may be waiting too, and
+/// the cluster may need what the node had before its join.
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(60);
+/// How often it looks for a leader meanwhile, and how long each member may take to answer.
+const LEADER_SEARCH_MS: u64 = 5_000;
 /// How long a new member waits for each of the last two steps, which continue without it.
 const LAST_STEPS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a failed join waits until its new id is removed.
@@ -90,6 +97,9 @@ pub(crate) fn join_cluster<'a>(
             return Err(JoinError::Singleton(node.name.to_string()));
         }
         node.lifecycle.emit(Lifecycle::Checking { peer: peer.to_owned() });
+        let peer = JoinPeer::of(peer);
+        peer.check_name(node).await?;
+        let peer = peer.address;
         let mut copies = copy_hooks::declared(node)?;
         let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
@@ -245,10 +255,10 @@ async fn join_as_learner(
 
 async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) -> Result<(), JoinError> {
     let step = "being added to the raft group";
+    // The members that it began with may have left or moved since.
+    let members = [joining.members().to_vec(), super::removal_watch::other_members(replica)].concat();
     let added = async {
         let finish = Call::JoinFinish { node: replica.node() };
-        // The members that it began with may have left or moved since.
-        let members = [joining.members().to_vec(), super::removal_watch::other_members(replica)].concat();
         let added = replica.leader().call(&finish, &members, FINISH_TIMEOUT).await;
         added.map(drop).map_err(|why| rolled_back(step, &why))
     };
@@ -259,7 +269,31 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
         added = unless_stopping(node, step, added) => added,
         // A replica whose log or store has failed will not catch up.
         Some(failure) = disk_failure::failed(&watched) => Err(rolled_back(step, &failure.why)),
+        () = until_leaderless(replica, &members) => {
+            let why = format!("the cluster has had no leader for {}", duration_text(LEADERLESS_TIMEOUT));
+            Err(rolled_back(step, &why))
+        }
     }
+}
+
+/// Returns when no leader was heard, and none of the members has led, for [`LEADERLESS_TIMEOUT`].
+async fn until_leaderless(replica: &Replica, members: &[String]) {
+    let mut deadline = runtime::after(LEADERLESS_TIMEOUT);
+    while runtime::now() < deadline {
+        runtime::sleep(runtime::ms(LEADER_SEARCH_MS)).await;
+        if has_leader(replica, members).await {
+            deadline = runtime::after(LEADERLESS_TIMEOUT);
+        }
+    }
+}
+
+async fn has_leader(replica: &Replica, members: &[String]) -> bool {
+    if replica.hearing().leader(replica.node()).is_some() {
+        return true;
+    }
+    // No leader sends anything to this node until it is in the Raft group.
+    let asked = members.iter().map(|address| replica.peers.presence_at(address, LEADER_SEARCH_MS));
+    join_all(asked).await.into_iter().flatten().any(|presence| presence.leads)
 }
 
 /// From now on the node is this member for good: its former data is never restored.

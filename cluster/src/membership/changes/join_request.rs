@@ -181,7 +181,7 @@ pub(crate) async fn may_rejoin(node: &NodeShared, id: NodeId, peer: &str) -> Opt
     }
 }
 
-fn unreachable(peer: &str, error: PeerError) -> JoinError {
+pub(super) fn unreachable(peer: &str, error: PeerError) -> JoinError {
     let peer = peer.to_owned();
     match error {
         PeerError::Connect(ConnectError::Refused { refusal, .. }) => JoinError::Refused { peer, refusal },

@@ -5,6 +5,7 @@ use std::time::Instant;
 use tabularaft_store::LogIndex;
 
 use crate::base::runtime;
+use crate::engine::error::WriteError;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
@@ -13,10 +14,11 @@ use crate::engine::write::{Op, Request};
 /// A change of the members waits for the writes before it, which takes several syncs of what may be a slow disk.
 const WRITE_MS: u64 = 15_000;
 
-/// Maps [`RaftError::NotLeader`] to a redirect, and any other error to a failure.
+/// Maps [`RaftError::NotLeader`] to a redirect. Only what has certainly not happened becomes a failure.
 pub(crate) fn answer_of(replica: &Replica, outcome: Result<Answer, RaftError>) -> Answer {
     outcome.unwrap_or_else(|error| match error {
         RaftError::NotLeader => not_leader(replica),
+        RaftError::Unknown(why) => Answer::Unknown(why),
         other => Answer::Failed(other.to_string()),
     })
 }
@@ -35,14 +37,21 @@ pub(super) async fn write_in_term(replica: &Replica, ops: Vec<Op>) -> Result<Log
     match replica.write(request, deadline(replica)).await {
         Ok(done) => Ok(done.index),
         Err(_) if *replica.leadership.borrow() != leadership => Err(RaftError::NotLeader),
-        Err(error) => Err(RaftError::Failed(error.to_string())),
+        Err(error) => Err(not_written(error)),
     }
 }
 
 /// Writes all operations in one entry, under whichever leader.
 pub(super) async fn write(replica: &Replica, ops: Vec<Op>) -> Result<LogIndex, RaftError> {
     let done = replica.write(Request::transaction(Vec::new(), ops, None), deadline(replica)).await;
-    done.map(|done| done.index).map_err(|error| RaftError::Failed(error.to_string()))
+    done.map(|done| done.index).map_err(not_written)
+}
+
+fn not_written(error: WriteError) -> RaftError {
+    match error {
+        WriteError::Unknown { why } => RaftError::Unknown(why),
+        other => RaftError::Failed(other.to_string()),
+    }
 }
 
 fn deadline(replica: &Replica) -> Instant {

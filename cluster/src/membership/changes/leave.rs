@@ -8,7 +8,7 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Member, MemberStatus, RemovalReason, View};
 
 use super::former_state::Former;
-use crate::engine::error::{MembershipError, StartError};
+use crate::engine::error::{MembershipError, StartError, WITHOUT_QUORUM};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::leader::LeaderError;
 use crate::engine::rpc::member_outcome::{RemoveOptions, Removed};
@@ -33,7 +33,8 @@ pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), Membersh
     Box::pin(async move {
         let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(MembershipError::Busy) };
         let replica = node.replica().filter(|_| !node.is_stopping()).ok_or(MembershipError::NotInCluster)?;
-        if replica.store.view().system().members.len() <= 1 {
+        // A node whose removal has taken effect may find only the other member in its log.
+        if replica.store.view().system().members.keys().all(|member| *member == replica.node()) {
             return Err(MembershipError::NotInCluster);
         }
         let (executor, node) = (node.executor(), Arc::clone(node));
@@ -89,7 +90,9 @@ pub(crate) async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(
     }
     match ask_own_leader(replica, &Call::BeginLeave(replica.incarnation), CHANGE_TIMEOUT).await {
         Err(LeaderError::Removed) => return Ok(()),
-        begun => drop(begun?),
+        Err(LeaderError::Refused(why)) => return Err(MembershipError::Refused(why)),
+        Err(error) => return Err(unknown_leave(&error)),
+        Ok(_) => {}
     }
     node.lifecycle.stop_services(Reason::Leave).await;
     (node.wiring.end_lock_session)(node).await;
@@ -101,7 +104,24 @@ pub(crate) async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(
     match ask_own_leader(replica, &call, CHANGE_TIMEOUT).await {
         // The leader may have died before it could answer.
         Ok(_) | Err(LeaderError::Removed) => Ok(()),
-        Err(error) => Err(error.into()),
+        // A refusal is no proof either: an earlier attempt may be in the log, and a leader of release 0.1.2 or older
+        // also refuses what it has proposed and not yet committed.
+        Err(error) => Err(unknown_leave(&error)),
+    }
+}
+
+fn unknown_leave(error: &LeaderError) -> MembershipError {
+    MembershipError::NotDone(format!(
+        "the outcome of the leave is unknown, and the cluster may still remove this node; leave again to complete \
+         it; cause: {}",
+        with_way_out(error)
+    ))
+}
+
+fn with_way_out(error: &LeaderError) -> String {
+    match error {
+        LeaderError::NoAnswer { .. } => format!("{error}; {WITHOUT_QUORUM}"),
+        other => other.to_string(),
     }
 }
 
@@ -216,7 +236,8 @@ impl From<LeaderError> for MembershipError {
     fn from(error: LeaderError) -> Self {
         match error {
             LeaderError::Refused(why) => Self::Refused(why),
-            other => Self::NotDone(other.to_string()),
+            LeaderError::Removed => Self::NotDone(error.to_string()),
+            other => Self::NotDone(format!("its outcome is unknown: {}", with_way_out(&other))),
         }
     }
 }

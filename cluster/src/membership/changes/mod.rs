@@ -29,6 +29,7 @@ pub(crate) mod incarnation_check;
 pub(crate) mod join;
 pub(crate) mod join_checks;
 mod join_copy;
+pub(crate) mod join_peer;
 mod join_request;
 mod last_copy;
 pub(crate) mod leader_answer;

@@ -12,6 +12,7 @@
 //! opposite order, a member that is not in the group could as well be one that joins.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
@@ -20,6 +21,7 @@ use super::last_copy;
 use super::leader_answer::{leading, write_in_term};
 use super::presence::is_alive_after_retries;
 use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
+use crate::base::runtime;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
@@ -29,6 +31,8 @@ use crate::engine::write::Op;
 
 /// How long the leader tries to notify a node of its removal.
 const NOTIFY_MS: u64 = 1_000;
+/// For so long a new diskless leader keeps its vote: the node with the disk may have handed over in order to leave.
+const TENURE_MIN: Duration = Duration::from_secs(2);
 
 /// Removes a member, dead or alive, and fences its id.
 pub(crate) async fn remove(
@@ -75,7 +79,10 @@ pub(crate) async fn remove(
         last_copy::check_going(replica, node).await.map_err(stays)?;
     }
     fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
-    dismiss(replica, raft, node, member.map(|member| member.address)).await.map_err(stays)?;
+    // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.
+    if let Err(error) = dismiss(replica, raft, node, member.map(|member| member.address)).await {
+        tracing::debug!(%error, node, "a removed node stays in the Raft group for now");
+    }
     Ok(Answer::Done)
 }
 
@@ -129,7 +136,15 @@ async fn notify_removed(replica: &Replica, node: NodeId, address: &str) {
 }
 
 /// While this node leads: completes membership changes that an earlier leader began, and gives votes.
-pub(crate) struct MemberChanges;
+pub(crate) struct MemberChanges {
+    leads_since: Instant,
+}
+
+impl Default for MemberChanges {
+    fn default() -> Self {
+        Self { leads_since: runtime::now() }
+    }
+}
 
 impl Reconcile for MemberChanges {
     const PAUSE_MS: u64 = 500;
@@ -141,7 +156,8 @@ impl Reconcile for MemberChanges {
         }
         // If the lock is held, a change is under way, and its caller completes it.
         let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Next::Soon };
-        match complete_now(replica, raft).await {
+        let may_hand_over = runtime::now() - self.leads_since >= replica.config.patience(TENURE_MIN);
+        match complete_now(replica, raft, may_hand_over).await {
             Ok(()) if is_at_best(replica, raft) => Next::OnChange,
             Ok(()) => Next::Soon,
             Err(error) => {
@@ -152,7 +168,7 @@ impl Reconcile for MemberChanges {
     }
 }
 
-async fn complete_now(replica: &Replica, raft: &RaftHandle) -> Result<(), RaftError> {
+async fn complete_now(replica: &Replica, raft: &RaftHandle, may_hand_over: bool) -> Result<(), RaftError> {
     let view = replica.store.view();
     let membership = raft.membership();
     let in_group = membership.voters.iter().chain(&membership.learners).copied();
@@ -164,5 +180,5 @@ async fn complete_now(replica: &Replica, raft: &RaftHandle) -> Result<(), RaftEr
         dismiss(replica, raft, node, None).await?;
         crate::base::simulation::mark!("removal completed by the next leader");
     }
-    adjust(replica, raft).await
+    adjust(replica, raft, may_hand_over).await
 }

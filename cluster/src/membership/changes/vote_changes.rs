@@ -7,11 +7,12 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
-use super::able::{able, is_announced, is_eligible};
+use super::able::{Able, able, is_announced, is_eligible};
 use super::last_copy;
 use super::leader_answer::{leading, not_leader, write};
-use super::voters::{Candidate, steps, wanted};
+use super::voters::{Candidate, is_mixed_pair, steps, wanted};
 use crate::base::runtime;
+use crate::engine::error::WITHOUT_QUORUM;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
@@ -24,16 +25,23 @@ const ANNOUNCEMENT_MS: u64 = 1_000;
 const HANDED_OVER_MS: u64 = 2_000;
 
 /// Gives votes to the members that should have them, and takes them from the others. The caller holds
-/// [`Replica::membership`].
-pub(super) async fn adjust(replica: &Replica, raft: &RaftHandle) -> Result<(), RaftError> {
+/// [`Replica::membership`]. Without `may_hand_over`, a change that needs another leader is left for later.
+pub(super) async fn adjust(
+    replica: &Replica,
+    raft: &RaftHandle,
+    may_hand_over: bool,
+) -> Result<(), RaftError> {
     if is_at_best(replica, raft) {
         return Ok(());
     }
-    let able = able(replica, raft).await.fit;
-    complete(replica, raft, &able).await?;
+    let able = able(replica, raft).await;
+    complete(replica, raft, &able.fit).await?;
     let voters_max = voters_max(replica, raft).await;
-    let wanted = wanted(&candidates(replica, raft, None, |node| able.contains(&node)), voters_max);
-    propose(replica, raft, wanted, &able).await
+    let wanted = wanted(&candidates(replica, raft, None, |node| able.fit.contains(&node)), voters_max);
+    if !may_hand_over && !wanted.contains(&replica.node()) {
+        return Ok(());
+    }
+    change_or_hand_over(replica, raft, wanted, &able, false).await
 }
 
 /// Whether the voters are those that should vote if all members answer. If so, only a change of members matters.
@@ -42,7 +50,10 @@ pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
     let all_able =
         |node: NodeId| membership.voters.contains(&node) || is_eligible(&replica.store.view(), node);
     let at_best = wanted(&candidates(replica, raft, None, all_able), replica.config.voters_max as usize);
-    at_best == membership.voters && !membership.is_changing
+    // Whether two nodes may both vote depends on their disks, for which `adjust` asks them.
+    let is_certain =
+        at_best.len() != 2 || at_best.iter().all(|node| replica.member_disks.has_disk(*node).is_some());
+    is_certain && at_best == membership.voters && !membership.is_changing
 }
 
 /// Takes the vote of a node other than this leader. If a learner is fit to replace it, the same change makes that
@@ -59,7 +70,8 @@ pub(super) async fn take_vote(
         return Ok(());
     }
     let able = able(replica, raft).await;
-    let agreeing = able.agreeing(able.stopping.contains(&node));
+    let is_for_stop = able.stopping.contains(&node);
+    let agreeing = able.agreeing(is_for_stop);
     complete(replica, raft, &agreeing).await?;
     let voters = raft.membership().voters;
     if !voters.contains(&node) {
@@ -70,7 +82,24 @@ pub(super) async fn take_vote(
     if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
         others.retain(|other| other.is_able);
     }
-    propose(replica, raft, wanted(&others, voters_max), &agreeing).await
+    change_or_hand_over(replica, raft, wanted(&others, voters_max), &able, is_for_stop).await
+}
+
+/// Makes these nodes the voters. If this leader is not among them, it hands over instead, and returns
+/// [`RaftError::NotLeader`], so that the caller asks the next leader.
+async fn change_or_hand_over(
+    replica: &Replica,
+    raft: &RaftHandle,
+    wanted: BTreeSet<NodeId>,
+    able: &Able,
+    is_for_stop: bool,
+) -> Result<(), RaftError> {
+    if wanted.contains(&replica.node()) {
+        return propose(replica, raft, wanted, &able.agreeing(is_for_stop)).await;
+    }
+    hand_over(replica, raft, &wanted, able, is_for_stop).await?;
+    await_next_leader(replica).await;
+    Err(RaftError::NotLeader)
 }
 
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
@@ -82,30 +111,48 @@ pub(super) async fn transfer_leadership(
 ) -> Result<Answer, RaftError> {
     let one_at_a_time = replica.membership.lock().await;
     let able = able(replica, raft).await;
-    let agreeing = able.agreeing(stops);
-    complete(replica, raft, &agreeing).await?;
-    let voters = raft.membership().voters;
+    complete(replica, raft, &able.agreeing(stops)).await?;
     let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
     let wanted = wanted(&others, voters_max(replica, raft).await);
-    possible_steps(replica, &voters, &wanted, &agreeing)?;
-    let mut successors = &(&voters & &wanted) & &able.fit;
+    hand_over(replica, raft, &wanted, &able, stops).await?;
+    drop(one_at_a_time);
+    await_next_leader(replica).await;
+    Ok(not_leader(replica))
+}
+
+/// Hands the leadership to one of the `wanted` voters. If none of them votes yet, they get their votes first.
+async fn hand_over(
+    replica: &Replica,
+    raft: &RaftHandle,
+    wanted: &BTreeSet<NodeId>,
+    able: &Able,
+    is_for_stop: bool,
+) -> Result<(), RaftError> {
+    let agreeing = able.agreeing(is_for_stop);
+    let voters = raft.membership().voters;
+    possible_steps(replica, &voters, wanted, &agreeing)?;
+
+    let mut successors = &(&voters & wanted) & &able.fit;
     if successors.is_empty() {
-        successors = &wanted & &able.fit;
+        successors = wanted & &able.fit;
         if successors.is_empty() {
             return Err(RaftError::Failed("all other voters are stopping too".to_owned()));
         }
         propose(replica, raft, &voters | &successors, &agreeing).await?;
     }
+
     if let Some(next) = raft.most_up_to_date(&successors)
         && let Err(error) = raft.hand_over_to(next).await
     {
         tracing::warn!(%error, "leadership was not handed over");
     }
-    drop(one_at_a_time);
+    Ok(())
+}
+
+async fn await_next_leader(replica: &Replica) {
     let mut leadership = replica.leadership.clone();
     let replaced = leadership.wait_for(|leadership| leadership.leader().is_some());
     let _ = runtime::within(runtime::ms(replica.config.patience_ms(HANDED_OVER_MS)), replaced).await;
-    Ok(not_leader(replica))
 }
 
 /// Takes the vote of a node that is about to stop. The node gets no new one: first it reports that it is stopping,
@@ -166,6 +213,9 @@ pub(crate) async fn replace_voter(
     }
     let able = able(replica, raft).await.fit;
     let Some(voters) = replaced(&(&learners & &able)) else { return Ok(()) };
+    if is_mixed_pair(voters.iter().map(|node| replica.member_disks.has_disk(*node))) {
+        return Ok(());
+    }
     propose(replica, raft, voters, &able).await
 }
 
@@ -191,7 +241,7 @@ pub(crate) async fn set_may_vote(
         take_vote(replica, raft, node, false).await?;
     }
     write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
-    let adjusted = adjust(replica, raft).await;
+    let adjusted = adjust(replica, raft, true).await;
     adjusted.map_err(|error| {
         error.context("the member is now allowed to vote, but has not become a voter yet".to_owned())
     })?;
@@ -205,7 +255,7 @@ pub(crate) async fn consider(replica: &Replica, node: NodeId) -> Result<Answer, 
     let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_announced);
     replica.wait_until(runtime::ms(replica.config.patience_ms(ANNOUNCEMENT_MS)), is_known).await;
     let _one_at_a_time = replica.membership.lock().await;
-    adjust(replica, raft)
+    adjust(replica, raft, true)
         .await
         .map_err(|error| error.context(format!("node id {node} is not a voter yet")))?;
     Ok(Answer::Done)
@@ -225,7 +275,7 @@ async fn complete(replica: &Replica, raft: &RaftHandle, able: &BTreeSet<NodeId>)
     let sets: Vec<BTreeSet<NodeId>> = sets.iter().map(|set| set.keys().copied().collect()).collect();
     match sets.iter().rev().find(has_majority) {
         Some(voters) => agreed(replica, raft, raft.set_voters(voters.clone()).await, able),
-        None => Err(lacking(replica, &(&raft.membership().voters - able))),
+        None => Err(lacking(replica, &(&raft.membership().voters - able), false)),
     }
 }
 
@@ -266,7 +316,8 @@ fn possible_steps(
         let why = "no other node could vote: it is the last voter, and no learner is eligible to replace it";
         return Err(RaftError::Failed(why.to_owned()));
     }
-    steps(old, new, able).map_err(|missing| lacking(replica, &missing))
+    let has_quorum = old.intersection(able).count() > old.len() / 2;
+    steps(old, new, able).map_err(|missing| lacking(replica, &missing, has_quorum))
 }
 
 /// The outcome of a change. An error names the voters that the change waits for.
@@ -285,10 +336,16 @@ fn agreed(
     )))
 }
 
-fn lacking(replica: &Replica, missing: &BTreeSet<NodeId>) -> RaftError {
+/// Even a forced removal needs a quorum of the present voters.
+fn lacking(replica: &Replica, missing: &BTreeSet<NodeId>, has_quorum: bool) -> RaftError {
+    let way_out = match has_quorum {
+        true => {
+            "start the missing nodes first, or remove them with `store-admin cluster remove NAME --force`"
+        }
+        false => WITHOUT_QUORUM,
+    };
     RaftError::Failed(format!(
-        "the reachable voters would not be a majority; missing: {}; start the missing nodes first, or \
-         remove them with `store-admin cluster remove NAME --force`",
+        "the reachable voters would not be a majority; missing: {}; {way_out}",
         names(replica, missing)
     ))
 }
@@ -323,6 +380,7 @@ fn candidates(
         votes: membership.voters.contains(node),
         is_able: is_able(*node),
         leads: *node == replica.node(),
+        has_disk: replica.member_disks.has_disk(*node),
     };
     stay.filter(|(node, _)| membership.has(**node)).map(candidate).collect()
 }

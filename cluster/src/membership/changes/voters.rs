@@ -8,6 +8,9 @@
 //! nodes that may vote   1  2  3  4  5  6  7     (voters_max 5)
 //! voters                1  2  3  3  5  5  5
 //! ```
+//!
+//! If just one of two nodes has a disk, that node votes alone. Two voters need each other, and a diskless node never
+//! restarts under its id, so its first crash would end the cluster.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +26,8 @@ pub(crate) struct Candidate {
     /// Of a voter: it answers. Of a learner: it answers at its advertised address, and has the newest log.
     pub(crate) is_able: bool,
     pub(crate) leads: bool,
+    /// `None`: it has not told this node yet.
+    pub(crate) has_disk: Option<bool>,
 }
 
 /// The number of voters among this many candidates.
@@ -34,13 +39,25 @@ pub(super) fn number_of_voters(candidates: usize, voters_max: usize) -> usize {
 }
 
 /// The voters that the cluster should have. Present voters come first. If there are too many of them, those that do
-/// not answer lose their votes first, and the leader last.
+/// not answer lose their votes first, and the leader last. A diskless leader may not be among them.
 pub(super) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<NodeId> {
     let counts = |candidate: &&Candidate| candidate.may_vote && (candidate.votes || candidate.is_able);
     let mut ranked: Vec<&Candidate> = candidates.iter().filter(counts).collect();
     ranked.sort_by_key(|candidate| (!candidate.leads, !candidate.votes, !candidate.is_able, candidate.node));
     let number = number_of_voters(ranked.len(), voters_max);
+
+    let can_vote_alone = |candidate: &&Candidate| candidate.has_disk == Some(true) && candidate.is_able;
+    if is_mixed_pair(ranked.iter().take(number).map(|candidate| candidate.has_disk))
+        && ranked.iter().any(can_vote_alone)
+    {
+        ranked.retain(can_vote_alone);
+    }
     ranked.into_iter().take(number).map(|candidate| candidate.node).collect()
+}
+
+/// Whether these are two nodes, of which just one has a disk.
+pub(super) fn is_mixed_pair(have_disks: impl IntoIterator<Item = Option<bool>>) -> bool {
+    matches!(Vec::from_iter(have_disks).as_slice(), [Some(first), Some(second)] if first != second)
 }
 
 /// The voters after the best exchange of a voter for one of the learners: of an absent voter, or else of one whose
@@ -101,7 +118,7 @@ fn missing_for(
 /// Why a member has no vote, for its operator.
 pub(crate) fn why_no_vote(
     candidate: &Candidate,
-    voters: usize,
+    voters_have_disks: &[Option<bool>],
     may_vote: usize,
     voters_max: usize,
 ) -> String {
@@ -111,8 +128,16 @@ pub(crate) fn why_no_vote(
     if !candidate.is_able {
         return "it becomes a voter if one is needed, once it runs and has the newest log".to_owned();
     }
+    let voters = voters_have_disks.len();
     if voters >= number_of_voters(voters_max, voters_max) {
         return format!("{voters} nodes vote, as many as voters_max allows");
+    }
+    if number_of_voters(may_vote, voters_max) == 2
+        && voters_have_disks == [Some(true)]
+        && candidate.has_disk == Some(false)
+    {
+        return "it has no disk, so its crash would stop a cluster of two voters; it can be one of three voters"
+            .to_owned();
     }
     if number_of_voters(may_vote, voters_max) <= voters {
         let even = voters + 1;
@@ -130,7 +155,7 @@ mod tests {
 
     /// A voter that answers; the first one leads.
     fn voter(node: NodeId) -> Candidate {
-        Candidate { node, may_vote: true, votes: true, is_able: true, leads: node == 1 }
+        Candidate { node, may_vote: true, votes: true, is_able: true, leads: node == 1, has_disk: Some(true) }
     }
 
     fn learner(node: NodeId) -> Candidate {
@@ -139,6 +164,10 @@ mod tests {
 
     fn dead(candidate: Candidate) -> Candidate {
         Candidate { is_able: false, ..candidate }
+    }
+
+    fn diskless(candidate: Candidate) -> Candidate {
+        Candidate { has_disk: Some(false), ..candidate }
     }
 
     fn set(nodes: &[NodeId]) -> BTreeSet<NodeId> {
@@ -189,6 +218,19 @@ mod tests {
     }
 
     #[test]
+    fn of_two_nodes_with_one_disk_only_the_node_with_the_disk_votes() {
+        assert_eq!(wanted(&[voter(1), diskless(learner(2))], 5), set(&[1]));
+        assert_eq!(wanted(&[voter(1), diskless(voter(2))], 5), set(&[1]));
+        assert_eq!(wanted(&[diskless(voter(1)), learner(2)], 5), set(&[2]), "also if the other leads");
+        assert_eq!(wanted(&[diskless(voter(1)), dead(learner(2))], 5), set(&[1]));
+        assert_eq!(wanted(&[diskless(voter(1)), diskless(learner(2))], 5), set(&[1, 2]));
+
+        let three = [voter(1), diskless(learner(2)), learner(3)];
+        assert_eq!(wanted(&three, 5), set(&[1, 2, 3]));
+        assert_eq!(wanted(&three, 2), set(&[1, 3]));
+    }
+
+    #[test]
     fn a_change_is_possible_when_the_able_voters_of_the_new_configuration_are_a_majority_of_it() {
         let missing =
             |old: &[NodeId], new: &[NodeId], able: &[NodeId]| missing_for(&set(old), &set(new), &set(able));
@@ -211,7 +253,11 @@ mod tests {
 
     #[test]
     fn a_learner_learns_why_it_has_no_vote() {
-        let why = |candidate, voters, may_vote, max| why_no_vote(&candidate, voters, may_vote, max);
+        let why = |candidate, voters, may_vote, max| {
+            why_no_vote(&candidate, &vec![Some(true); voters], may_vote, max)
+        };
+        assert!(why(diskless(learner(2)), 1, 2, 5).contains("no disk"));
+        assert!(why(diskless(learner(2)), 1, 3, 5).contains("about to"));
         assert!(why(Candidate { may_vote: false, ..learner(4) }, 3, 3, 5).contains("may not vote"));
         assert!(why(learner(4), 3, 4, 5).contains("when one more node joins"));
         assert!(why(learner(6), 5, 6, 5).contains("voters_max"));

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
-use tabularaft_store::{LogIndex, Member, MemberStatus};
+use tabularaft_store::{LogIndex, Member, MemberStatus, SystemState};
 
 use crate::base::runtime;
+use crate::engine::error::WITHOUT_QUORUM;
 use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
@@ -65,15 +66,22 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
         let need = voters_then / 2 + 1;
         if have < need {
             let why = match others.len() < need {
-                true => "add nodes, make this node a learner with `store-admin cluster demote`, or stop all \
-                     after `store-admin cluster prepare-shutdown`"
-                    .to_owned(),
+                true => ways_to_stop(&system, replica.node()),
                 false => unfit.join(", "),
             };
             return Err(format!("without this node {have} of the {need} voters needed are left: {why}"));
         }
     }
     Ok(())
+}
+
+/// For a voter that the cluster cannot spare. Only a member that may vote can take over its vote.
+fn ways_to_stop(system: &SystemState, own: NodeId) -> String {
+    let has_successor =
+        system.members.iter().any(|(id, member)| *id != own && member.may_vote && member.status.is_active());
+    let demote =
+        if has_successor { " make this node a learner with `store-admin cluster demote`," } else { "" };
+    format!("add nodes,{demote} or stop all after `store-admin cluster prepare-shutdown`")
 }
 
 /// Whether all active members can prepare for a shutdown, and the voters can return from it.
@@ -93,7 +101,11 @@ pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFu
                     .map(|its| its.diskless),
             };
             let Some(is_diskless) = is_diskless else {
-                return Err(format!("{name} does not answer; start it, or remove it with `cluster remove`"));
+                let way_out = match replica.hearing().leader(replica.node()) {
+                    Some(_) => "start it, or remove it with `cluster remove`",
+                    None => WITHOUT_QUORUM,
+                };
+                return Err(format!("{name} does not answer; {way_out}"));
             };
             has_disk |= !is_diskless;
             if is_diskless && voters.iter().any(|set| set.contains_key(id)) {

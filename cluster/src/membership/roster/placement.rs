@@ -43,6 +43,11 @@ pub(crate) fn on_few_disks(view: &View, reports: &[Reported]) -> BTreeMap<TableN
         return BTreeMap::new();
     }
     let voters = voters_of(view);
+    let answering: BTreeSet<NodeId> = reports.iter().filter_map(|report| Some(report.of?.node)).collect();
+    let missing_voters = voters.keys().filter(|voter| !answering.contains(voter)).count();
+    let can_copy_to = |node: &NodeId| {
+        voters.contains_key(node) && answering.contains(node) && 2 * missing_voters < voters.len()
+    };
     let warning = |table: &Arc<Table>| {
         let with_disk = view.system().members.iter().filter(|(_, member)| !diskless.contains(&member.name));
         let (holders, others): (Vec<_>, Vec<_>) =
@@ -61,10 +66,11 @@ pub(crate) fn on_few_disks(view: &View, reports: &[Reported]) -> BTreeMap<TableN
                  does not survive the loss of that data"
             )
         };
-        let remedy = match others.iter().find(|(id, _)| voters.contains_key(id)) {
+        let remedy = match others.iter().find(|(id, _)| can_copy_to(id)) {
             Some((_, voter)) => {
                 format!("`store-admin copy-table {name} --to {} --copy disc` adds a disk", voter.name)
             }
+            None if missing_voters > 0 => "start the voters that do not answer".to_owned(),
             None => "give more voters a data directory".to_owned(),
         };
         let all = voters.len();

@@ -23,4 +23,8 @@ mod singleton_tests;
 #[cfg(test)]
 mod stop_tests;
 #[cfg(test)]
+mod two_node_tests;
+#[cfg(test)]
+mod unknown_change_tests;
+#[cfg(test)]
 mod views_tests;

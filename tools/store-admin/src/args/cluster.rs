@@ -4,7 +4,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
-use super::values::{address, seconds};
+use super::values::{join_peer, seconds};
 
 /// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]
@@ -80,10 +80,10 @@ pub struct StatusArgs {
 
 #[derive(Debug, Args)]
 pub struct JoinArgs {
-    /// Any member of the cluster to join
-    #[arg(value_name = "HOST:PORT", value_parser = address)]
+    /// Any member of the cluster to join; with NAME, a node of another name is refused
+    #[arg(value_name = "[NAME@]HOST:PORT", value_parser = join_peer)]
     pub(crate) peer: String,
-    /// What happens to the records the node has now
+    /// What happens to the records the node has now, except those of owned tables
     #[arg(long, value_enum, default_value_t = LocalDataChoice::Refuse)]
     pub(crate) on_local_data: LocalDataChoice,
 }

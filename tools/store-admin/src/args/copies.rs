@@ -14,9 +14,9 @@ pub(crate) struct CopyTableArgs {
     /// The node to copy from; by default any that has it
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) from: Option<NodeName>,
-    /// ram, disc or disc-only
+    /// ram, disc or disc-only; by default the table's mode
     #[arg(long, value_name = "MODE")]
-    pub(crate) copy: CopyMode,
+    pub(crate) copy: Option<CopyMode>,
 }
 
 #[derive(Debug, Args)]

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use tabularaft::TableName;
 use tabularaft::schema::NodeName;
 
-use super::values::{address, http_address, listen_address, seconds};
+use super::values::{address, http_address, join_peer, listen_address, seconds};
 use super::{LocalDataChoice, SettingsArgs};
 use crate::log_output::LogFormat;
 
@@ -78,7 +78,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "TABLES", value_delimiter = ',', num_args = 0..)]
     pub(crate) hold_only: Option<Vec<TableName>>,
     /// Join the cluster of this member, and wait for it; a node that is a member already looks for the others there
-    #[arg(long, value_name = "HOST:PORT", value_parser = address, conflicts_with = "form")]
+    #[arg(long, value_name = "[NAME@]HOST:PORT", value_parser = join_peer, conflicts_with = "form")]
     pub(crate) join: Option<String>,
     #[command(flatten)]
     pub(crate) settings: SettingsArgs,

@@ -12,6 +12,17 @@ pub(super) fn address(text: &str) -> Result<String, String> {
     check_address(text).map(|()| text.to_owned())
 }
 
+/// `HOST:PORT` or `NAME@HOST:PORT` of the member through which a node joins.
+pub(super) fn join_peer(text: &str) -> Result<String, String> {
+    match text.split_once('@') {
+        None => address(text),
+        Some((name, rest)) if name.is_empty() || rest.contains('@') => {
+            Err("write HOST:PORT or NAME@HOST:PORT, such as n1@localhost:7100".to_owned())
+        }
+        Some((_, rest)) => check_address(rest).map(|()| text.to_owned()),
+    }
+}
+
 /// `HOST:PORT` of a node, or the URL of its HTTP port.
 pub(super) fn address_or_url(text: &str) -> Result<String, String> {
     if text.contains("://") { check_url(text).map(|_| text.to_owned()) } else { address(text) }

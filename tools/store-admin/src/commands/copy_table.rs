@@ -16,9 +16,13 @@ use super::with_bar;
 /// Creates a copy of a table on a node, and prints the digest that the new copy and the others share.
 pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let client = connect(global).await?;
+    let mode = match args.copy {
+        Some(mode) => mode,
+        None => client.table(&args.table).await?.def.copy,
+    };
     let title = format!("copy {} to {}", args.table, args.to);
     let outcome = with_bar(&title, global, async |progress| {
-        client.copy_table(&args.table, &args.to, args.from.as_ref(), args.copy, progress).await
+        client.copy_table(&args.table, &args.to, args.from.as_ref(), mode, progress).await
     })
     .await?;
     let Operation::Copied { records, bytes, digest, from } = outcome else {
@@ -30,7 +34,7 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
         "{} holds {} as {}: {}, {}{from}, digest {digest} verified\n",
         args.to,
         args.table,
-        args.copy,
+        mode,
         output::records(records),
         output::bytes(bytes),
     ))

@@ -28,7 +28,10 @@ const SAY_EVERY: Duration = Duration::from_secs(10);
 /// Runs a node until SIGTERM or SIGINT. A second signal ends the process without waiting for a clean stop.
 pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     log_as(args.log_format);
-    if args.join.as_ref().is_some_and(|peer| *peer == args.listen || Some(peer) == args.advertise.as_ref()) {
+    let peer_address = args.join.as_deref().and_then(|peer| peer.rsplit('@').next());
+    if peer_address
+        .is_some_and(|address| address == args.listen || Some(address) == args.advertise.as_deref())
+    {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
     let NodeFile { config, backup } = config::of(args.config.as_deref(), &args.settings)?;

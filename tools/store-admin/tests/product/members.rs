@@ -134,3 +134,21 @@ fn after_prepare_shutdown_all_may_be_killed_and_a_majority_starts_with_the_data(
     let after = await_one_cluster(&nodes).members;
     assert!(after.iter().map(|member| member.id).eq(members.iter().map(|member| member.id)), "{after:?}");
 }
+
+#[test]
+fn a_node_with_only_owned_records_joins_a_named_peer_and_gets_a_copy_in_the_mode_of_the_table() {
+    let first = NodeProcess::launch("n1@fleet", &[]);
+    let second = NodeProcess::launch("n2@fleet", &[]);
+    first.done("table create word --kind set --copy disc-only --field k:u64 --key k");
+    second.done("table create client --kind set --copy ram --field k:u64 --key k --owned");
+    second.done(r#"put client {"k":1}"#);
+
+    let refused = second.refused(&format!("cluster join n3@{}", first.address));
+    assert_says(&refused, &["is n1@fleet, and not n3"]);
+    assert_eq!(second.admin(&format!("cluster join @{}", first.address)).status.code(), Some(2));
+    second.done(&format!("cluster join n1@{}", first.address));
+
+    first.done("copy-table word --to n2@fleet --copy ram");
+    assert_says(&first.done("copy-table word --to n2@fleet"), &["n2@fleet holds word as disc-only"]);
+    assert_says(&first.refused("copy-table nosuch --to n2@fleet"), &["there is no table nosuch"]);
+}

@@ -108,3 +108,18 @@ async fn store_admin_works_against_a_broker_unchanged() {
     assert_eq!(admin("scan before").await.json()["topic"], "a/1");
     ctl(&cluster[1], "store demo").await.fails(2, "starts no nodes");
 }
+
+#[tokio::test]
+async fn a_broker_with_a_connected_client_joins_a_named_peer() {
+    let mut brokers = [Broker::new(1, None), Broker::new(2, None)];
+    for broker in &mut brokers {
+        broker.restart().await;
+    }
+    let [first, second] = &brokers;
+    let mut client = second.client("phone").await;
+    client.subscribe("news/#", QoS::AtLeastOnce).await;
+
+    ctl(second, &format!("cluster join n3@{}", first.store)).await.fails(1, "is n1@localhost, and not n3");
+    ctl(second, &format!("cluster join n1@{}", first.store)).await.done();
+    assert_eq!(ctl(first, "cluster members --json").await.json()["members"][1]["name"], "n2@localhost");
+}

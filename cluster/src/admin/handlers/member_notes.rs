@@ -1,0 +1,142 @@
+//! What the status says about a member's vote or its absence. It names only commands that can work.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_store::{Member, MemberStatus, SystemState};
+
+use crate::base::text::joined;
+use crate::engine::replica::Replica;
+use crate::membership::changes::{Candidate, why_no_vote};
+use crate::membership::roster::details::Reported;
+use crate::membership::roster::placement;
+
+pub(super) struct MemberNotes<'a> {
+    replica: &'a Replica,
+    system: Arc<SystemState>,
+    reports: &'a [Reported],
+    voters: &'a BTreeSet<NodeId>,
+    /// The members whose processes answer, and have their data.
+    running: BTreeSet<NodeId>,
+    /// The members at whose addresses nodes run without their data.
+    without_data: BTreeSet<NodeId>,
+}
+
+impl<'a> MemberNotes<'a> {
+    /// `answering`: the members at whose addresses any node of their name answers.
+    pub(super) fn new(
+        replica: &'a Replica,
+        reports: &'a [Reported],
+        voters: &'a BTreeSet<NodeId>,
+        answering: BTreeSet<NodeId>,
+    ) -> Self {
+        let system = Arc::clone(replica.store.view().system());
+        let reporting = reports.iter().filter_map(|report| Some(report.of?.node)).collect();
+        let without_data = &replica.electorate().gone - &reporting;
+        Self { replica, system, reports, voters, running: &answering - &without_data, without_data }
+    }
+
+    /// Why a member has no vote, or what to do about its absence.
+    pub(super) fn of(&self, node: NodeId, member: &Member, answers: bool) -> Option<String> {
+        if !answers && let Some(note) = self.of_absent(node, member) {
+            return Some(note);
+        }
+        if member.draining && answers {
+            return Some("it is drained; `store-admin node undrain` on that node ends the drain".to_owned());
+        }
+        let can_copy = member.may_vote && answers && self.has_majority();
+        if can_copy && let Some(why) = placement::why_incomplete(&self.replica.store.view(), node) {
+            return Some(why);
+        }
+        (!self.voters.contains(&node)).then(|| self.why_no_vote(node, member, answers))
+    }
+
+    fn of_absent(&self, node: NodeId, member: &Member) -> Option<String> {
+        // A node that is no member can change nothing in its former cluster.
+        if self.replica.removal().is_some() {
+            return None;
+        }
+        let votes = self.voters.contains(&node);
+        if votes && self.without_data.contains(&node) {
+            let next = match self.has_majority() {
+                true => "it joins again by itself".to_owned(),
+                false => {
+                    format!("without a majority of the voters it cannot join again; {}", self.recovery())
+                }
+            };
+            return Some(format!("it runs without the data of this member; {next}"));
+        }
+        if votes && !self.running.contains(&node) && !self.has_majority() {
+            let recovery = self.recovery();
+            return Some(format!(
+                "the voters that answer are no majority, so start it with its data; {recovery}"
+            ));
+        }
+        (member.status == MemberStatus::Down).then(|| self.of_down(&member.name))
+    }
+
+    fn of_down(&self, name: &NodeName) -> String {
+        let mut waiting = self.reports.iter().flat_map(|report| &report.waiting);
+        if waiting.any(|table| table.absent.contains(name)) {
+            return "it is down, and a table waits for its disk".to_owned();
+        }
+        match self.has_majority() {
+            true => format!("it is down; if it will not return, run `store-admin cluster remove {name}`"),
+            false => "it is down".to_owned(),
+        }
+    }
+
+    /// The way out of a lost majority. The missing voters may only be cut off from this node, and still serve.
+    fn recovery(&self) -> String {
+        let mut kept: Vec<_> = self
+            .system
+            .members
+            .iter()
+            .filter(|(node, _)| self.running.contains(node) && self.has_disk(**node) != Some(false))
+            .collect();
+        kept.sort_by_key(|(node, _)| !self.voters.contains(node));
+
+        let way_out = match kept.first() {
+            Some((_, first)) => format!(
+                "stop {} and run `store-admin recover --data-dir DIR --keep {}` there",
+                first.name,
+                joined(kept.iter().map(|(_, member)| &member.name), " ")
+            ),
+            None => {
+                "no data directory is left to recover from: run `store-admin backup FILE --read local`, and \
+                     restore the backup into a new cluster"
+                    .to_owned()
+            }
+        };
+        format!("only if the missing voters are permanently lost, {way_out}")
+    }
+
+    fn why_no_vote(&self, node: NodeId, member: &Member, answers: bool) -> String {
+        let candidate = Candidate {
+            node,
+            may_vote: member.may_vote,
+            votes: false,
+            is_able: answers,
+            leads: false,
+            has_disk: self.has_disk(node),
+        };
+        let voters_have_disks: Vec<_> = self.voters.iter().map(|voter| self.has_disk(*voter)).collect();
+        // A member that does not answer gets no vote, so it does not help another member to one.
+        let counts = |(node, member): &(&NodeId, &Member)| {
+            member.may_vote && (self.voters.contains(node) || self.running.contains(node))
+        };
+        let may_vote = self.system.members.iter().filter(counts).count();
+        why_no_vote(&candidate, &voters_have_disks, may_vote, self.replica.config.voters_max as usize)
+    }
+
+    fn has_majority(&self) -> bool {
+        self.voters.intersection(&self.running).count() > self.voters.len() / 2
+    }
+
+    /// `None`: the member has not reported.
+    fn has_disk(&self, node: NodeId) -> Option<bool> {
+        let report = self.reports.iter().find(|report| report.of.is_some_and(|of| of.node == node))?;
+        Some(!report.is_diskless)
+    }
+}

@@ -1,0 +1,27 @@
+//! Which members have a data directory, as far as they have told this node.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use tabularaft_schema::NodeId;
+use tabularaft_store::SystemState;
+
+/// An answer stays true, because a node that gains or loses its data directory joins under a new id.
+#[derive(Default)]
+pub(crate) struct MemberDisks(Mutex<BTreeMap<NodeId, bool>>);
+
+impl MemberDisks {
+    pub(crate) fn note(&self, node: NodeId, has_disk: bool) {
+        self.0.lock().insert(node, has_disk);
+    }
+
+    /// `None`: the member has not answered yet.
+    pub(crate) fn has_disk(&self, node: NodeId) -> Option<bool> {
+        self.0.lock().get(&node).copied()
+    }
+
+    /// Each restart of a diskless node leaves an id behind.
+    pub(crate) fn forget_former_members(&self, own: NodeId, system: &SystemState) {
+        self.0.lock().retain(|node, _| *node == own || system.members.contains_key(node));
+    }
+}

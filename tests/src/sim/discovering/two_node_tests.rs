@@ -1,0 +1,144 @@
+//! Clusters of two nodes: who votes if just one has a disk, and what the status advises if one is lost.
+
+use tabularaft::discovery::Form;
+use tabularaft::{MemberStatus, RemoveOptions};
+
+use super::harness::Fleet;
+use crate::sim::network::Host;
+use crate::tables::DiscWord;
+
+/// Nodes that join in this order, with a record. The first one leads, if it may.
+fn formed(have_disks: &[bool]) -> Fleet {
+    let mut fleet = Fleet::new(1, have_disks.len(), Form::Alone);
+    for (host, has_disk) in have_disks.iter().enumerate() {
+        fleet.world.machine(host).is_diskless = !has_disk;
+        fleet.start(host);
+        fleet.until_up(host + 1);
+        fleet.config.discovery.form = None;
+    }
+    fleet.run(0, async |node| node.create_table::<DiscWord>().await).unwrap();
+    fleet.write(0, "before");
+    fleet
+}
+
+fn until_sole_voter(fleet: &mut Fleet, host: Host) {
+    let id = fleet.member(host, host).id;
+    fleet.until("it votes alone", |fleet| fleet.node(host).voters().into_iter().eq([id]));
+    // No later step of the leader undoes that.
+    fleet.pass(5_000);
+    assert!(fleet.node(host).voters().into_iter().eq([id]));
+}
+
+fn make_leader(fleet: &mut Fleet, host: Host) {
+    fleet.until("three nodes vote", |fleet| fleet.node(host).voters().len() == 3);
+    fleet.run(host, async |node| node.transfer_leader(Some(node.name())).await).unwrap();
+}
+
+/// What the status of one node says about another.
+fn note(fleet: &mut Fleet, at: Host, about: Host) -> String {
+    let name = fleet.world.machine(about).name.clone();
+    let status = fleet.run(at, async |node| node.status().await).unwrap();
+    status.nodes.into_iter().find(|node| node.name == name).unwrap().note.unwrap_or_default()
+}
+
+#[test]
+fn a_diskless_node_beside_a_node_with_a_disk_has_no_vote_in_either_order_of_joining() {
+    for (with_disk, diskless) in [(0, 1), (1, 0)] {
+        let mut fleet = formed(&[with_disk == 0, with_disk == 1]);
+        let name = fleet.world.machine(diskless).name.clone();
+        fleet.run(with_disk, async move |node| node.promote(&name).await).unwrap();
+        until_sole_voter(&mut fleet, with_disk);
+        assert!(note(&mut fleet, with_disk, diskless).contains("it has no disk"));
+
+        fleet.world.machine(diskless).kill();
+        fleet.write(with_disk, "without it");
+        fleet.start(diskless);
+        fleet.until_up(2);
+        fleet.write(diskless, "with it");
+        assert!(fleet.has(diskless, "before") && fleet.has(diskless, "without it"));
+    }
+}
+
+#[test]
+fn a_third_voter_that_goes_leaves_the_only_vote_to_the_node_with_the_disk() {
+    let (with_disk, diskless, third) = (0, 1, 2);
+    for leader in 0..3 {
+        for way in ["leave", "demote", "remove", "stop"] {
+            let mut fleet = formed(&[true, false, way != "stop"]);
+            make_leader(&mut fleet, leader);
+            let name = fleet.world.machine(third).name.clone();
+            match way {
+                "leave" => fleet.run(third, async |node| node.leave().await).unwrap(),
+                "demote" => fleet.run(third, async move |node| node.demote(&name).await).unwrap(),
+                "stop" => fleet.run(third, async |node| node.shutdown().await),
+                _ => {
+                    fleet.world.machine(third).kill();
+                    let options = RemoveOptions::default();
+                    fleet.run(diskless, async move |node| node.remove(&name, options).await).unwrap();
+                }
+            }
+            until_sole_voter(&mut fleet, with_disk);
+            fleet.world.machine(diskless).kill();
+            fleet.write(with_disk, "after");
+        }
+    }
+}
+
+#[test]
+fn the_node_with_the_disk_can_leave_the_cluster_to_the_diskless_node() {
+    let mut fleet = formed(&[true, false]);
+    fleet.run(0, async |node| node.leave().await).unwrap();
+    until_sole_voter(&mut fleet, 1);
+    fleet.write(1, "after");
+    assert!(fleet.has(1, "before"));
+}
+
+#[test]
+fn a_vote_is_not_moved_to_a_diskless_node_in_another_zone_if_two_nodes_vote() {
+    let (mut fleet, _) = Fleet::formed(2, |config| {
+        config.voters_max = 2;
+        config.zone = Some("a".to_owned());
+        config.membership.stabilization_ms = 1_000;
+    });
+    let voters = fleet.node(0).voters();
+    fleet.config.zone = Some("b".to_owned());
+    fleet.start_with(2, |builder| builder.diskless());
+    fleet.until_up(3);
+    assert!(!fleet.world.wait(6_000, |world| world.nodes().any(|(_, node)| node.voters() != voters)));
+}
+
+#[test]
+fn the_status_advises_a_removal_only_with_a_quorum_and_a_recovery_only_with_a_disk() {
+    for (have_disks, advised) in [
+        (&[true, true, true][..], "`store-admin cluster remove n2@localhost`"),
+        (&[true, true], "`store-admin recover --data-dir DIR --keep n1@localhost`"),
+        (&[false, false], "`store-admin backup FILE --read local`"),
+    ] {
+        let mut fleet = formed(have_disks);
+        fleet.until("all vote", |fleet| fleet.node(0).voters().len() == have_disks.len());
+        if have_disks[1] {
+            fleet.run(1, async |node| node.shutdown().await);
+            assert_eq!(fleet.member(0, 1).status, MemberStatus::Down);
+        }
+        fleet.world.machine(1).kill();
+        let note = note(&mut fleet, 0, 1);
+        assert!(note.contains(advised) && note.matches("`store-admin").count() == 1, "{note}");
+    }
+}
+
+#[test]
+fn errors_advise_no_removal_without_a_quorum() {
+    let mut fleet = formed(&[true, true]);
+    fleet.until("both vote", |fleet| fleet.node(0).voters().len() == 2);
+    fleet.world.machine(1).kill();
+    // The first request still meets a leader.
+    let left = fleet.run(0, async |node| node.leave().await);
+    fleet.pass(10_000);
+    let prepared = fleet.run(0, async |node| node.prepare_shutdown().await);
+    let name = fleet.world.machine(1).name.clone();
+    let removed =
+        fleet.run(0, async move |node| node.remove(&name, RemoveOptions::default()).await.map(drop));
+    for why in [left, prepared, removed].map(|outcome| outcome.unwrap_err().to_string()) {
+        assert!(why.contains("how to recover") && !why.contains("cluster remove"), "{why}");
+    }
+}
