@@ -35,8 +35,6 @@ const COMPARE_CALM_EVERY_MS: u64 = 250;
 const FORMING_MS: u64 = 60_000;
 /// How long a healed cluster may take until every node serves again.
 const HEALING_MS: u64 = 120_000;
-/// After this time a joining node gives up catching up.
-const JOIN_MS: u64 = 300_000;
 /// How long clients may take to end their current operation.
 const ENDING_MS: u64 = 15_000;
 /// How long a founding takes, about.
@@ -320,16 +318,8 @@ impl Run {
         self.clients.calm.store(true, Ordering::Relaxed);
         // A shutdown that was due last begins only now.
         self.step()?;
-        let began_ms = self.stage.world.now_ms();
-        let mut deadline = began_ms + HEALING_MS;
+        let deadline = self.stage.world.now_ms() + HEALING_MS;
         while !self.stage.is_healed() || self.operator.as_ref().is_some_and(|it| !it.is_done(&self.stage)) {
-            // The operator cannot reach a node that joins as it starts, so it has to wait for the end of that join.
-            if self.stage.world.now_ms() > deadline
-                && self.operator.is_some()
-                && self.stage.world.machines().iter().any(|machine| machine.is_starting())
-            {
-                deadline = began_ms + HEALING_MS + JOIN_MS;
-            }
             if self.stage.world.now_ms() > deadline {
                 return Err(format!("not healed within {HEALING_MS} ms: {}", self.stage.diagnosis()));
             }

@@ -203,6 +203,11 @@ impl Operator {
         self.running.iter().any(|(lane, _)| *lane == Lane::Nodes)
     }
 
+    /// Whether a leave or a removal may still take effect, because its answer was lost or said so.
+    pub(in crate::sim) fn has_unknown_departure(&self) -> bool {
+        self.notes.lock().departures.has_unknown()
+    }
+
     /// Whether all commands have ended, and every node is ready and not about to stop.
     pub(in crate::sim) fn is_done(&self, stage: &FleetState) -> bool {
         let serves = |node: &Node| {
@@ -273,9 +278,9 @@ impl Operator {
             Fault::Kill(host) | Fault::KillJoiner(host) | Fault::Move(host) | Fault::Shutdown(host) => {
                 has_spare || diskless != Some(*host)
             }
-            // These end the process at a later time, at which a learner may have become a voter.
+            // These end the process at a later time.
             Fault::Misadvertise(host) | Fault::EndSequencer(host) => {
-                self.swarm.diskless() != Some(*host) && situation.sound.contains(host)
+                diskless != Some(*host) && situation.sound.contains(host)
             }
             Fault::KillAll | Fault::Blackout | Fault::BlackoutOfVoters => has_spare || diskless.is_none(),
             // The model does not follow data directories that are replaced.
@@ -317,6 +322,8 @@ impl Operator {
         }
         if now_ms.is_multiple_of(BOUNDS_EVERY_MS) {
             self.bounds.look(stage)?;
+            let diskless = self.swarm.diskless().map(|host| stage.name(host));
+            notes.departures.check(stage, diskless.as_ref())?;
         }
         notes.violation.take().map_or(Ok(()), Err)
     }

@@ -13,6 +13,7 @@
 
 mod advice;
 mod bounds;
+mod departures;
 mod deployments;
 mod driver;
 mod exposure;

@@ -13,6 +13,7 @@ use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 use tabularaft::schema::TableOption;
 use tabularaft::{Node, TableName};
 
+use super::departures::Departures;
 use super::deployments::Passes;
 use super::kind::classify;
 use super::model::Model;
@@ -28,6 +29,7 @@ pub(super) struct Notes {
     /// The last backup of each family, and the keys that it must have.
     pub(super) backups: BTreeMap<Family, (PathBuf, BTreeSet<u64>)>,
     pub(super) counts: BTreeMap<&'static str, u64>,
+    pub(super) departures: Departures,
     pub(super) passes: Passes,
     pub(super) trace: Vec<String>,
     pub(super) violation: Option<String>,
@@ -85,7 +87,9 @@ impl Session {
         if kind.is_some() {
             self.trace(&format!("{:.200}", format!("{request:?}").as_str()));
         }
+        self.notes.lock().departures.begin(self.number, self.node.name(), request);
         let answer = self.in_cluster(request).await;
+        self.notes.lock().departures.end(self.number, request, answer.as_ref().err());
         if let Some((family, number, lasts)) = removal {
             match &answer {
                 Ok(_) if !lasts => {

@@ -208,8 +208,9 @@ impl Run {
             };
             let before = term(self);
             self.pass(LOOK_EVERY_MS)?;
-            // A leave whose outcome was unknown may have taken effect since.
-            let host = self.stage.situation().members.first().copied().unwrap_or(0);
+            // After the healing, a machine may be out of the cluster only if the operator was warned of that.
+            let may_be_out = self.operator.as_ref().is_some_and(Operator::has_unknown_departure);
+            let host = self.stage.situation().members.first().copied().filter(|_| may_be_out).unwrap_or(0);
             if self.command(host, |session| probe(session.node, 1))?.is_err() || term(self) != before {
                 since_ms = self.stage.world.now_ms();
             }
