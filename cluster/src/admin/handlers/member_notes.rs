@@ -104,8 +104,8 @@ impl<'a> MemberNotes<'a> {
                 joined(kept.iter().map(|(_, member)| &member.name), " ")
             ),
             None => {
-                "no data directory is left to recover from: run `store-admin backup FILE --read local`, and \
-                     restore the backup into a new cluster"
+                "run `store-admin backup FILE --read local` and restore the backup into a new cluster, because \
+                 no node with a data directory is left"
                     .to_owned()
             }
         };
