@@ -417,7 +417,10 @@ pub(super) fn failed(error: impl std::fmt::Display) -> RaftError {
 fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) -> RaftError {
     use openraft::errors::ChangeMembershipError as Refused;
     let refused = match error {
-        OpenraftError::APIError(ClientWriteError::ForwardToLeader(_)) => return RaftError::NotLeader,
+        // The next leader may still commit a discarded entry, so only that leader can tell the outcome.
+        OpenraftError::APIError(
+            ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+        ) => return RaftError::NotLeader,
         OpenraftError::APIError(ClientWriteError::ChangeMembershipError(refused)) => refused,
         OpenraftError::APIError(_) => {
             return RaftError::Failed(
