@@ -62,13 +62,14 @@ impl Node {
         self.inner.lifecycle.subscribe()
     }
 
-    /// Whether all tables of this node can be read, and writes have a leader. It needs no network.
+    /// Whether all tables of this node can be read, also through their active indexes, and writes have a leader. It needs no network.
     /// [`Node::wait_for_tables`] says what is missing.
     pub fn is_ready(&self) -> bool {
         self.inner.replica().is_some_and(|replica| readiness::is_ready(&self.inner, &replica, &[]))
     }
 
-    /// Waits until these tables can be read here, and writes have a leader.
+    /// Waits until these tables can be read here, also through their active indexes, and writes have a leader. An empty
+    /// list means all tables that this node holds.
     ///
     #[doc = example!("node.wait_for_tables(&[User::TABLE], std::time::Duration::from_secs(30)).await?;")]
     ///

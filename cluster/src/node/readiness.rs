@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft_schema::{NodeName, TableName};
-use tabularaft_store::{IndexState, View};
+use tabularaft_store::{TableView, View};
 
 use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{NotReady, ReadError};
 use crate::engine::raft::Hearing;
 use crate::engine::replica::Replica;
+use crate::node::health::indexes::{self, AwaitedIndex};
 use crate::node::health::{self, Verdict};
 use crate::node::shared::NodeShared;
 use crate::transport::Lane;
@@ -27,7 +28,7 @@ pub(crate) struct VoterCount {
     pub(crate) missing: Vec<NodeName>,
 }
 
-/// Waits until the tables are loaded here, and this node is current.
+/// Waits until the tables are loaded here with their indexes, and this node is current.
 pub(crate) fn wait<'a>(
     node: &'a NodeShared,
     tables: &'a [&'a str],
@@ -55,9 +56,9 @@ pub(crate) fn wait<'a>(
 }
 
 /// Waits for what a restarted node can do without its peers: the only voter applies its whole log, and the only member
-/// also starts its ram tables and builds its indexes. It ends early if the node fails, or gets no further for
-/// a minute; its health then says why.
-pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica) {
+/// becomes ready, though without its indexes unless it `waits_for_indexes`. It ends early if the node fails, or gets no
+/// further for a minute; its health then says why.
+pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica, waits_for_indexes: bool) {
     // Raft may not have published its voters yet.
     let Some(sets) = replica.crash_state.remembered.get().map(|voters| &voters.newest) else { return };
     if sets.is_empty() || !sets.iter().all(|voters| voters.keys().eq([&replica.node()])) {
@@ -72,8 +73,10 @@ pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica) {
         let is_settled = if has_peers {
             // Without Raft it waits for a peer's word on its data.
             replica.is_leading() || replica.raft().is_none()
+        } else if waits_for_indexes {
+            verdict.why_not_ready().is_none()
         } else {
-            verdict.why_not_ready().is_none() && !builds_indexes(&replica.store.view())
+            verdict.why_not_current().is_none() && replica.store.view().tables().all(|copy| copy.is_ready())
         };
         if is_settled || has_failed {
             return;
@@ -86,8 +89,11 @@ pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica) {
 }
 
 fn builds_indexes(view: &View) -> bool {
-    view.tables()
-        .any(|copy| copy.indexes().iter().any(|index| matches!(index.state(), IndexState::Building { .. })))
+    view.tables().any(|copy| indexes::awaited(copy).next().is_some())
+}
+
+fn is_loaded(copy: &TableView) -> bool {
+    copy.is_ready() && indexes::awaited(copy).next().is_none()
 }
 
 /// Whether these tables can be read here (an empty list: all of them), and writes have a leader.
@@ -96,13 +102,14 @@ pub(crate) fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) ->
     health::of(node).why_not_current().is_none() && not_loaded(replica, tables).is_empty()
 }
 
-/// The given tables that cannot be read here; for an empty list, those of all tables that this node holds.
+/// The given tables whose records or active indexes cannot be read here; for an empty list, those of all tables that this
+/// node holds.
 pub(crate) fn not_loaded(replica: &Replica, tables: &[&str]) -> Vec<TableName> {
     let view = replica.store.view();
     if tables.is_empty() {
-        return view.tables().filter(|copy| !copy.is_ready()).map(|copy| copy.def().name.clone()).collect();
+        return view.tables().filter(|copy| !is_loaded(copy)).map(|copy| copy.def().name.clone()).collect();
     }
-    let is_ready = |name: &TableName| view.table_named(name).is_some_and(|copy| copy.is_ready());
+    let is_ready = |name: &TableName| view.table_named(name).is_some_and(|copy| is_loaded(copy));
     tables.iter().filter_map(|name| TableName::new(name).ok()).filter(|name| !is_ready(name)).collect()
 }
 
@@ -113,19 +120,41 @@ async fn why_missing(node: &NodeShared, replica: &Replica, tables: &[&str]) -> S
     match lacked.filter(|_| verdict.why_not_current().is_none()).and_then(|name| TableName::new(name).ok()) {
         Some(name) if schema.table(name.as_str()).is_some() => ReadError::NoCopy(name).to_string(),
         Some(name) => ReadError::NoSuchTable(name).to_string(),
+        None if verdict.why_not_current().is_none() => why_not_loaded(replica, tables),
         None => reason(&verdict, replica).await,
     }
 }
 
 /// Why a node is not ready, with more detail than its health may show.
 pub(crate) async fn reason(verdict: &Verdict, replica: &Replica) -> String {
-    let Some(why) = verdict.why_not_current() else {
-        let waiting = replica.loading.waiting.lock().values().next().map(|first| format!(": {}", first.why));
-        return format!("tables are still being loaded{}", waiting.unwrap_or_default());
-    };
+    let Some(why) = verdict.why_not_current() else { return why_not_loaded(replica, &[]) };
     let is_unled = verdict.quorum.as_deref() == Some(why);
     let one_way = if is_unled { one_way_leader(replica).await } else { None };
     one_way.unwrap_or_else(|| why.to_owned())
+}
+
+/// What the given tables wait for; for an empty list, all tables.
+fn why_not_loaded(replica: &Replica, tables: &[&str]) -> String {
+    let view = replica.store.view();
+    let copies: Vec<_> = view
+        .tables()
+        .filter(|copy| tables.is_empty() || tables.contains(&copy.def().name.as_str()))
+        .collect();
+
+    let awaited = copies.iter().flat_map(|copy| indexes::awaited(copy));
+    if let Some(AwaitedIndex { copy, index, percent }) = awaited.max_by_key(|index| index.percent)
+        && copies.iter().all(|copy| copy.is_ready())
+    {
+        return format!(
+            "secondary index {} of table {} is still being built: {}% of the records are read",
+            index.def().name,
+            copy.def().name,
+            percent.unwrap_or(0)
+        );
+    }
+
+    let waiting = replica.loading.waiting.lock().values().next().map(|first| format!(": {}", first.why));
+    format!("tables are still being loaded{}", waiting.unwrap_or_default())
 }
 
 /// Asks a silent leader whether it still leads.

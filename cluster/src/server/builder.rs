@@ -77,6 +77,7 @@ pub struct NodeBuilder {
     shutdown_hooks: Vec<ShutdownHook>,
     app_ready: Mutex<Option<AppReady>>,
     worker_threads: Option<usize>,
+    waits_for_indexes: bool,
 }
 
 impl_debug!(NodeBuilder, name);
@@ -104,6 +105,7 @@ impl NodeBuilder {
             shutdown_hooks: Vec::new(),
             app_ready: Mutex::default(),
             worker_threads: None,
+            waits_for_indexes: true,
         }
     }
 
@@ -251,11 +253,18 @@ impl NodeBuilder {
         self
     }
 
+    /// Whether the start of the only member of a cluster waits until its secondary indexes are built. Default: true.
+    /// Pass false to answer a liveness probe during the build, and call [`Node::wait_for_tables`] before you read.
+    pub fn wait_for_indexes(mut self, waits: bool) -> Self {
+        self.waits_for_indexes = waits;
+        self
+    }
+
     /// Starts the node. A new node founds a cluster of one, unless it is to join another. A restarted node
     /// continues with its data, whether its peers are reachable or not: a start never waits for a majority.
     ///
     /// On the only member of a cluster every table is then readable and current. On other nodes a disc table may lack
-    /// the newest writes, and a ram table is still loading, until [`Node::wait_for_tables`] returns.
+    /// the newest writes, a ram table is still loading, and indexes are being built, until [`Node::wait_for_tables`] returns.
     ///
     /// With a discovery, or `form = never`, the start of a new node returns immediately, and the node has no
     /// tables until it is in a cluster: see [`Node::when_up`].
@@ -404,7 +413,7 @@ impl NodeBuilder {
                 let replica = start_replica(inner, None).await?;
                 if !removed {
                     refuse_voter_that_must_not_vote(&self.config, &replica)?;
-                    readiness::settle_alone(inner, &replica).await;
+                    readiness::settle_alone(inner, &replica, self.waits_for_indexes).await;
                 }
                 let wanted = boot_tables::wanted(inner)?;
                 boot_tables::check_tables(inner, &wanted).await?;

@@ -23,6 +23,8 @@ use crate::table::view::Records;
 const RECORDS_AT_ONCE: u64 = 1_000;
 /// How many records are read between two checks whether the store is being closed.
 const RECORDS_PER_LOOK: u64 = 1_024;
+/// The log shows the progress after each tenth of the records, but not more often than after this many.
+const RECORDS_PER_LOG_LINE_MIN: u64 = 50_000;
 /// At most this many changes are applied under the writer's lock; if there are more, they are applied without it
 /// first.
 const CHANGES_AT_ONCE: usize = 256;
@@ -37,6 +39,18 @@ struct Job {
     upgrade: Option<Arc<Upgrade>>,
     records: Records,
     begun: Begun,
+}
+
+impl Job {
+    fn log_progress(&self, records: u64) {
+        tracing::info!(
+            table = %self.def.name,
+            index = self.begun.name,
+            records,
+            records_total = self.records.len(),
+            "a secondary index is being built"
+        );
+    }
 }
 
 /// Builds all missing indexes: those of small tables at once, the others in a thread.
@@ -103,9 +117,13 @@ impl Worker for IndexBuilder {
     fn step(&mut self, _waits: bool) -> Step {
         let shared = self.shared.as_ref();
         let Some(job) = next(shared) else { return Step::Ended };
+        job.log_progress(0);
         let built = read(&job, || shared.control.is_stopped());
         match built {
-            Ok(Some(entries)) => hand_over(shared, &job, entries),
+            Ok(Some(entries)) => {
+                hand_over(shared, &job, entries);
+                tracing::info!(table = %job.def.name, index = job.begun.name, "the build of a secondary index has ended");
+            }
             Ok(None) => return Step::Ended,
             Err(error) => {
                 tracing::error!(%error, table = %job.def.name, index = job.begun.name, "a secondary index could not be built");
@@ -131,12 +149,18 @@ fn next(shared: &Shared) -> Option<Job> {
 fn read(job: &Job, is_stopped: impl Fn() -> bool) -> Result<Option<EntrySet>, StoreError> {
     let mut unsorted = Unsorted::default();
     let mut values = IndexValues::default();
+    let records_per_log_line = (job.records.len() / 10).max(RECORDS_PER_LOG_LINE_MIN);
+    let mut log_at = records_per_log_line;
     for (number, record) in (0..).zip(job.records.range(ALL_KEYS, false, None)) {
         if number % RECORDS_PER_LOOK == 0 {
             if is_stopped() {
                 return Ok(None);
             }
             job.begun.progress.reached(number);
+        }
+        if number == log_at {
+            job.log_progress(number);
+            log_at += records_per_log_line;
         }
         let record = record?;
         values_of(&job.def, job.upgrade.as_deref(), &job.begun.keys, record.row(), &mut values);

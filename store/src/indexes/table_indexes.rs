@@ -84,7 +84,10 @@ impl TableIndexes {
 
     /// All records were replaced without a note: the entries have to be rebuilt.
     pub(crate) fn want_all(&mut self) {
-        self.all.iter_mut().for_each(|index| index.content = Content::Wanted);
+        for index in &mut self.all {
+            index.content = Content::Wanted;
+            index.is_rebuilt = false;
+        }
     }
 
     /// All records were deleted.

@@ -1,5 +1,6 @@
 //! Gathers what the health of this node is decided from. It asks no other node, and reads no file.
 
+use super::indexes;
 use super::verdict::{Exclusion, Facts, ReplicaFacts, Verdict, judge};
 use crate::engine::raft::Hearing;
 use crate::engine::replica::Replica;
@@ -27,11 +28,14 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
     let is_leading = replica.is_leading();
     let hearing = replica.hearing();
     let view = replica.store.view();
+    let awaited: Vec<_> = view.tables().flat_map(|copy| indexes::awaited(copy)).collect();
     ReplicaFacts {
         exclusion: exclusion(node, replica),
         disk_failure: replica.disk_failure().map(|failure| failure.why),
         disk_hung_for: replica.disk_hung_for(),
         unloaded_tables: view.tables().filter(|copy| !copy.is_ready()).count(),
+        unbuilt_indexes: awaited.len(),
+        index_percent: awaited.iter().find_map(|index| index.percent),
         hearing,
         minority_leader: if let Hearing::Minority(id) = hearing {
             replica.name_of(id)

@@ -4,6 +4,7 @@
 //! systemd all show what is decided here; see decision 0029.
 
 mod facts;
+pub(crate) mod indexes;
 pub(crate) mod quorum;
 mod verdict;
 

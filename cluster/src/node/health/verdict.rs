@@ -22,6 +22,9 @@ pub(super) struct ReplicaFacts {
     pub(super) disk_failure: Option<String>,
     pub(super) disk_hung_for: Option<Duration>,
     pub(super) unloaded_tables: usize,
+    pub(super) unbuilt_indexes: usize,
+    /// How far the build of one of those indexes is.
+    pub(super) index_percent: Option<u64>,
     pub(super) hearing: Hearing,
     /// The name of the leader that it hears, if no majority answers that one.
     pub(super) minority_leader: String,
@@ -110,8 +113,15 @@ fn process(facts: &Facts) -> Option<String> {
 }
 
 fn tables(replica: &ReplicaFacts) -> Option<String> {
-    let count = replica.unloaded_tables;
-    (count > 0).then(|| format!("tables that are still being loaded: {count}"))
+    let progress = replica.index_percent.map(|percent| format!(", the current build is at {percent}%"));
+    match (replica.unloaded_tables, replica.unbuilt_indexes) {
+        (0, 0) => None,
+        (0, count) => Some(format!(
+            "secondary indexes that are still being built: {count}{}",
+            progress.unwrap_or_default()
+        )),
+        (count, _) => Some(format!("tables that are still being loaded: {count}")),
+    }
 }
 
 fn member(replica: &ReplicaFacts) -> Option<String> {

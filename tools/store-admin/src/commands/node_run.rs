@@ -144,6 +144,7 @@ fn builder(global: &GlobalArgs, args: &RunArgs, config: &NodeConfig) -> Outcome<
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
         .config(config.clone())
+        .wait_for_indexes(false)
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
