@@ -106,6 +106,8 @@ pub mod shards {}
 #[doc = include_str!("../guide/forming.md")]
 pub mod forming {}
 
+/// [functions.md]: crate::guide::functions
+///
 #[doc = include_str!("../guide/member-events.md")]
 pub mod member_events {}
 
@@ -138,6 +140,7 @@ pub mod security {}
 /// [security.md]: crate::guide::security
 /// [alerts.md]: crate::guide::alerts
 /// [metrics.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/metrics.md
+/// [indexes-and-queries.md]: crate::guide::indexes_and_queries
 ///
 #[doc = include_str!("../guide/monitoring.md")]
 pub mod monitoring {}

@@ -1,5 +1,7 @@
 //! Secondary indexes: added, read, enforced and dropped while a cluster works.
 
+mod leaders;
+mod readiness;
 mod reading;
 
 use std::collections::BTreeSet;

@@ -27,7 +27,7 @@ use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::engine::system::backup_record::BackupRecord;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
-use crate::membership::roster::{placement, settings_drift};
+use crate::membership::roster::{needed_functions, placement, settings_drift};
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
 use crate::node::shared::NodeShared;
@@ -64,10 +64,12 @@ pub(crate) fn cluster(
             missing_needs(node)
         );
         let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
+        let lacked_functions = needed_functions::warning(&replica, &reports).await;
         let view = replica.store.view();
         let on_few_disks = placement::on_few_disks(&view, &reports);
         status.warnings = [
             warnings(node),
+            Vec::from_iter(lacked_functions),
             table_warnings(&reports, &on_few_disks),
             settings_drift::warnings(node, &reports),
             Vec::from_iter(BackupRecord::problem(&view)),

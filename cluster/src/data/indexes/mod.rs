@@ -14,7 +14,7 @@ mod add;
 pub(crate) mod declared;
 mod info;
 mod lead;
-mod report;
+pub(crate) mod report;
 mod scan;
 pub(crate) mod walk;
 

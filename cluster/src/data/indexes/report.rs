@@ -53,7 +53,8 @@ pub(super) async fn of_members(
     futures::future::join_all(asked).await.into_iter().flatten().collect()
 }
 
-async fn ask(replica: &Replica, address: &str, table: TableId) -> Vec<IndexReport> {
+/// The [`reports`] of another member; none if it does not answer.
+pub(crate) async fn ask(replica: &Replica, address: &str, table: TableId) -> Vec<IndexReport> {
     match replica
         .peers
         .call_within(address, &Call::Indexes { table }, replica.config.patience_ms(ANSWER_MS))

@@ -224,6 +224,7 @@ pub(crate) fn ambiguous() -> Option<&'static str> {
     registered().map(|function| function.name()).find(|name| !seen.insert(*name))
 }
 
-fn registered() -> impl Iterator<Item = &'static dyn AnyFunction> {
+/// All functions of this program.
+pub(crate) fn registered() -> impl Iterator<Item = &'static dyn AnyFunction> {
     tabularaft_schema::__private::inventory::iter::<Registered>.into_iter().map(|registered| registered.0)
 }

@@ -122,7 +122,9 @@ pub(crate) fn refuse_duplicates(
 fn require_complete(copy: &TableView, index: &IndexView) -> Result<(), Rejection> {
     match index.state() {
         IndexState::Ready => Ok(()),
-        IndexState::Unavailable { why } => Err(not_applicable(copy.def(), why)),
+        IndexState::Unavailable { why } => {
+            Err(not_applicable(copy.def(), format!("the leader cannot check the index: {why}")))
+        }
         _ => Err(Rejection::IndexBuilding { table: name(copy), index: index.def().name.clone() }),
     }
 }

@@ -1,5 +1,5 @@
 //! What the leader does without being asked: it marks dead members as down, replaces and removes them, spreads the
-//! voters over zones, and hands over to a preferred node.
+//! voters over zones, and hands over to a voter that suits better.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -9,6 +9,7 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, RemovalReason};
 
 use super::leadership;
+use super::succession::Succession;
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::config::node::NodeConfig;
@@ -35,6 +36,7 @@ pub(crate) struct Autopilot {
     answers_since: BTreeMap<NodeId, Instant>,
     /// Since when each node that copies its tables has not answered.
     joiners: BTreeMap<NodeId, Instant>,
+    succession: Succession,
 }
 
 impl Autopilot {
@@ -45,6 +47,7 @@ impl Autopilot {
             liveness: Liveness::default(),
             answers_since: BTreeMap::new(),
             joiners: BTreeMap::new(),
+            succession: Succession::default(),
         }
     }
 
@@ -67,6 +70,19 @@ impl Autopilot {
                 since = runtime::now();
             }
             self.joiners.insert(node, since);
+        }
+    }
+
+    /// Hands over to any voter if this node drains or leaves, and else to one that suits better.
+    async fn give_way(&mut self, replica: &Replica, stable: &BTreeSet<NodeId>) {
+        let Some(is_eligible) = replica.own_member(&replica.store.view()).map(leadership::is_eligible) else {
+            return;
+        };
+        if is_eligible {
+            let answering = self.answers_since.keys().copied().collect();
+            self.succession.consider(replica, &answering, stable).await;
+        } else {
+            leadership::hand_over(replica, |_, _| true).await;
         }
     }
 
@@ -111,14 +127,8 @@ impl Reconcile for Autopilot {
             }
             self.clean_joiners(replica, runtime::ms(ms)).await;
         }
-        let rank = |member: &Member| leadership::rank(&config.membership, member);
-        let own = replica.own_member(&replica.store.view()).map(rank);
-        if let Some(own @ (is_eligible, ..)) = own
-            && runtime::now() - self.leads_since >= TENURE_MIN
-        {
-            let is_better =
-                |node, member: &Member| !is_eligible || (stable.contains(&node) && rank(member) > own);
-            leadership::hand_over(replica, is_better).await;
+        if runtime::now() - self.leads_since >= TENURE_MIN {
+            self.give_way(replica, &stable).await;
         }
         Next::Soon
     }

@@ -13,6 +13,7 @@ use crate::engine::replica::progress::Waiting;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::engine::system::backup_record::BackupRecord;
+use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
 use crate::node::shared::NodeShared;
@@ -55,16 +56,22 @@ pub(crate) struct Reported {
     /// What its program declares and the tables do not do.
     #[serde(default)]
     pub(crate) drift: Vec<String>,
+    /// `None` from releases up to 0.1.2.
+    pub(crate) functions: Option<Functions>,
 }
 
 impl Reported {
     /// Whether the quorum can count on this member. Releases up to 0.1.1 send no verdict, so the rest of their
     /// report and their description decide.
     pub(crate) fn is_fit(&self, description: &Description) -> bool {
+        self.is_ready() && description.tables.iter().all(|table| !table.loading)
+    }
+
+    /// Whether the member has answered, and names no problem.
+    pub(crate) fn is_ready(&self) -> bool {
         self.details.version.is_some()
             && self.details.problem.is_none()
             && self.details.fsync_pending_ms.is_none()
-            && description.tables.iter().all(|table| !table.loading)
     }
 
     fn only(details: NodeDetails) -> Self {
@@ -81,6 +88,7 @@ impl Reported {
             waiting: Vec::new(),
             declines_vote: false,
             drift: Vec::new(),
+            functions: None,
         }
     }
 }
@@ -124,6 +132,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .unwrap_or_default(),
         declines_vote: !node.config.voter,
         drift: replica.map(|replica| node.record_types.warnings(&replica.store.view())).unwrap_or_default(),
+        functions: replica.map(|replica| Functions::of_this_program(&replica.store.view())),
     }
 }
 

@@ -1,13 +1,17 @@
 //! Hands the leadership to another voter.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use tabularaft_schema::NodeId;
 use tabularaft_store::Member;
 
-use crate::base::simulation;
+use super::details;
+use super::needed_functions::Functions;
+use crate::base::{runtime, simulation};
 use crate::engine::config::membership::MembershipConfig;
 use crate::engine::error::MembershipError;
 use crate::engine::replica::Replica;
@@ -17,6 +21,14 @@ use crate::membership::changes::presence::presence_of;
 use crate::membership::changes::removal_watch::other_members;
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the choice of a successor waits for the voters' reports. A leader that stops has one second in all.
+const REPORT_MS: u64 = 250;
+
+/// Whether a member may lead, is in `leader_zone`, and has `leader_role`.
+pub(super) type Rank = (bool, bool, bool);
+
+/// Whether a voter is ready, and the score of its [`Functions`].
+type Ability = (bool, (Reverse<usize>, usize));
 
 /// Returns once `to` leads; without it, once there was an election.
 pub(crate) fn request(replica: &Replica, to: Option<NodeId>) -> BoxFuture<'_, Result<(), MembershipError>> {
@@ -58,25 +70,35 @@ pub(crate) async fn answer(replica: &Replica, term: u64, to: Option<NodeId>) -> 
 }
 
 /// How well a member suits as the leader; more is better.
-pub(super) fn rank(config: &MembershipConfig, member: &Member) -> (bool, bool, bool) {
+pub(super) fn rank(config: &MembershipConfig, member: &Member) -> Rank {
     let is_in_zone = config.leader_zone.is_some() && member.zone() == config.leader_zone.as_deref();
     let has_role = config.leader_role.as_ref().is_some_and(|role| member.roles().contains(role));
     (is_eligible(member), is_in_zone, has_role)
 }
 
-fn is_eligible(member: &Member) -> bool {
+pub(super) fn is_eligible(member: &Member) -> bool {
     member.status.is_active() && !member.draining
 }
 
-/// Hands over to the best of the wanted voters. False: none of them can lead.
+/// Hands over to the best of the wanted voters: a ready one, then by its functions, then by its rank. False: none of
+/// them can lead.
 pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Member) -> bool) -> bool {
     let Some(raft) = replica.raft() else { return false };
     let (system, voters) = (Arc::clone(replica.store.view().system()), raft.membership().voters);
     let mut others: Vec<_> = system.members.iter().filter(|(node, _)| **node != replica.node()).collect();
     others.retain(|(node, member)| voters.contains(node) && is_eligible(member) && is_wanted(**node, member));
+
+    let candidates: Vec<NodeId> = others.iter().map(|(node, _)| **node).collect();
+    let abilities =
+        if candidates.len() > 1 { abilities(replica, &candidates).await } else { BTreeMap::new() };
     others.sort_by_key(|(node, member)| {
-        (rank(&replica.config.membership, member), raft.acknowledged_by(**node))
+        (
+            abilities.get(*node).copied(),
+            rank(&replica.config.membership, member),
+            raft.acknowledged_by(**node),
+        )
     });
+
     while let Some((&node, member)) = others.pop() {
         let presence = presence_of(replica, node, &member.address).await;
         if presence.is_some_and(|presence| presence.can_vote())
@@ -93,4 +115,19 @@ pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Mem
         }
     }
     false
+}
+
+/// The abilities of those voters that answer in time.
+async fn abilities(replica: &Replica, voters: &[NodeId]) -> BTreeMap<NodeId, Ability> {
+    let within_ms = replica.config.patience_ms(REPORT_MS);
+    let members = replica.peers.members().into_iter().filter(|member| voters.contains(&member.id));
+    let asked = members.map(|member| {
+        runtime::within(runtime::ms(within_ms), async move {
+            let node = member.id;
+            let reported = details::of_other(replica, member, within_ms).await;
+            let functions = Functions::of_member(replica, &reported).await?;
+            Some((node, (reported.is_ready(), functions.score())))
+        })
+    });
+    join_all(asked).await.into_iter().flatten().flatten().collect()
 }
