@@ -70,7 +70,7 @@ pub enum Lifecycle {
         /// cannot tell which records were deleted.
         all_named: bool,
     },
-    /// The node was informed that it is no longer a member.
+    /// The node was informed that it is no longer a member. Its hooks run next, with [`Reason::Leave`].
     Removed {
         /// The log index of its removal.
         at: LogIndex,
@@ -147,6 +147,8 @@ struct Services {
     draining: bool,
     /// Why the node is down.
     down: Option<String>,
+    /// The cluster has removed the node, whose copies therefore never change again.
+    is_removed: bool,
 }
 
 impl LifecycleHub {
@@ -196,20 +198,27 @@ impl LifecycleHub {
     pub(crate) async fn prepare(&self, reason: Reason) -> Result<(), HookFailed> {
         self.emit(Lifecycle::Preparing(reason));
         for (name, hook) in &self.prepare {
-            let hook = Arc::clone(hook);
-            let ended = run_hook(&self.application, HOOK_TIMEOUT, async move { hook(reason).await })
+            self.run_prepare_hook(hook, reason)
                 .await
-                .and_then(|ended| ended);
-            ended.map_err(|why| HookFailed { hook: name.clone(), why })?;
+                .map_err(|why| HookFailed { hook: name.clone(), why })?;
         }
         Ok(())
     }
 
-    /// Runs the prepare hooks for a change that they cannot stop.
+    /// Runs the prepare hooks for a change that they cannot stop. An objection does not keep the later hooks from
+    /// stopping their services.
     pub(crate) async fn prepare_regardless(&self, reason: Reason) {
-        if let Err(HookFailed { hook, why }) = self.prepare(reason).await {
-            tracing::warn!(hook, why, ?reason, "a prepare hook objects to a change, which continues");
+        self.emit(Lifecycle::Preparing(reason));
+        for (name, hook) in &self.prepare {
+            if let Err(why) = self.run_prepare_hook(hook, reason).await {
+                tracing::warn!(hook = %name, why, ?reason, "a prepare hook objects to a change, which continues");
+            }
         }
+    }
+
+    async fn run_prepare_hook(&self, hook: &PrepareHook, reason: Reason) -> Result<(), String> {
+        let hook = Arc::clone(hook);
+        run_hook(&self.application, HOOK_TIMEOUT, async move { hook(reason).await }).await?
     }
 
     pub(crate) async fn run_shutdown_hooks(
@@ -262,9 +271,18 @@ impl LifecycleHub {
         self.rebooted(Reason::Down).await;
     }
 
-    /// Runs the reboot hooks. They start the application's services, so they wait while the node drains or is down.
+    pub(crate) fn set_removed(&self, is_removed: bool) {
+        self.services.lock().is_removed = is_removed;
+    }
+
+    fn is_removed(&self) -> bool {
+        self.services.lock().is_removed
+    }
+
+    /// Runs the reboot hooks. They start the application's services, so they wait while the node drains, is down, or
+    /// is removed.
     pub(crate) async fn rebooted(&self, reason: Reason) {
-        if self.is_draining() || self.is_down() {
+        if self.is_draining() || self.is_down() || self.is_removed() {
             return;
         }
         self.are_stopped.send_replace(false);

@@ -67,6 +67,7 @@ pub(crate) fn start_replica<'a>(
         if let Some(removal) = identity.and_then(|identity| identity.removed) {
             tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
             replica.note_removal(removal.reason);
+            node.lifecycle.set_removed(true);
         }
         node.set_replica(&replica);
         if replica.removal().is_some() {
@@ -117,6 +118,7 @@ pub(crate) async fn run_again(node: &Arc<NodeShared>) -> bool {
 pub(crate) fn start_member_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>) {
     // The replica holds the retained tables itself by now.
     node.storage.retain(None);
+    node.lifecycle.set_removed(false);
     node.membership.formation.has_served.store(true, Ordering::Relaxed);
     (node.wiring.spawn_tasks)(node, replica, &[When::Member]);
 }
@@ -127,6 +129,7 @@ pub(crate) fn start_member_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>)
 /// `left_at` is the feature level of the cluster that the node has just left. It keeps that level, so that the
 /// release which ran there can still open its data.
 pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result<(), StartError> {
+    node.membership.formation.has_left_since_start.fetch_or(left_at.is_some(), Ordering::Relaxed);
     let level = left_at.unwrap_or(node.transport.feature_level);
     let cluster_id = node.storage.begin_founding(FIRST_NODE, node.advertise(), left_at.is_some(), level)?;
     let replica = start_replica(node, None).await?;

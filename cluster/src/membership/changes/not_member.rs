@@ -13,9 +13,8 @@ use crate::base::simulation;
 use crate::engine::error::JoinError;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::IncarnationStatus;
-
 use crate::node::lifecycle::Lifecycle;
-
+use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 
 /// How long such a node waits for another change of its membership to end. Then it gives up until notified again.
@@ -66,8 +65,8 @@ pub(crate) fn become_removed_later(node: &Arc<NodeShared>, notified: Weak<Replic
     let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move {
         let Some(_cycle) = lock_membership(&node, &notified).await else { return };
-        node.storage.mark_removed(format!("removed from the cluster at log index {at}"));
-        node.lifecycle.emit(Lifecycle::Removed { at });
+        let reason = format!("removed from the cluster at log index {at}");
+        end_membership(&node, reason, Lifecycle::Removed { at }).await;
         node.membership.formation.note_membership_change();
         (node.wiring.run_again)(&node).await;
     });
@@ -103,11 +102,20 @@ async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: Incarna
                 node.name
             );
             tracing::error!(reason, "this node does not vote");
-            node.storage.mark_removed(reason);
-            node.lifecycle.emit(Lifecycle::Duplicate { at });
+            end_membership(node, reason, Lifecycle::Duplicate { at }).await;
         }
     }
     (node.wiring.run_again)(node).await;
+}
+
+/// Stops the application's services with the hooks of a leave, or they would answer from copies that never change again.
+async fn end_membership(node: &NodeShared, reason: String, event: Lifecycle) {
+    // First, so that the node is not ready while the hooks run, and stays removed if the process ends in one of them.
+    node.storage.mark_removed(reason);
+    node.lifecycle.emit(event);
+
+    node.lifecycle.prepare_regardless(Reason::Leave).await;
+    node.lifecycle.stop_services(Reason::Leave).await;
 }
 
 /// Blocks other changes of this node's membership. `None`: the node does not run the notified replica any more,

@@ -31,6 +31,8 @@ pub(crate) struct Formation {
     pub(super) control: Mutex<Control>,
     /// Whether the node is past its formation: it has been a member, or becomes one as part of its start.
     pub(crate) has_served: AtomicBool,
+    /// Whether the node has left a cluster in this process.
+    pub(crate) has_left_since_start: AtomicBool,
     /// Ends the pause between two attempts.
     pub(crate) wake: Arc<Notify>,
     /// Ends the attempt that is under way.
@@ -86,6 +88,7 @@ impl Formation {
             wake: Arc::default(),
             rollbacks: AtomicU32::new(0),
             has_served: AtomicBool::new(true),
+            has_left_since_start: AtomicBool::new(false),
             interrupt: Notify::new(),
             attempt: RwLock::new(()),
             known: Mutex::default(),

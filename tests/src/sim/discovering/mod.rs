@@ -17,6 +17,8 @@ mod formation_tests;
 #[cfg(test)]
 mod member_tests;
 #[cfg(test)]
+mod removal_tests;
+#[cfg(test)]
 mod script;
 #[cfg(test)]
 mod singleton_tests;
