@@ -142,7 +142,7 @@ impl Broker {
 
     pub(crate) fn snapshot(&self) -> Snapshot {
         Snapshot {
-            ready: self.status.why_not_ready().is_none().into(),
+            ready: self.why_not_ready().is_none().into(),
             uptime_seconds: self.started_at.elapsed().as_secs(),
             connections: self.clients.len() as u64,
             subscriptions: self.route_writer.subscribers().len() as u64,

@@ -18,6 +18,7 @@ mod listener;
 mod metrics;
 mod mqtt;
 mod publish;
+mod readiness;
 mod routing;
 mod server;
 mod status;

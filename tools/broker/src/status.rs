@@ -1,4 +1,4 @@
-//! Whether this broker serves, as its clients and a load balancer see it.
+//! Whether this broker has a quorum, and whether a change of its node suspends it.
 
 use std::time::{Duration, Instant};
 
@@ -66,11 +66,6 @@ impl Status {
 
     pub(crate) fn suspension(&self) -> Option<Reason> {
         self.state.borrow().suspension
-    }
-
-    /// Why new clients should go to another node.
-    pub(crate) fn why_not_ready(&self) -> Option<Reason> {
-        self.suspension().or((self.quorum() != Quorum::Present).then_some(Reason::Unavailable))
     }
 
     /// Waits out an election. False: the broker serves without the store.

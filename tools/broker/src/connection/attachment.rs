@@ -68,7 +68,14 @@ impl<'a> Attachment<'a> {
     ) -> Result<bool, Reason> {
         let broker = self.broker;
         let can_write = broker.status.can_write().await?;
-        self.check(can_write)?;
+        if let Err(reason) = self.check(can_write) {
+            if !can_write {
+                return Err(reason);
+            }
+            // The session that is in the way may have ended on another node.
+            broker.status.unless_lost(broker.routes.catch_up()).await?;
+            self.check(can_write)?;
+        }
         broker.clients.insert(&self.client).await;
         // A drain that begins after this check finds the client in the registry.
         broker.status.suspension().map_or(Ok(()), Err)?;
@@ -93,6 +100,11 @@ impl<'a> Attachment<'a> {
         };
         self.durable = (is_resumed || self.session.expiry_s > 0).then_some(self.session.id);
         self.durable.inspect(|session| broker.clients.attach(*session, &self.client));
+        // Publishers find this node in their own copy of the claim, and a client that resumes awaits no SUBACK. The
+        // session is attached first, since messages arrive as soon as one broker has the claim.
+        if is_resumed && broker.sessions.has_subscriptions(self.session.id)? {
+            broker.route_writer.sync().await?;
+        }
         self.is_open = true;
         Ok(is_resumed)
     }
@@ -103,10 +115,7 @@ impl<'a> Attachment<'a> {
         let is_full = has_all_bytes || sessions.stored.count()? >= config.limits.sessions_max.into();
         let will_bytes = |session: &Session| session.will.as_ref().map_or(0, |will| will.len());
         match sessions.stored.get(&self.channel.client)? {
-            // It would end the session, with the messages that were acknowledged for it.
-            Some(old) if old.expiry_s > 0 && old.user.is_some() && old.user != self.session.user => {
-                Err(Reason::NotAuthorized)
-            }
+            Some(old) if session_rules::is_of_another_user(&old, &self.session) => Err(Reason::NotAuthorized),
             Some(old) if old.expiry_s > 0 && !can_write => Err(Reason::Unavailable),
             _ if self.session.expiry_s > 0 && !can_write => Err(Reason::Unavailable),
             Some(old) if has_all_bytes && will_bytes(&self.session) > will_bytes(&old) => {
@@ -117,19 +126,38 @@ impl<'a> Attachment<'a> {
         }
     }
 
+    /// Repeats the checks that keep a client from another one's connection and session, on a copy that has caught up.
+    fn check_again(&self) -> Result<(), Reason> {
+        if self.broker.is_banned(&self.client)? {
+            return Err(Reason::Banned);
+        }
+        match self.broker.sessions.stored.get(&self.channel.client)? {
+            Some(old) if session_rules::is_of_another_user(&old, &self.session) => Err(Reason::NotAuthorized),
+            _ => Ok(()),
+        }
+    }
+
     async fn take_over(&mut self) -> Result<(), Reason> {
+        let mut has_caught_up = false;
         for _ in 0..CLAIM_ATTEMPTS_MAX {
             if let Some(reason) = self.client.mailbox.take_signals().close {
                 return Err(if reason == Reason::TakenOver { Reason::Busy } else { reason });
             }
-            let expected = match self.broker.sessions.channels.get_versioned(&self.channel.client)? {
-                Some(holder) if !self.evict(&holder.record).await => holder.version,
-                _ => 0,
-            };
-            if self.acquire(expected).await? {
-                return Ok(());
+            let holder = self.broker.sessions.channels.get_versioned(&self.channel.client)?;
+            // A copy that lags may have the holder, and not yet the session that forbids its eviction.
+            if has_caught_up || holder.is_none() {
+                let expected = match holder {
+                    Some(holder) if !self.evict(&holder.record).await => holder.version,
+                    _ => 0,
+                };
+                if self.acquire(expected).await? {
+                    // The claim is applied here, and no other connection changes the session from now on.
+                    return self.check_again();
+                }
             }
             self.broker.routes.catch_up().await?;
+            has_caught_up = true;
+            self.check_again()?;
         }
         Err(Reason::Busy)
     }

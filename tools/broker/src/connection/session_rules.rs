@@ -43,6 +43,12 @@ pub(super) fn open(
     will
 }
 
+/// Whether a connection with the `new` session must leave the `old` one alone. It would end that session, with the
+/// messages that were acknowledged for it.
+pub(super) fn is_of_another_user(old: &Session, new: &Session) -> bool {
+    old.expiry_s > 0 && old.user.is_some() && old.user != new.user
+}
+
 pub(super) fn needs_record(session: &Session) -> bool {
     session.expiry_s > 0 || session.will.is_some()
 }

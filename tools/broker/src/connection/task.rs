@@ -43,7 +43,7 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
         wire.tap.connected(&connect, address);
         asked_as =
             Some(Box::new((connect.client.clone(), certified_user.clone().or_else(|| connect.user.clone()))));
-        refusal.or(broker.status.suspension()).map_or(Ok(()), Err)?;
+        refusal.or_else(|| broker.refusal()).map_or(Ok(()), Err)?;
         let admitted = Box::pin(admit(broker, &mut connect, &mut wire, address, certified_user)).await?;
         asked_as = None;
         // The broker may have assigned the client id.

@@ -60,6 +60,8 @@ pub(crate) enum State {
     Stopping,
     NoQuorum,
     ServesLocally,
+    /// It cannot read one of the broker's tables.
+    LacksTable,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -89,12 +89,12 @@ impl Call {
 
     async fn report_here(self) -> Reply<Report> {
         let Broker { node, status, tracer, .. } = &*self.broker;
-        let is_alone = matches!(&*node.membership()?.members, [only] if !only.draining);
-        let state = match (status.why_not_ready(), status.quorum(), status.policy) {
+        let state = match (self.broker.why_not_ready(), status.quorum(), status.policy) {
             (None, ..) => State::Ready,
-            (Some(Reason::Moved), ..) if is_alone => State::Left,
+            (Some(Reason::Moved), ..) if node.is_outside_cluster() => State::Left,
             (Some(Reason::Moved), ..) => State::Drained,
             (Some(Reason::ShuttingDown), ..) => State::Stopping,
+            (Some(Reason::TableMissing), ..) => State::LacksTable,
             (_, Quorum::Lost, PartitionPolicy::ServeLocal) => State::ServesLocally,
             _ => State::NoQuorum,
         };

@@ -43,6 +43,7 @@ reasons! {
     BadCredentials         "bad_credentials"          0x86 "the user name or the password is wrong",
     NotAuthorized          "not_authorized"           0x87 "the client is not authorized",
     Unavailable            "unavailable"              0x88 "this node has no quorum; try another node",
+    TableMissing           "table_missing"            0x88 "this node lacks one of the broker's tables; try another node",
     Busy                   "busy"                     0x89 "too many connections wait for this client id, or for a password check",
     Banned                 "banned"                   0x8A "the client is banned",
     ShuttingDown           "shutting_down"            0x8B "this node is stopping",
@@ -73,7 +74,10 @@ reasons! {
 impl From<ReadError> for Reason {
     fn from(error: ReadError) -> Self {
         tracing::debug!(%error, "a read has failed");
-        Self::Unavailable
+        match error {
+            ReadError::NoSuchTable(_) | ReadError::NoCopy(_) | ReadError::Loading(_) => Self::TableMissing,
+            _ => Self::Unavailable,
+        }
     }
 }
 

@@ -1,6 +1,5 @@
 //! Sends the clients away before the node drains, joins, leaves or stops, and takes them again afterwards.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -21,29 +20,16 @@ pub(super) fn attach(
     status: &Arc<Status>,
     running: &Arc<OnceLock<Arc<Broker>>>,
 ) -> NodeBuilder {
-    let has_left = Arc::new(AtomicBool::new(false));
-    let [stopping, starting] =
-        [(); 2].map(|()| (Arc::clone(status), Arc::clone(running), Arc::clone(&has_left)));
-    // The store runs its prepare hooks for each of these changes, while it can still write.
+    let stopping = Arc::clone(status);
+    let starting = Arc::clone(status);
+    let running = Arc::clone(running);
+    // The store runs its prepare hooks for each of these changes. Except after a removal, it can still write then.
     builder
         .prepare("mqtt_clients", move |change| {
-            let (status, running, has_left) = stopping.clone();
-            has_left.fetch_or(change == Change::Leave, Ordering::Relaxed);
-            Box::pin(suspend(status, running.get().cloned(), change))
+            Box::pin(suspend(Arc::clone(&stopping), running.get().cloned(), change))
         })
         .rebooted("mqtt_clients", move |_| {
-            let (status, running, has_left) = &starting;
-            // A node that has left is an empty cluster, also after an undrain or a failed join. Clients would find no
-            // session there, and reach nobody.
-            let is_alone = running.get().is_some_and(|broker| broker.node.members().len() <= 1);
-            if has_left.fetch_and(is_alone, Ordering::Relaxed) && is_alone {
-                tracing::warn!(
-                    "this broker has left its cluster, and takes no clients until it joins or restarts"
-                );
-                status.suspend(Reason::Moved);
-            } else {
-                status.resume();
-            }
+            starting.resume();
             Box::pin(async {})
         })
 }
@@ -56,7 +42,8 @@ async fn suspend(status: Arc<Status>, broker: Option<Arc<Broker>>, change: Chang
         _ => Reason::ShuttingDown,
     };
     status.suspend(reason);
-    if let Some(broker) = broker {
+    // A removed node cannot release the client ids, so nothing is awaited. The monitor sends its clients away.
+    if let Some(broker) = broker.filter(|broker| !broker.node.is_outside_cluster()) {
         let close = async {
             let clients = broker.clients.all();
             registry::close(&clients, reason).await;

@@ -13,13 +13,13 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use crate::broker::Broker;
-use crate::mqtt::reason::Reason;
 
 const CONNECTIONS_MAX: usize = 64;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
+const STARTING: &str = "this broker is starting; its log says what it waits for";
 
 pub(super) async fn bind(address: SocketAddr) -> Result<TcpListener, String> {
     TcpListener::bind(address)
@@ -48,7 +48,7 @@ pub(super) async fn run(socket: TcpListener, running: Arc<OnceLock<Arc<Broker>>>
 }
 
 fn respond(path: &str, broker: Option<&Arc<Broker>>) -> Response<String> {
-    let why_not_ready = broker.map_or(Some(Reason::Unavailable), |broker| broker.status.why_not_ready());
+    let why_not_ready = broker.map_or_else(|| Some(STARTING.to_owned()), |broker| broker.explain_not_ready());
     let (status, content_type, body) = match (path, why_not_ready) {
         ("/metrics", _) => (
             200,
@@ -56,7 +56,7 @@ fn respond(path: &str, broker: Option<&Arc<Broker>>) -> Response<String> {
             broker.map(|broker| broker.snapshot()).unwrap_or_default().into_open_metrics(),
         ),
         ("/readyz", None) => (200, TEXT, "ready\n".to_owned()),
-        ("/readyz", Some(reason)) => (503, TEXT, format!("{}\n", reason.text())),
+        ("/readyz", Some(why)) => (503, TEXT, format!("{why}\n")),
         _ => (404, TEXT, "this port serves /metrics and /readyz\n".to_owned()),
     };
     Response::builder()

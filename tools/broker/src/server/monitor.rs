@@ -54,8 +54,25 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
             broker.clients.wake_sessions();
         }
         if quorum == Quorum::Lost && status.policy == PartitionPolicy::Refuse {
-            broker.clients.all().iter().for_each(|client| client.mailbox.close(Reason::Unavailable));
+            let reason = broker.refusal().unwrap_or(Reason::Unavailable);
+            broker.clients.all().iter().for_each(|client| client.mailbox.close(reason));
         }
+        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+    }
+}
+
+/// Sends the clients away while this broker has an [`Obstacle`](crate::readiness::Obstacle).
+pub(super) async fn follow_obstacles(broker: Arc<Broker>) {
+    let mut logged = None;
+    loop {
+        let obstacle = broker.obstacle();
+        if let Some(obstacle) = &obstacle {
+            if logged.as_ref() != Some(obstacle) {
+                tracing::warn!(why = obstacle.text(), "this broker takes no clients");
+            }
+            broker.clients.all().iter().for_each(|client| client.mailbox.close(obstacle.reason()));
+        }
+        logged = obstacle;
         sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
     }
 }

@@ -72,7 +72,11 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
         tasks.spawn(reload::run(hangups, Arc::clone(&broker), listeners));
         open(&broker, ports, &mut tasks).await?;
         warn_if_nobody_can_connect(&broker);
-        let _ = running.set(broker);
+        let _ = running.set(Arc::clone(&broker));
+        // The listeners refuse clients meanwhile, and `broker ctl` works.
+        while broker.obstacle().is_some() {
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
         say(&format!("ready name={} listen={} {}", node.name(), node.listen_address(), urls.join(" ")));
         tasks.join_next().await;
         Err::<Infallible, Box<dyn Error>>("a task of the broker has failed; see the log".into())
@@ -111,6 +115,8 @@ fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Erro
         Node::builder(name.as_str()).data_dir(data_dir).listen(listen).config(config.store.clone());
     // No task of the broker blocks, so the node can share its runtime. That spares each write two changes of threads.
     builder = builder.worker_threads(0);
+    // The probes are answered while indexes are built. The listeners wait for the tables in any case.
+    builder = builder.wait_for_indexes(false);
     if let Some(address) = advertise {
         builder = builder.advertise(address);
     }
@@ -150,6 +156,7 @@ pub(crate) async fn open(
     register(&broker.node, Offer::group(CONTROL), || control::service(broker, listeners())).await;
     let shared = || Arc::clone(broker);
     tasks.spawn(monitor::follow_quorum(shared()));
+    tasks.spawn(monitor::follow_obstacles(shared()));
     tasks.spawn(monitor::follow_queues(shared()));
     tasks.spawn(monitor::follow_lifecycle(shared()));
     tasks.spawn(monitor::audit_clients(shared()));

@@ -112,6 +112,10 @@ impl Sessions {
         Ok(committed?.value)
     }
 
+    pub(crate) fn has_subscriptions(&self, session: u64) -> Result<bool, ReadError> {
+        Ok(self.node.view()?.table::<Subscription>()?.index("session").value(session).first()?.is_some())
+    }
+
     /// All that a connection needs to resume a session. No other node is asked.
     pub(crate) fn restore(&self, session: u64) -> Result<(Vec<Subscription>, Vec<InFlight>), ReadError> {
         let view = self.node.view()?;

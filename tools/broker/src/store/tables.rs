@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft::{Boot, CopyMode, CopyModes, Module, NodeId, NodeName, Record, schema};
+use tabularaft::{Boot, CopyMode, CopyModes, Module, NodeId, NodeName, ReadError, ReadView, Record, schema};
 
 /// A node with subscribers of a topic. There may be millions of these, so the key is the topic's hash.
 #[derive(Record, Serialize, Deserialize)]
@@ -120,6 +120,21 @@ pub(crate) struct Ban {
     #[key]
     pub(crate) subject: String,
     pub(crate) until_ms: Option<u64>,
+}
+
+/// Fails if one of the tables cannot be read on this node.
+pub(crate) fn check_readable(view: &ReadView) -> Result<(), ReadError> {
+    view.table::<Route>()?.count()?;
+    view.table::<FilterRoute>()?.count()?;
+    view.table::<Channel>()?.count()?;
+    view.table::<Session>()?.count()?;
+    view.table::<Subscription>()?.count()?;
+    view.table::<Queued>()?.count()?;
+    view.table::<InFlight>()?.count()?;
+    view.table::<Retained>()?.count()?;
+    view.table::<User>()?.count()?;
+    view.table::<Ban>()?.count()?;
+    Ok(())
 }
 
 /// The node that forms a cluster creates a module's tables. Each node that joins copies them, also a learner.

@@ -30,8 +30,12 @@ pub(super) async fn status(remote: &Remote) -> Outcome {
         Some(State::Drained) => {
             format!("{node} is drained; `broker ctl store node undrain` lets it take clients again")
         }
-        Some(State::Left) => format!(
-            "{node} has left its cluster; it takes clients after `broker ctl cluster join` or a restart"
+        Some(State::Left) => {
+            format!("{node} has left its cluster; it takes clients after `broker ctl cluster join`")
+        }
+        Some(State::LacksTable) => format!(
+            "{node} lacks one of the broker's tables, and takes no clients; its log and its /readyz name the table, and \
+             `broker ctl store copy-table` makes a copy"
         ),
         Some(State::Stopping) | None => format!("{node} is stopping, or joining another cluster"),
         Some(State::NoQuorum) => format!("{node} has no quorum, and takes no clients: {}", why().await?),

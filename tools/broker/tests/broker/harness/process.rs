@@ -126,6 +126,11 @@ impl Broker {
         merge(&mut self.settings, settings.parse().unwrap());
     }
 
+    /// From the next start on, the broker founds a cluster of its own unless it is a member of one.
+    pub(crate) fn forget_discovery(&mut self) {
+        self.settings["store"].as_table_mut().unwrap().remove("discovery");
+    }
+
     /// Starts the process and does not wait for it.
     pub(crate) fn spawn(&mut self) {
         assert!(self.child.is_none(), "{} runs already", self.name);

@@ -11,16 +11,20 @@
 //! | wills without a quorum | `wills` |
 //! | members of shared subscriptions that go | `jobs` |
 //! | the order of the messages of a topic | `order` |
+//! | a broker that has left, was removed, or lacks a table | `readiness` |
+//! | a CONNECT while a broker lags behind the log | `lagging` |
 
 mod chaos;
 mod crowds;
 mod durability;
 mod epochs;
 mod jobs;
+mod lagging;
 mod membership;
 mod order;
 mod other_clients;
 mod partitions;
+mod readiness;
 mod routing;
 pub(crate) mod scale;
 mod sessions;
