@@ -8,6 +8,7 @@ use tabularaft_store::{Incarnation, feature_level};
 
 use crate::base::progress::Progress;
 use crate::base::{runtime, simulation, system};
+use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;
 use crate::engine::replica::progress::Waiting;
 use crate::engine::rpc::client::KnownMember;
@@ -58,6 +59,9 @@ pub(crate) struct Reported {
     pub(crate) drift: Vec<String>,
     /// `None` from releases up to 0.1.2.
     pub(crate) functions: Option<Functions>,
+    /// Whether it has lately given way as a stalled leader.
+    #[serde(default)]
+    pub(crate) has_given_way: bool,
 }
 
 impl Reported {
@@ -67,8 +71,13 @@ impl Reported {
         self.is_ready() && description.tables.iter().all(|table| !table.loading)
     }
 
+    /// Whether the member would work as the leader. One that has given way may be ready only as long as it follows.
+    pub(crate) fn is_fit_to_lead(&self) -> bool {
+        self.is_ready() && !self.has_given_way
+    }
+
     /// Whether the member has answered, and names no problem.
-    pub(crate) fn is_ready(&self) -> bool {
+    fn is_ready(&self) -> bool {
         self.details.version.is_some()
             && self.details.problem.is_none()
             && self.details.fsync_pending_ms.is_none()
@@ -89,6 +98,7 @@ impl Reported {
             declines_vote: false,
             drift: Vec::new(),
             functions: None,
+            has_given_way: false,
         }
     }
 }
@@ -132,6 +142,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .unwrap_or_default(),
         declines_vote: !node.config.voter,
         drift: replica.map(|replica| node.record_types.warnings(&replica.store.view())).unwrap_or_default(),
+        has_given_way: replica.and_then(Replica::raft).is_some_and(RaftHandle::has_given_way),
         functions: replica.map(|replica| Functions::of_this_program(&replica.store.view())),
     }
 }

@@ -27,7 +27,7 @@ const REPORT_MS: u64 = 250;
 /// Whether a member may lead, is in `leader_zone`, and has `leader_role`.
 pub(super) type Rank = (bool, bool, bool);
 
-/// Whether a voter is ready, and the score of its [`Functions`].
+/// Whether a voter is fit to lead, and the score of its [`Functions`].
 type Ability = (bool, (Reverse<usize>, usize));
 
 /// Returns once `to` leads; without it, once there was an election.
@@ -126,7 +126,7 @@ async fn abilities(replica: &Replica, voters: &[NodeId]) -> BTreeMap<NodeId, Abi
             let node = member.id;
             let reported = details::of_other(replica, member, within_ms).await;
             let functions = Functions::of_member(replica, &reported).await?;
-            Some((node, (reported.is_ready(), functions.score())))
+            Some((node, (reported.is_fit_to_lead(), functions.score())))
         })
     });
     join_all(asked).await.into_iter().flatten().flatten().collect()

@@ -80,7 +80,7 @@ impl Succession {
         let asked = others.into_iter().map(|member| async move {
             let node = member.id;
             let reported = details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS)).await;
-            reported.is_ready().then_some(node)
+            reported.is_fit_to_lead().then_some(node)
         });
         let ready: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().collect();
         let Some(motive) = ready.first().and_then(|node| motives.get(node)) else { return };
