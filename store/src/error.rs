@@ -7,6 +7,7 @@ use std::sync::Arc;
 use tabularaft_schema::{TableId, TableName};
 
 use crate::copy::ChunkError;
+use crate::data_dir::{LOCAL, REBUILD, TABLES};
 use crate::entry::batch::BatchError;
 use crate::entry::position::{LogIndex, Position};
 use crate::indexes::IndexReadError;
@@ -53,7 +54,7 @@ pub enum StoreError {
         source: Box<redb::Error>,
     },
     /// Data that was read from the disk is damaged.
-    #[error("{what} in {} is damaged: {why}; `store-admin recover --from-cluster` rebuilds this node from its peers", file.display())]
+    #[error("{what} in {} is damaged: {why}; {}", file.display(), way_out(file))]
     Damaged {
         /// The file.
         file: PathBuf,
@@ -171,6 +172,29 @@ pub enum StoreError {
     /// The store was closed while the caller waited, or held a view of records on disk.
     #[error("the store is closed")]
     Closed,
+    /// The file of the tables with local content is gone.
+    #[error(
+        "{file} is missing. It held the tables with local content, which no other node has: put the file back, or \
+         create an empty file {file}.lost to start with those tables empty",
+        file = file.display()
+    )]
+    MissingLocalTables {
+        /// Where the file was.
+        file: PathBuf,
+    },
+}
+
+/// What to do about a damaged database file.
+fn way_out(file: &Path) -> String {
+    let is_local = file.parent().is_some_and(|folder| folder.ends_with(LOCAL)) && !file.ends_with(TABLES);
+    if !is_local {
+        return REBUILD.to_owned();
+    }
+    format!(
+        "the file holds the tables with local content, which no other node has: replace the file by a copy, or rename \
+         it to {}.lost to start with those tables empty",
+        file.display()
+    )
 }
 
 impl StoreError {
@@ -201,11 +225,13 @@ impl StoreError {
     pub(crate) fn database(doing: &'static str, file: &Path, source: impl Into<redb::Error>) -> Self {
         match source.into() {
             redb::Error::Io(source) => Self::io(doing, file, source),
-            redb::Error::Corrupted(why) => {
-                StoreError::Damaged { file: file.to_owned(), what: "the database".to_owned(), why }
-            }
+            redb::Error::Corrupted(why) => Self::damaged_database(file, &why),
             source => StoreError::Database { doing, file: file.to_owned(), source: Box::new(source) },
         }
+    }
+
+    pub(crate) fn damaged_database(file: &Path, why: &str) -> Self {
+        StoreError::Damaged { file: file.to_owned(), what: "the database".to_owned(), why: why.to_owned() }
     }
 
     pub(crate) fn seal(file: &Path, what: &str, error: SealError) -> Self {

@@ -37,6 +37,9 @@ pub use backup::{
     BackedUp, BackupDecoder, BackupError, BackupFile, BackupHeader, BackupItem, BackupPart, BackupReader,
     BackupRecord, BackupSource, BackupSummary, BackupTable, BackupWriter, RESTORING_PREFIX, TableSummary,
 };
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub use checkpoint::TRUSTS_PAGES;
 pub use checkpoint::{OnChange, Volume};
 pub use copy::{ChunkError, CopyChunk, LoadedTable, Received, TableBuilder, UncheckedTable};
 pub use data_dir::identity::{Identity, IdentityError, KnownPeer, Removal, current_boot_id};

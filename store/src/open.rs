@@ -17,17 +17,41 @@ use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::snapshot::retained_tables::RetainedTables;
 use crate::table::disk_records::DiskRecords;
+use crate::table::local_file;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::{Body, Saved, TableState};
 
-/// The state as of the last checkpoint.
+/// After two false alarms, the pages of a file are no longer verified.
+const ALARMS_MAX: usize = 2;
+
+/// The state as of the last checkpoint, and where its files report their failure.
+///
+/// A page that fails its verification meanwhile leaves a marker, so the next attempt makes the full check. That check
+/// confirms the damage, or shows that the alarm was false.
 pub(crate) fn open(
+    options: &StoreOptions,
+    retained: Option<&RetainedTables>,
+) -> Result<(State, Arc<StoreFailure>), StoreError> {
+    let mut alarms = 0;
+    loop {
+        let failure = Arc::new(StoreFailure::new(options.on_change.clone()));
+        match attempt(options, &failure, retained.cloned()) {
+            Err(_) if failure.damage().is_some() && alarms < ALARMS_MAX => alarms += 1,
+            opened => return opened.map(|state| (state, failure)),
+        }
+    }
+}
+
+fn attempt(
     options: &StoreOptions,
     failure: &Arc<StoreFailure>,
     retained: Option<RetainedTables>,
 ) -> Result<State, StoreError> {
     let file = options.dir.as_deref().map(|dir| open_file(dir, options, failure)).transpose()?;
-    let local = LocalTables::new(options, failure);
+    if let Some(file) = &file {
+        local_file::check(file, options, failure)?;
+    }
+    let local = LocalTables::new(file.clone(), options, failure);
     let loaded = file.as_ref().map(checkpoint::load).transpose()?.flatten();
     let cluster = loaded.as_ref().map_or_else(ClusterState::default, |loaded| loaded.cluster.clone());
     if let (Some(file), Some(purged)) = (&file, options.purged_upto) {
@@ -58,7 +82,7 @@ fn open_file(
     options.files.ensure_dir(dir).map_err(|error| StoreError::io("creating", dir, error))?;
     checkpoint::open_compacted(
         &dir.join(TABLES),
-        options.files.as_ref(),
+        &options.files,
         options.cache_bytes,
         failure,
         options.compacts,

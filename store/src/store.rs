@@ -7,7 +7,7 @@ use arc_swap::Guard;
 use tabularaft_schema::{CopyMode, TableDef, TableId};
 
 use crate::apply::applier::Applier;
-use crate::checkpoint::{CheckpointThread, NoCheckpoint, StoreFailure, TablesFile, Volume};
+use crate::checkpoint::{CheckpointThread, NoCheckpoint, TablesFile, Volume};
 use crate::copy::TableBuilder;
 use crate::entry::position::Position;
 use crate::entry::request::{RequestId, Seen};
@@ -66,9 +66,8 @@ impl Store {
         let first_term = retained.as_ref().map_or(0, |retained| retained.first_term);
         let (drop_thread, dropping) =
             DropThread::start(options.threads.as_ref()).map_err(StoreError::from_io)?;
-        let failure = Arc::new(StoreFailure::new(options.on_change.clone()));
-        let opened = open::open(&options, &failure, retained);
-        let state = opened.inspect_err(|_| drop_thread.stop(dropping.as_ref()))?;
+        let opened = open::open(&options, retained.as_ref());
+        let (state, failure) = opened.inspect_err(|_| drop_thread.stop(dropping.as_ref()))?;
         let checkpointed = state.cluster.applied;
         let shared = Arc::new(Shared::new(state, drop_thread, options, failure));
         shared.first_term.store(first_term, Ordering::Release);

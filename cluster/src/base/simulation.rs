@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 
 use rand::Rng;
 use rand::rngs::StdRng;
-use tabularaft_store::CopyChunk;
+use tabularaft_schema::NodeName;
+use tabularaft_store::{CopyChunk, StoreOptions};
 
 /// Faults of a node itself, not of its disk or its network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,6 +97,10 @@ pub enum Mutation {
     ReadsUnfenced,
     /// A shard gets slots before their last changes are copied.
     OwnedEarly,
+    /// A start creates the log or the checkpoint anew if it is missing.
+    MissingFilesCreated,
+    /// The pages of a checkpoint are verified only when it is opened.
+    PagesTrusted,
 }
 
 struct Simulation {
@@ -104,6 +109,7 @@ struct Simulation {
     mutation: Option<Mutation>,
     /// By the node's id.
     faults: BTreeSet<(NodeFault, u64)>,
+    has_caches: bool,
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
@@ -114,6 +120,7 @@ mod control {
 
     use rand::SeedableRng;
     use rand::rngs::StdRng;
+    use tabularaft_store::TRUSTS_PAGES;
     use tabularaft_store::maps::RECLAIMS_EARLY;
 
     use crate::base::simulation::{Mutation, NodeFault, Simulation};
@@ -141,6 +148,7 @@ mod control {
             unix_ms: 0,
             mutation: None,
             faults: Default::default(),
+            has_caches: true,
         }));
     }
 
@@ -148,6 +156,7 @@ mod control {
     pub fn end() {
         RUNNING.set(None);
         RECLAIMS_EARLY.set(false);
+        TRUSTS_PAGES.set(false);
     }
 
     /// Reintroduces a bug in the nodes of this thread's simulation.
@@ -156,6 +165,7 @@ mod control {
         let mutation = mutation.into();
         running(|simulation| simulation.mutation = mutation);
         RECLAIMS_EARLY.set(mutation == Some(Mutation::VersionReclaimedEarly));
+        TRUSTS_PAGES.set(mutation == Some(Mutation::PagesTrusted));
     }
 
     /// Reintroduces a bug in all nodes of this process, which need no simulation for it.
@@ -173,6 +183,11 @@ mod control {
         running(|simulation| simulation.faults.retain(|(with, _)| *with != fault));
     }
 
+    /// Stores that are opened from now on read each page from the disk, as if their tables were larger than the cache.
+    pub fn disable_caches() {
+        running(|simulation| simulation.has_caches = false);
+    }
+
     /// Sets the time of day that nodes on this thread see, in milliseconds since 1970. It may jump.
     pub fn set_unix_ms(unix_ms: u64) {
         running(|simulation| simulation.unix_ms = unix_ms);
@@ -180,7 +195,7 @@ mod control {
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
-pub use control::{begin, clear, end, inject, mutate, mutate_process, set_unix_ms};
+pub use control::{begin, clear, disable_caches, end, inject, mutate, mutate_process, set_unix_ms};
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
 
@@ -197,6 +212,13 @@ fn process_has(_mutation: Mutation) -> bool {
 /// Whether the nodes of this thread have this bug.
 pub(crate) fn has(mutation: Mutation) -> bool {
     process_has(mutation) || running(|simulation| simulation.mutation == Some(mutation)).unwrap_or(false)
+}
+
+/// The default options of a store, which a simulation may take the cache from.
+pub(crate) fn store_defaults(node: NodeName) -> StoreOptions {
+    let defaults = StoreOptions::new(node);
+    let has_cache = running(|simulation| simulation.has_caches).unwrap_or(true);
+    if has_cache { defaults } else { StoreOptions { cache_bytes: 0, ..defaults } }
 }
 
 /// Waits while the node has the fault, which only happens in a simulation.

@@ -231,6 +231,10 @@ impl NodeStorage {
         let mut identity = self.identity.lock();
         let identity = identity.as_mut().ok_or_else(no_identity)?;
         let dir = self.dir();
+        // First, since opening the log and the store creates what is missing.
+        if let Some(dir) = dir.as_ref().filter(|_| !simulation::has(Mutation::MissingFilesCreated)) {
+            dir.check_complete(identity)?;
+        }
         let machine_crashed = dir.is_some() && identity.start > 0 && identity.machine_crashed(&self.boot_id);
         let lost_nothing = machine_crashed && identity.all_synced && !identity.crash_pending;
         match &dir {
@@ -268,7 +272,7 @@ impl NodeStorage {
             purge_limit: log.purge_limit(),
             retained: self.retained.lock().clone().filter(|_| !simulation::has(Mutation::MemoryDropped)),
             on_change: Some(Arc::new(move || changed.send_replace(()))),
-            ..StoreOptions::new(self.name.clone())
+            ..simulation::store_defaults(self.name.clone())
         })?;
         if let Some(dir) = dir.filter(|_| lost_nothing) {
             identity.clear_crash(&dir)?;

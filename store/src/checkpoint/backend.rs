@@ -9,6 +9,8 @@ use parking_lot::{Mutex, MutexGuard};
 use redb::{BackendError, StorageBackend};
 
 use super::failure::StoreFailure;
+use super::markers::Markers;
+use super::verifier::Verifier;
 use crate::error::StoreError;
 use crate::os::activity::note_step;
 use crate::os::files::DiskFile;
@@ -21,6 +23,8 @@ pub(super) struct Backend {
     failure: Arc<StoreFailure>,
     /// Updated only while the file is being opened, when the caller holds it.
     watch: Weak<Watch>,
+    /// `None`: pages are trusted, because the whole file is checked when it is opened.
+    verification: Option<(Verifier, Markers)>,
 }
 
 /// What has happened to the file while it was opened.
@@ -41,8 +45,22 @@ impl Backend {
         file: Arc<dyn DiskFile>,
         failure: &Arc<StoreFailure>,
         watch: &Arc<Watch>,
+        verification: Option<(Verifier, Markers)>,
     ) -> Self {
-        Self { file, path: path.to_owned(), failure: Arc::clone(failure), watch: Arc::downgrade(watch) }
+        let watch = Arc::downgrade(watch);
+        Self { file, path: path.to_owned(), failure: Arc::clone(failure), watch, verification }
+    }
+
+    /// Fails the store. redb gets an error in place of the page, so it can neither serve nor copy the page.
+    fn damaged(&self, markers: &Markers, page: Range<u64>) -> io::Error {
+        let Range { start, end } = page;
+        tracing::error!(file = %self.path.display(), start, end, "a page of the database is damaged");
+        // The marker comes first: the store may be opened again as soon as it has failed.
+        markers.raise_alarm();
+
+        let why = format!("a page is not as it was written; noticed in bytes {start} to {end}");
+        self.failure.note(StoreError::damaged_database(&self.path, &why));
+        io::Error::new(io::ErrorKind::InvalidData, why)
     }
 
     /// Returns the result, and records its error: after one, redb rejects all further operations, so the whole store
@@ -89,7 +107,14 @@ impl StorageBackend for Backend {
         if let Some(watch) = self.watch.upgrade() {
             watch.note_read(offset, out.len());
         }
-        self.noted(self.file.read_exact_at(out, offset))
+        let read = self.file.read_exact_at(out, offset);
+        let Some((verifier, markers)) = &self.verification else { return self.noted(read) };
+        match read {
+            Ok(()) if verifier.accepts(offset, out) => Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => self.noted(Err(error)),
+            // A page beyond the end of the file is damage too.
+            _ => Err(self.damaged(markers, offset..offset + out.len() as u64)),
+        }
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -101,6 +126,9 @@ impl StorageBackend for Backend {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        if let Some((verifier, _)) = &self.verification {
+            verifier.note_write(offset, data);
+        }
         self.noted(self.file.write_all_at(data, offset))
     }
 

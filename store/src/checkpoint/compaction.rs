@@ -7,14 +7,18 @@ use redb::{Database, WriteTransaction};
 
 use super::database::TablesFile;
 use super::failure::StoreFailure;
+use super::integrity::Unopened;
+use super::load;
+use super::markers::Markers;
 use super::repack::{loose_tables, repack};
 use super::space::{PAGE_BYTES, SPARE_BYTES, step_bytes};
-use super::{integrity, load};
 use crate::error::StoreError;
 use crate::os::files::{DiskFile, FileSystem, Opening};
 
 /// A compaction that frees less does not pay.
 const GAIN_BYTES_MIN: u64 = 16 << 20;
+/// A volume with less free space is nearly full.
+const NEARLY_FULL_BYTES: u64 = 256 << 20;
 /// What the file needs besides keys and values.
 const BYTES_PER_RECORD: u64 = 32;
 const BYTES_PER_TABLE: u64 = 4096;
@@ -41,7 +45,7 @@ enum CompactionError {
 /// Opens or creates the file. It is compacted first if that pays, or if `always` is set.
 pub(crate) fn open_compacted(
     path: &Path,
-    files: &dyn FileSystem,
+    files: &Arc<dyn FileSystem>,
     cache_bytes: usize,
     failure: &Arc<StoreFailure>,
     always: bool,
@@ -49,7 +53,7 @@ pub(crate) fn open_compacted(
     let open = || TablesFile::open(path.to_owned(), files, cache_bytes, failure);
     let file = open()?;
     let repacks = always || is_mostly_free(&file)?;
-    if !repacks && !has_more_free_than(&file, free_bytes(path, files))? {
+    if !repacks && !has_filled_its_volume(&file, free_bytes(path, files.as_ref()))? {
         return Ok(file);
     }
     let bytes_before = file.opened_bytes;
@@ -74,8 +78,12 @@ fn is_mostly_free(file: &Arc<TablesFile>) -> Result<bool, StoreError> {
     Ok(above_minimum > SLACK * needed)
 }
 
-/// Whether the free pages are more than the volume has left, as after a checkpoint that has filled it.
-fn has_more_free_than(file: &TablesFile, free_bytes: u64) -> Result<bool, StoreError> {
+/// Whether the volume is nearly full and the free pages are more than the volume has left, as after a checkpoint that
+/// has filled it. Counting the free pages reads the whole file, which a start on any other volume must not do.
+fn has_filled_its_volume(file: &TablesFile, free_bytes: u64) -> Result<bool, StoreError> {
+    if free_bytes >= NEARLY_FULL_BYTES {
+        return Ok(false);
+    }
     let Some(rest) = file.opened_bytes.checked_sub(free_bytes) else { return Ok(false) };
     let used = used_bytes(file.write()?).map_err(|error| file.failed("reading", error))?;
     Ok(used < rest)
@@ -93,13 +101,14 @@ fn free_bytes(path: &Path, files: &dyn FileSystem) -> u64 {
 
 fn compact(
     path: &Path,
-    files: &dyn FileSystem,
+    files: &Arc<dyn FileSystem>,
     cache_bytes: usize,
     repacks: bool,
 ) -> Result<(), CompactionError> {
     let file = files.open(path, Opening::Existing)?;
-    let database = integrity::open(path, Arc::clone(&file), cache_bytes, &Arc::default())?;
-    let mut compaction = Compaction { database, file, path, files };
+    let unopened = Unopened { path, file: Arc::clone(&file), cache_bytes, failure: &Arc::default() };
+    let database = unopened.open(&Markers::of(path, files))?;
+    let mut compaction = Compaction { database, file, path, files: files.as_ref() };
     // The file is cut even if the repacking has run out of space.
     let repacked = if repacks { compaction.repack_all() } else { Ok(()) };
     let cut = compaction.cut();

@@ -10,7 +10,9 @@ use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 
 use super::detachable::DetachableFile;
 use super::failure::StoreFailure;
-use super::{integrity, layout};
+use super::integrity::Unopened;
+use super::layout;
+use super::markers::Markers;
 use crate::error::StoreError;
 use crate::os::atomic_file::{rename_durably, unfinished};
 use crate::os::files::{DiskFile as _, FileSystem, Opening};
@@ -35,7 +37,7 @@ impl TablesFile {
     /// Opens or creates the file, and removes generations that a crash left without a checkpoint that refers to them.
     pub(crate) fn open(
         path: PathBuf,
-        files: &dyn FileSystem,
+        files: &Arc<dyn FileSystem>,
         cache_bytes: usize,
         failure: &Arc<StoreFailure>,
     ) -> Result<Arc<Self>, StoreError> {
@@ -45,7 +47,8 @@ impl TablesFile {
         let opened = files.open(&path, Opening::Existing).and_then(|file| Ok((file.len()?, file)));
         let (opened_bytes, file) = opened.map_err(|error| StoreError::io("opening", &path, error))?;
         let file = Arc::new(DetachableFile::new(&path, file, failure));
-        let database = integrity::open(&path, Arc::clone(&file) as _, cache_bytes, failure)?;
+        let unopened = Unopened { path: &path, file: Arc::clone(&file) as _, cache_bytes, failure };
+        let database = unopened.open(&Markers::of(&path, files))?;
         let tables = Self {
             database: Mutex::new(Some(Arc::new(database))),
             file,
@@ -143,7 +146,10 @@ impl TablesFile {
     }
 
     pub(crate) fn failed(&self, doing: &'static str, error: impl Into<redb::Error>) -> StoreError {
-        if self.is_closed() { StoreError::Closed } else { StoreError::database(doing, &self.path, error) }
+        if self.is_closed() {
+            return StoreError::Closed;
+        }
+        self.failure.damage().unwrap_or_else(|| StoreError::database(doing, &self.path, error))
     }
 
     fn find_next_generation(&self) -> Result<(), StoreError> {
@@ -171,16 +177,17 @@ impl TablesFile {
 /// complete would leave an invalid file, and the node could never start again.
 fn create(
     path: &Path,
-    files: &dyn FileSystem,
+    files: &Arc<dyn FileSystem>,
     cache_bytes: usize,
     failure: &Arc<StoreFailure>,
 ) -> Result<(), StoreError> {
     let unfinished = unfinished(path, ".new");
     let failed = |error| StoreError::io("creating", path, error);
+    Markers::of(path, files).remove().map_err(failed)?;
     let file = files.open(&unfinished, Opening::Emptied).map_err(failed)?;
     // redb syncs what it has written when it closes the file.
-    drop(integrity::create(&unfinished, file, cache_bytes, failure)?);
-    rename_durably(&unfinished, path, files).map_err(failed)
+    drop(Unopened { path: &unfinished, file, cache_bytes, failure }.fully_checked()?);
+    rename_durably(&unfinished, path, files.as_ref()).map_err(failed)
 }
 
 /// A set of a table's records in the file that no checkpoint refers to yet. If that is still so when this is

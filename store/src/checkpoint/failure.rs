@@ -26,6 +26,12 @@ impl StoreFailure {
         self.first.get()
     }
 
+    /// The first error, if it is damage. redb reports it only as a failed read, and later reads as refused.
+    pub(crate) fn damage(&self) -> Option<StoreError> {
+        let StoreError::Damaged { file, what, why } = self.get()?.as_ref() else { return None };
+        Some(StoreError::Damaged { file: file.clone(), what: what.clone(), why: why.clone() })
+    }
+
     /// Fails if there has been an error.
     pub(crate) fn check(&self) -> Result<(), StoreError> {
         self.get().map_or(Ok(()), |cause| Err(StoreError::Poisoned { cause: Arc::clone(cause) }))

@@ -1,65 +1,134 @@
-//! The integrity check of a database file, made once when it is opened.
+//! Opening a database file so that no damaged page is used.
 //!
 //! redb keeps a checksum of every page in the page above it, and of each commit in its header, but does not verify
 //! them when it reads. A record's own checksum detects a changed record; it does not detect a changed branch page,
-//! which leads a lookup to the wrong leaf: the record then seems not to exist. So all pages are verified before any
-//! is used.
+//! which leads a lookup to the wrong leaf: the record then seems not to exist. So the [`Verifier`] checks each page
+//! that is read. redb's own check of the whole file, the *full check*, decides where the verifier cannot.
 
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
 
-use redb::{Builder, Database, StorageBackend};
-use xxhash_rust::xxh3::xxh3_128;
+use redb::{Builder, Database, DatabaseError, StorageBackend, StorageError};
 
 use super::backend::{Backend, Watch};
 use super::failure::StoreFailure;
+use super::header::{FLAGS_AT, Header, SECOND_COUNTS};
+use super::markers::{Alarm, Markers};
 use super::trial::Trial;
+use super::verifier::Verifier;
 use crate::error::StoreError;
 use crate::os::files::DiskFile;
 use crate::os::page_cache;
 
-/// Opens the database in a file; fails if any part of its current content has changed since it was written.
-pub(super) fn open(
-    path: &Path,
-    file: Arc<dyn DiskFile>,
-    cache_bytes: usize,
-    failure: &Arc<StoreFailure>,
-) -> Result<Database, StoreError> {
-    if !newest_commit_counts(path, file.as_ref())? {
-        choose_commit(path, &file, cache_bytes)?;
+/// A file that is about to be opened as a database.
+pub(super) struct Unopened<'a> {
+    pub(super) path: &'a Path,
+    pub(super) file: Arc<dyn DiskFile>,
+    pub(super) cache_bytes: usize,
+    pub(super) failure: &'a Arc<StoreFailure>,
+}
+
+impl Unopened<'_> {
+    /// Opens the database. Damage fails the opening, or else the read that meets the damage.
+    pub(super) fn open(&self, markers: &Markers) -> Result<Database, StoreError> {
+        let mut header = self.header()?;
+        if !header.newest_commit_counts() {
+            choose_commit(self.path, &self.file, self.cache_bytes)?;
+            header = self.header()?;
+        }
+        #[cfg(feature = "test-hooks")]
+        if super::TRUSTS_PAGES.get() {
+            return self.fully_checked();
+        }
+
+        let alarm = markers.alarm()?;
+        if alarm == Alarm::Repeated {
+            let database = self.fully_checked()?;
+            tracing::warn!(
+                file = %self.path.display(),
+                marker = %markers.suspect.display(),
+                "after two false alarms this database is checked as a whole at each start, and its pages are not \
+                 verified when they are read; delete the marker to verify them again"
+            );
+            return Ok(database);
+        }
+
+        if alarm == Alarm::First || (header.has_known_format() && !header.is_settled()) {
+            // Closing the database settles its header.
+            drop(self.fully_checked()?);
+            header = self.header()?;
+        }
+        if alarm == Alarm::First {
+            tracing::warn!(file = %self.path.display(), "a page was read wrongly, but the database is intact");
+            markers.note_false_alarm()?;
+        }
+
+        if header.has_known_format() && header.is_settled() {
+            return self.with(Some((Verifier::new(&header), markers.clone())));
+        }
+        let database = self.fully_checked()?;
+        tracing::warn!(
+            file = %self.path.display(),
+            "the format of this database is unknown, so it is checked as a whole at each start, and its pages are not \
+             verified when they are read"
+        );
+        Ok(database)
     }
-    create(path, file, cache_bytes, failure)
-}
 
-/// As [`open`], in a file that may be empty: redb then creates a new database in it.
-pub(super) fn create(
-    path: &Path,
-    file: Arc<dyn DiskFile>,
-    cache_bytes: usize,
-    failure: &Arc<StoreFailure>,
-) -> Result<Database, StoreError> {
-    let watch = Arc::new(Watch::default());
-    let opened = verified(path, Backend::new(path, Arc::clone(&file), failure, &watch), cache_bytes);
-    opened.map_err(|error| match watch.take_failure() {
+    /// Opens the database after the full check, and trusts its pages. In an empty file redb creates a new database.
+    pub(super) fn fully_checked(&self) -> Result<Database, StoreError> {
+        self.with(None)
+    }
+
+    fn with(&self, verification: Option<(Verifier, Markers)>) -> Result<Database, StoreError> {
+        let makes_full_check = verification.is_none();
+        let watch = Arc::new(Watch::default());
+        let backend = Backend::new(self.path, Arc::clone(&self.file), self.failure, &watch, verification);
+        let opened = open_backend(self.path, backend, self.cache_bytes, makes_full_check);
+        opened.map_err(|error| self.explain(error, &watch))
+    }
+
+    fn explain(&self, error: StoreError, watch: &Watch) -> StoreError {
         // An I/O error takes precedence over its consequences: the file may be intact at the next attempt.
-        Some(failure) => StoreError::io("opening", path, failure),
-        None => located(error, || last_uncached_read(path, file).unwrap_or_else(|| watch.last_read())),
+        if let Some(failure) = watch.take_failure() {
+            return StoreError::io("opening", self.path, failure);
+        }
+        if let Some(damage) = self.failure.damage() {
+            return damage;
+        }
+        located(error, || {
+            last_uncached_read(self.path, Arc::clone(&self.file)).unwrap_or_else(|| watch.last_read())
+        })
+    }
+
+    fn header(&self) -> Result<Header, StoreError> {
+        Header::read(self.path, self.file.as_ref())
+    }
+}
+
+/// With the full check, redb verifies all pages before it uses any, and builds its map of free pages anew.
+fn open_backend(
+    path: &Path,
+    backend: impl StorageBackend,
+    cache_bytes: usize,
+    makes_full_check: bool,
+) -> Result<Database, StoreError> {
+    let mut builder = Builder::new();
+    builder.set_cache_size(cache_bytes).set_check_integrity_on_open(makes_full_check);
+    guard(path, "opening", || match builder.create_with_backend(backend) {
+        Err(DatabaseError::Storage(StorageError::Io(error))) if error.kind() == ErrorKind::UnexpectedEof => {
+            Err(StoreError::damaged_database(path, "it ends before one of its pages"))
+        }
+        opened => opened.map_err(|error| StoreError::database("opening", path, error)),
     })
 }
 
-/// The database in a file, if all of its pages match their checksums.
-fn verified(path: &Path, backend: impl StorageBackend, cache_bytes: usize) -> Result<Database, StoreError> {
-    guard(path, "opening", || {
-        let mut database = Builder::new()
-            .set_cache_size(cache_bytes)
-            .create_with_backend(backend)
-            .map_err(|error| StoreError::database("opening", path, error))?;
-        let whole =
-            database.check_integrity().map_err(|error| StoreError::database("verifying", path, error))?;
-        if whole { Ok(database) } else { Err(damaged(path, "its pages do not fit together")) }
-    })
+/// Makes the full check without changing the file.
+fn check(path: &Path, trial: Trial, cache_bytes: usize) -> Result<(), StoreError> {
+    open_backend(path, trial, cache_bytes, true).map(drop)
 }
 
 /// Verification ends at the first damaged page, so that is the one that was read last.
@@ -78,7 +147,7 @@ fn located(error: StoreError, last_read: impl FnOnce() -> Range<u64>) -> StoreEr
 fn last_uncached_read(path: &Path, file: Arc<dyn DiskFile>) -> Option<Range<u64>> {
     let trial = Trial::new(file).ok()?;
     let watch = Arc::clone(&trial.watch);
-    matches!(verified(path, trial, 0), Err(StoreError::Damaged { .. })).then(|| watch.last_read())
+    matches!(check(path, trial, 0), Err(StoreError::Damaged { .. })).then(|| watch.last_read())
 }
 
 /// Runs something that reads the file. redb may panic on bytes that it cannot have written; the caller gets an
@@ -91,46 +160,8 @@ pub(super) fn guard<T>(
     // Unwind safe: what is read is returned completely or not at all.
     catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| {
         tracing::error!(file = %path.display(), doing, "the database panicked over the content of its file");
-        Err(damaged(path, "it has content that the database cannot have written"))
+        Err(StoreError::damaged_database(path, "it has content that the database cannot have written"))
     })
-}
-
-fn damaged(path: &Path, why: &str) -> StoreError {
-    StoreError::Damaged { file: path.to_owned(), what: "the database".to_owned(), why: why.to_owned() }
-}
-
-// The header of redb's file format 3: a byte of flags, then two commits; one of the flags selects the current one.
-const MAGIC: &[u8] = b"redb\x1A\x0A\xA9\x0D\x0A";
-const HEADER_BYTES: usize = 320;
-const FLAGS_AT: usize = 9;
-const SECOND_COUNTS: u8 = 1;
-const WAS_NOT_CLOSED: u8 = 2;
-const COMMITS_AT: usize = 64;
-const COMMIT_BYTES: usize = 128;
-const FORMAT: u8 = 3;
-const NUMBER_AT: usize = 104;
-const CHECKSUM_AT: usize = 112;
-
-/// The only bit of a database file that no checksum covers selects the current one of the last two commits. After a
-/// clean close that is the newer one; if the bit has flipped, redb would accept the older state. False if the older
-/// one is selected: then [`choose_commit`] has to find out why.
-fn newest_commit_counts(path: &Path, file: &dyn DiskFile) -> Result<bool, StoreError> {
-    let mut header = [0; HEADER_BYTES];
-    let failed = |error| StoreError::io("opening", path, error);
-    let bytes = file.len().map_err(failed)?;
-    // A database gets its name only once its header is complete.
-    if bytes < header.len() as u64 {
-        return Err(damaged(path, &format!("it is cut off at byte {bytes}")));
-    }
-    file.read_exact_at(&mut header, 0).map_err(failed)?;
-    if !header.starts_with(MAGIC) {
-        return Err(damaged(path, "its first bytes (from byte 0) are not those of a database"));
-    }
-    let flags = header.get(FLAGS_AT).copied().unwrap_or_default();
-    let (first, second) = (commit(&header, 0), commit(&header, 1));
-    let (counts, other) = if flags & SECOND_COUNTS == 0 { (first, second) } else { (second, first) };
-    // After a crash the newer commit may be incomplete, and redb chooses between the two by itself.
-    Ok(flags & WAS_NOT_CLOSED != 0 || other.is_none() || other <= counts)
 }
 
 /// Selects the newer commit if it is complete.
@@ -150,8 +181,8 @@ fn choose_commit(path: &Path, file: &Arc<dyn DiskFile>, cache_bytes: usize) -> R
     let flags = flags.map(|flags| flags ^ SECOND_COUNTS);
     let trial = Trial::new(Arc::clone(file)).map_err(failed)?;
     trial.write(FLAGS_AT as u64, &flags).map_err(failed)?;
-    match verified(path, trial, cache_bytes) {
-        Ok(_) => {
+    match check(path, trial, cache_bytes) {
+        Ok(()) => {
             tracing::warn!(file = %path.display(), "the last commit of the database is whole, and counts again");
             file.write_all_at(&flags, FLAGS_AT as u64).and_then(|()| file.sync_data()).map_err(failed)
         }
@@ -163,15 +194,6 @@ fn choose_commit(path: &Path, file: &Arc<dyn DiskFile>, cache_bytes: usize) -> R
     }
 }
 
-/// The number of a commit, if its checksum is right.
-fn commit(header: &[u8; HEADER_BYTES], which: usize) -> Option<u64> {
-    let commit = header.get(COMMITS_AT + which * COMMIT_BYTES..)?.first_chunk::<COMMIT_BYTES>()?;
-    let (content, checksum) = commit.split_at_checked(CHECKSUM_AT)?;
-    let is_whole = commit.first() == Some(&FORMAT) && xxh3_128(content).to_le_bytes() == checksum;
-    let number = content.get(NUMBER_AT..)?.first_chunk::<8>()?;
-    is_whole.then(|| u64::from_le_bytes(*number))
-}
-
 #[cfg(test)]
 mod tests {
     use std::io;
@@ -180,13 +202,20 @@ mod tests {
     use redb::{ReadableDatabase as _, ReadableTableMetadata as _, TableDefinition};
 
     use super::*;
-    use crate::os::files::{FileSystem as _, Opening, OsFiles};
+    use crate::checkpoint::header::HEADER_BYTES;
+    use crate::os::files::{FileSystem, Opening, OsFiles};
 
     const CACHE_BYTES: usize = 1 << 20;
     const TABLE: TableDefinition<'_, u64, u64> = TableDefinition::new("t");
 
+    fn open(path: &Path, file: Arc<dyn DiskFile>) -> Result<Database, StoreError> {
+        let files: Arc<dyn FileSystem> = Arc::new(OsFiles);
+        Unopened { path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default() }
+            .open(&Markers::of(path, &files))
+    }
+
     fn reopen(path: &Path) -> Result<Database, StoreError> {
-        open(path, OsFiles.open(path, Opening::Kept).unwrap(), CACHE_BYTES, &Arc::default())
+        open(path, OsFiles.open(path, Opening::Kept).unwrap())
     }
 
     fn count(database: &Database) -> u64 {
@@ -207,8 +236,11 @@ mod tests {
     fn a_file_that_was_closed_in_order_opens_and_a_new_one_too() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("a.redb");
+        let file = OsFiles.open(&path, Opening::Kept).unwrap();
         drop(
-            create(&path, OsFiles.open(&path, Opening::Kept).unwrap(), CACHE_BYTES, &Arc::default()).unwrap(),
+            Unopened { path: &path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default() }
+                .fully_checked()
+                .unwrap(),
         );
         reopen(&path).unwrap();
         closed_file(&path, 5);
@@ -235,12 +267,12 @@ mod tests {
             let path = dir.path().join(format!("{commits}.redb"));
             closed_file(&path, commits);
             let mut bytes = std::fs::read(&path).unwrap();
-            let closed_with = commits;
-            let commits: Vec<_> = (0..2).map(|n| commit(bytes.first_chunk().unwrap(), n)).collect();
-            assert!(commits.iter().all(Option::is_some), "the header is read right: {commits:?}");
             bytes[FLAGS_AT] ^= SECOND_COUNTS;
             std::fs::write(&path, bytes).unwrap();
-            assert_eq!(count(&reopen(&path).unwrap()), closed_with, "{closed_with} commits");
+            let header =
+                Header::read(&path, OsFiles.open(&path, Opening::Existing).unwrap().as_ref()).unwrap();
+            assert!(header.has_known_format() && !header.newest_commit_counts(), "the header is read right");
+            assert_eq!(count(&reopen(&path).unwrap()), commits, "{commits} commits");
         }
     }
 
@@ -324,7 +356,7 @@ mod tests {
         for in_commit in 0.. {
             std::fs::copy(&before, &path).unwrap();
             let file = failing(&path, u64::MAX, 0);
-            let database = open(&path, Arc::clone(&file) as _, CACHE_BYTES, &Arc::default()).unwrap();
+            let database = open(&path, Arc::clone(&file) as _).unwrap();
             *file.left.lock().unwrap() = (in_commit, u64::MAX);
             let committed = insert(&database, 3).is_ok();
             drop(database);
@@ -335,12 +367,12 @@ mod tests {
             for in_opening in 0.. {
                 std::fs::write(&path, &after_commit).unwrap();
                 let file = failing(&path, in_opening, 1);
-                let opened = open(&path, Arc::clone(&file) as _, CACHE_BYTES, &Arc::default()).map(drop);
+                let opened = open(&path, Arc::clone(&file) as _).map(drop);
                 if let Err(error) = &opened {
                     assert!(error.to_string().contains("injected"), "{in_commit}, {in_opening}: {error}");
                 }
-                rolled_back += u64::from(!newest_commit_counts(&path, file.as_ref()).unwrap());
-                let works = open(&path, failing(&path, u64::MAX, 0), CACHE_BYTES, &Arc::default());
+                rolled_back += u64::from(!Header::read(&path, file.as_ref()).unwrap().newest_commit_counts());
+                let works = open(&path, failing(&path, u64::MAX, 0));
                 let records = count(&works.unwrap_or_else(|error| {
                     panic!("failed at {in_commit} in the commit, at {in_opening} in opening: {error}")
                 }));

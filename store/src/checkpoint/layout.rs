@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | `meta` | `cluster` | applied position, membership, schema, system state, windows and last version, sealed |
 //! | | `tables` | which generation holds which table's records, sealed |
+//! | | `local` | the name of the file of the local tables, sealed; absent until there is such a file |
 //! | `t<table>.<generation>` | storage key | CRC-32C of key and row (4 bytes, little-endian), then the row |
 //!
 //! The records of a table are those of the one generation that `tables` names. A full rewrite goes into a new
@@ -30,6 +31,7 @@ pub(crate) type Bytes = &'static [u8];
 const META: TableDefinition<'_, &str, Bytes> = TableDefinition::new("meta");
 const CLUSTER: &str = "cluster";
 const TABLES: &str = "tables";
+const LOCAL: &str = "local";
 
 /// The version of the whole layout: `tables` carries it, and is read before anything is changed.
 const FORMAT: u8 = 1;
@@ -88,6 +90,30 @@ pub(crate) fn read_meta(
     let Some(stored) = stored else { return Ok(None) };
     let cluster = ClusterState::unseal(stored.value()).map_err(|error| unreadable(file, CLUSTER, error))?;
     Ok(Some((cluster, saved_tables(file, &meta)?)))
+}
+
+/// The name of the file of the local tables, if the node has had one.
+pub(crate) fn local_file(file: &TablesFile) -> Result<Option<String>, StoreError> {
+    let meta = match file.read()?.open_table(META) {
+        Err(redb::TableError::TableDoesNotExist(_)) => return Ok(None),
+        opened => opened.map_err(|error| file.failed("reading", error))?,
+    };
+    let stored = meta.get(LOCAL).map_err(|error| file.failed("reading", error))?;
+    let name = stored.map(|stored| checksummed::unseal(FORMAT, stored.value()));
+    name.transpose().map_err(|error| unreadable(file, LOCAL, error))
+}
+
+/// Stores that name durably, unless it is stored already.
+pub(crate) fn note_local_file(file: &TablesFile, name: &str) -> Result<(), StoreError> {
+    if local_file(file)?.as_deref() == Some(name) {
+        return Ok(());
+    }
+    let transaction = file.write()?;
+    let mut meta = transaction.open_table(META).map_err(|error| file.failed("writing", error))?;
+    let sealed = checksummed::seal(FORMAT, &name);
+    meta.insert(LOCAL, sealed.as_slice()).map_err(|error| file.failed("writing", error))?;
+    drop(meta);
+    file.commit(transaction)
 }
 
 pub(crate) fn referred_generations(

@@ -9,6 +9,10 @@ use crate::os::atomic_file::SmallFileError;
 pub(super) const WAY_OUT: &str =
     "nothing was touched, look into the retired-* folders beside it and remove it by hand";
 
+/// What to do about a node whose replicated data is damaged or incomplete.
+pub(crate) const REBUILD: &str = "`store-admin recover --from-cluster` rebuilds this node from its peers. A node without \
+    peers has to start in an empty data directory, where `store-admin restore` loads a backup";
+
 /// Why an operation on a data directory failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -59,6 +63,26 @@ pub enum DataDirError {
     #[error("there is no retired data in {}", path.display())]
     NotRetired {
         /// Where it should be.
+        path: PathBuf,
+    },
+    /// A file or folder that the node has had is gone.
+    #[error(
+        "{} is missing, and with it data that this node has acknowledged. Put it back if you can; otherwise {REBUILD}",
+        path.display()
+    )]
+    Missing {
+        /// What is gone.
+        path: PathBuf,
+    },
+    /// The file that says where the log ends is gone.
+    #[error(
+        "{} is missing, so the log may have lost its newest segments too. Put the file back if you can; otherwise \
+         `store-admin recover --from-cluster` rebuilds this node from its peers. A node without peers starts with \
+         the segments that are left if you create an empty file of that name",
+        path.display()
+    )]
+    MissingLogEnd {
+        /// Where the file was.
         path: PathBuf,
     },
 }

@@ -6,16 +6,13 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
 
 use crate::data_dir::incarnation::Incarnation;
-use crate::data_dir::{self, DataDir, IDENTITY};
+use crate::data_dir::{self, DataDir, IDENTITY, REBUILD};
 use crate::os::atomic_file::{SmallFile, SmallFileError};
 use crate::os::files::{FileSystem, OsFiles};
 use crate::replicated::feature_level;
 
-const FILE: SmallFile = SmallFile {
-    kind: "identity",
-    version: feature_level::NEWEST as u32,
-    way_out: "`store-admin recover --from-cluster` rebuilds this node from its peers",
-};
+const FILE: SmallFile =
+    SmallFile { kind: "identity", version: feature_level::NEWEST as u32, way_out: REBUILD };
 const UNKNOWN_BOOT_ID: &str = "unknown";
 
 /// The identity of a node. Kept in the file `identity` of its data directory.
@@ -101,7 +98,8 @@ pub enum IdentityError {
         "{dir} holds the data of a node, but its file `identity` is missing, so the node that owns the data \
          is unknown. Nothing was touched: put the file back, or let `store-admin recover --data-dir {dir} \
          --name NAME --listen IP:PORT --from-cluster HOST:PORT` retire the data and rebuild the node from \
-         its peers",
+         its peers. A node without peers has to start in an empty data directory, where `store-admin restore` \
+         loads a backup",
         dir = path.display()
     )]
     Missing {

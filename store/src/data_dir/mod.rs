@@ -5,12 +5,14 @@
 //! identity       who this node is
 //! log/           the Raft log
 //! tables.redb    the checkpoint of the disc tables
+//! *.suspect      beside a database in which a page has failed its verification; *.cleared after a false alarm
 //! local/         the tables whose content is this node's own, a file for each cluster
 //! exports/       what was exported before a join, and backups without a path of their own
 //! retirement     a retirement that is not decided yet
 //! retired-<n>/   log, checkpoint and identity of an earlier incarnation
 //! ```
 
+mod completeness;
 mod directory;
 mod error;
 pub mod identity;
@@ -20,4 +22,5 @@ mod retirement;
 pub use directory::DataDir;
 pub(crate) use directory::{IDENTITY, LOCAL, TABLES, holds_data};
 pub use error::DataDirError;
+pub(crate) use error::REBUILD;
 pub use retirement::Retired;

@@ -106,14 +106,15 @@ impl DataDir {
     /// completed. None of it may be open.
     ///
     /// # Errors
-    /// [`DataDirError::NotRetired`], or [`DataDirError::RetirementPending`] if another retirement is undecided.
+    /// [`DataDirError::NotRetired`], [`DataDirError::Missing`] if some of the retired data is gone, or
+    /// [`DataDirError::RetirementPending`] if another retirement is undecided.
     ///
     /// # Durability
     /// Durable when it returns; once begun it is finished by the next open at the latest.
     pub fn restore(&self, retired: &Retired) -> Result<(), DataDirError> {
         // A restoration that failed half-way may be called again: its note lists what had been retired.
         let items = match self.note_about(retired)? {
-            Some(note) => note.items,
+            Some(note) => self.restorable_items(note)?,
             None => self.items_in(&retired.path)?,
         };
         let note =
@@ -232,6 +233,16 @@ impl DataDir {
         }
     }
 
+    /// Before a restoration begins, each retired item must be in its folder. Later, an item that is not there counts as
+    /// restored: the former identity would then run with the log or the checkpoint that replaced its own.
+    fn restorable_items(&self, note: Note) -> Result<Vec<String>, DataDirError> {
+        if matches!(note.step, Step::Retired | Step::Discarding) {
+            let folder = self.retired_path(note.number);
+            note.items.iter().try_for_each(|item| self.require(folder.join(item)))?;
+        }
+        Ok(note.items)
+    }
+
     fn move_aside(&self, note: &mut Note) -> Result<(), DataDirError> {
         let folder = self.retired_path(note.number);
         // The note comes first: a folder without a note would look like data that was kept.
@@ -330,7 +341,7 @@ impl DataDir {
             Some(note) if note.number != retired.number => {
                 Err(DataDirError::RetirementPending { path: self.retired_path(note.number) })
             }
-            _ if self.kind(&retired.path)? != Some(FileKind::Directory) => {
+            None if self.kind(&retired.path)? != Some(FileKind::Directory) => {
                 Err(DataDirError::NotRetired { path: retired.path.clone() })
             }
             note => Ok(note),

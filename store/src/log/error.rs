@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::data_dir::REBUILD;
 use crate::entry::position::Position;
 use crate::os::checksummed::SealError;
 
@@ -35,7 +36,7 @@ pub enum LogError {
     },
     /// Bytes that were once durable are damaged. They are never skipped: this node must discard its log and rejoin
     /// with a copy from its peers.
-    #[error("{} is damaged at byte {offset}: {reason}; `store-admin recover --from-cluster` rebuilds this node from its peers", file.display())]
+    #[error("{} is damaged at byte {offset}: {reason}; {REBUILD}", file.display())]
     Corrupt {
         /// The damaged segment.
         file: PathBuf,
@@ -55,7 +56,7 @@ pub enum LogError {
         newest: u32,
     },
     /// A segment that should be there is not.
-    #[error("segment {number} of the log in {} is missing: put it back, or rebuild this node with `store-admin recover --from-cluster`", dir.display())]
+    #[error("segment {number} of the log in {} is missing. Put it back if you can; otherwise {REBUILD}", dir.display())]
     MissingSegment {
         /// The log's directory.
         dir: PathBuf,

@@ -60,3 +60,5 @@ pub use power_loss::{simulate_power_loss, simulate_torn_power_loss};
 pub use purge_limit::PurgeLimit;
 pub use raft_log::RaftLog;
 pub use record::PAYLOAD_BYTES_MAX;
+pub(crate) use segment::is_segment;
+pub(crate) use tail_marker::END_FILE;

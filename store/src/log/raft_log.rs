@@ -16,7 +16,7 @@ use super::segment::{self, Marks, SegmentHeader};
 use super::shared::{Change, Phase, Shared};
 use super::table::EntryTable;
 use super::writer::{Writer, WriterThread};
-use super::{Durability, LogEntry, LogError, LogOptions, OnDone, reader};
+use super::{Durability, LogEntry, LogError, LogOptions, OnDone, reader, tail_marker};
 use crate::entry::position::Position;
 use crate::os::threads::Running;
 
@@ -62,6 +62,7 @@ impl RaftLog {
     pub fn open(dir: &Path, options: LogOptions) -> Result<(Self, Recovered), LogError> {
         options.files.ensure_dir(dir).map_err(|error| LogError::io(dir, "create", 0, error))?;
         let mut replayed = recovery::recover(dir, &options)?;
+        tail_marker::ensure_file(dir, options.files.as_ref())?;
         if replayed.spans.is_empty() {
             create_first_segment(dir, &options, &mut replayed)?;
         }

@@ -13,6 +13,7 @@
 //! Because a segment opens with everything that still matters of its predecessors, they can simply be deleted once
 //! their entries are purged.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -152,6 +153,12 @@ pub(super) fn list(dir: &Path, files: &dyn FileSystem) -> Result<Vec<u64>, LogEr
     }
     numbers.sort_unstable();
     Ok(numbers)
+}
+
+/// Whether a file of this name is a complete segment.
+pub(crate) fn is_segment(name: &OsStr) -> bool {
+    let parts = name.to_str().and_then(|name| name.split_once('.'));
+    parts.is_some_and(|(stem, suffix)| suffix == SUFFIX && stem.parse::<u64>().is_ok())
 }
 
 pub(super) fn sync_dir(dir: &Path, files: &dyn FileSystem) -> Result<(), LogError> {

@@ -14,7 +14,7 @@
 //! A log only ever grows at its end: truncations are records too, and a torn tail is cut off after the position
 //! noted here. So an old note is still true, only weaker, and needs neither a sync before the log is continued nor
 //! one after each group. It is written when the log's thread has nothing else to do, not after each write by a
-//! caller's thread, and synced when the log is closed.
+//! caller's thread, and synced when a segment is begun and when the log is closed.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,11 +22,11 @@ use std::sync::Arc;
 
 use super::entry::SyncedMark;
 use super::little_endian::u64_at;
-use super::{LogError, LogOptions};
+use super::{LogError, LogOptions, segment};
 use crate::os::checksummed::{Header, SealError, put};
 use crate::os::files::{DiskFile, FileSystem, Opening};
 
-const NAME: &str = "end";
+pub(crate) const END_FILE: &str = "end";
 // Persistent: add, never change or reuse.
 const HEADER: Header = Header { magic: *b"TabRaftE", version: 1 };
 const NOTE_BYTES: usize = 56;
@@ -56,7 +56,7 @@ pub(super) struct TailMarker {
 impl TailMarker {
     /// Opens the file and notes how far the log reaches, which recovery has just made durable.
     pub(super) fn open(dir: &Path, files: &dyn FileSystem, reach: Reach) -> Self {
-        let path = dir.join(NAME);
+        let path = dir.join(END_FILE);
         // A note with a lower number than that of the last one would not count.
         let opened = read(&path, files)
             .map_err(io::Error::other)
@@ -97,10 +97,22 @@ impl TailMarker {
     }
 }
 
+/// Creates the file durably unless it exists. Notes are optional, but the file is not: a node that lacks it is refused.
+pub(super) fn ensure_file(dir: &Path, files: &dyn FileSystem) -> Result<(), LogError> {
+    let path = dir.join(END_FILE);
+    if files.exists(&path).map_err(|error| LogError::io(&path, "look for", 0, error))? {
+        return Ok(());
+    }
+    files
+        .open(&path, Opening::Kept)
+        .map_err(|error| LogError::io(&path, "create", SLOT_BYTES as u64, error))?;
+    segment::sync_dir(dir, files)
+}
+
 /// Up to where the log in `dir` must reach, if that was noted. A damaged file is ignored: the log is complete then,
 /// or its own frames reveal its damage.
 pub(super) fn least(dir: &Path, options: &LogOptions) -> Result<Option<SyncedMark>, LogError> {
-    let reach = read(&dir.join(NAME), options.files.as_ref())?.map(|(_, reach)| reach);
+    let reach = read(&dir.join(END_FILE), options.files.as_ref())?.map(|(_, reach)| reach);
     Ok(reach.map(|reach| if options.machine_crashed { reach.synced } else { reach.written }))
 }
 
@@ -148,7 +160,7 @@ mod tests {
     }
 
     fn read_back(dir: &Path) -> Option<Reach> {
-        read(&dir.join(NAME), &OsFiles).unwrap().map(|(_, reach)| reach)
+        read(&dir.join(END_FILE), &OsFiles).unwrap().map(|(_, reach)| reach)
     }
 
     #[test]
@@ -162,7 +174,7 @@ mod tests {
         TailMarker::open(dir.path(), &OsFiles, reach(400, 400));
         assert_eq!(read_back(dir.path()), Some(reach(400, 400)), "notes are numbered on");
 
-        let path = dir.path().join(NAME);
+        let path = dir.path().join(END_FILE);
         let whole = std::fs::read(&path).unwrap();
         for bit in 0..whole.len() * 8 {
             let mut damaged = whole.clone();
@@ -180,7 +192,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut note = encode(1, reach(1, 1));
         Header { version: 7, ..HEADER }.seal(&mut note);
-        std::fs::write(dir.path().join(NAME), note).unwrap();
+        std::fs::write(dir.path().join(END_FILE), note).unwrap();
         let refused = least(dir.path(), &LogOptions::default());
         assert!(matches!(refused, Err(LogError::NewerFormat { found: 7, .. })), "{refused:?}");
     }

@@ -314,6 +314,11 @@ impl Writer {
         let span = SegmentSpan { segment: Arc::clone(&segment), end, lowest_index: None };
         self.finished.insert(old.number, std::mem::replace(&mut self.current, span));
         (self.synced_to, self.zeroed_to) = (end, end);
+
+        // Before the segment gets an entry: nothing else would show that the newest segment is missing.
+        self.write_tail_marker();
+        self.tail_marker.sync();
+
         let mut state = self.shared.lock();
         state.synced = SyncedMark { segment: segment.number, offset: end };
         state.segments.insert(segment.number, segment);

@@ -5,14 +5,12 @@
 //! table id is another table in another cluster.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, TableDef, TableId};
 
 use crate::checkpoint::{
-    self, CheckpointJob, DiskTable, Generation, StoreFailure, TableJob, TableWork, TablesFile,
+    self, CheckpointJob, DiskTable, Generation, StoreFailure, TableJob, TableWork, TablesFile, layout,
 };
 use crate::data_dir::LOCAL;
 use crate::entry::effect::Effect;
@@ -25,14 +23,15 @@ use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::membership::SystemState;
 use crate::table::disk_overlay::Overlay;
 use crate::table::disk_records::DiskRecords;
+use crate::table::local_file;
 use crate::table::record_change::RecordChange;
 use crate::table::row::Row;
 use crate::table::state::{self, Body, TableState};
 
 /// The local tables' file, opened when the first of them needs it.
 pub(crate) struct LocalTables {
-    /// `None`: a node without a disk.
-    dir: Option<PathBuf>,
+    /// The file of the replicated tables. `None`: a node without a disk.
+    checkpoint: Option<Arc<TablesFile>>,
     files: Arc<dyn FileSystem>,
     threads: Arc<dyn Threads>,
     cache_bytes: usize,
@@ -59,9 +58,13 @@ struct Write {
 }
 
 impl LocalTables {
-    pub(crate) fn new(options: &StoreOptions, failure: &Arc<StoreFailure>) -> Self {
+    pub(crate) fn new(
+        checkpoint: Option<Arc<TablesFile>>,
+        options: &StoreOptions,
+        failure: &Arc<StoreFailure>,
+    ) -> Self {
         Self {
-            dir: options.dir.clone(),
+            checkpoint,
             files: Arc::clone(&options.files),
             threads: Arc::clone(&options.threads),
             cache_bytes: options.cache_bytes,
@@ -179,7 +182,7 @@ impl LocalTables {
     }
 
     fn keeps(&self, mode: CopyMode) -> bool {
-        self.dir.is_some() && mode.is_on_disk()
+        self.checkpoint.is_some() && mode.is_on_disk()
     }
 
     fn body(&self, id: TableId, def: &TableDef, mode: CopyMode) -> Result<Body, StoreError> {
@@ -203,18 +206,18 @@ impl LocalTables {
     }
 
     fn open_file(&mut self, system: &SystemState) -> Result<(), StoreError> {
-        let (Some(dir), None) = (&self.dir, &self.file) else { return Ok(()) };
-        let folder = dir.join(LOCAL);
-        let path =
-            self.files.ensure_dir(&folder).and_then(|()| file_of(&folder, system, self.files.as_ref()));
+        let (Some(replicated), None) = (&self.checkpoint, &self.file) else { return Ok(()) };
+        let folder = replicated.path().with_file_name(LOCAL);
+        let path = self
+            .files
+            .ensure_dir(&folder)
+            .and_then(|()| local_file::path_in(&folder, system, self.files.as_ref()));
         let path = path.map_err(|error| StoreError::io("opening", &folder, error))?;
-        let file = checkpoint::open_compacted(
-            &path,
-            self.files.as_ref(),
-            self.cache_bytes,
-            &self.failure,
-            self.compacts,
-        )?;
+        let file =
+            checkpoint::open_compacted(&path, &self.files, self.cache_bytes, &self.failure, self.compacts)?;
+        // After the file exists, and before it gets a record.
+        layout::note_local_file(replicated, &path.file_name().unwrap_or_default().to_string_lossy())?;
+
         if let Some(loaded) = checkpoint::load(&file)? {
             self.version = self.version.max(loaded.cluster.last_version);
             for (id, (saved, disk)) in loaded.tables {
@@ -251,19 +254,6 @@ impl LocalTables {
         }
         Ok(())
     }
-}
-
-/// The file of this cluster, or the one from before it recovered from the loss of its majority, under a former id.
-fn file_of(folder: &Path, system: &SystemState, files: &dyn FileSystem) -> io::Result<PathBuf> {
-    let file = |id: u128| folder.join(format!("{id:032x}.redb"));
-    let own = file(system.cluster.as_ref().map_or(0, |cluster| cluster.id));
-    let former = system.recoveries.iter().rev().map(|recovery| file(recovery.former_id));
-    for path in std::iter::once(own.clone()).chain(former) {
-        if files.exists(&path)? {
-            return Ok(path);
-        }
-    }
-    Ok(own)
 }
 
 impl Write {

@@ -11,6 +11,7 @@ pub(crate) mod disk_records;
 pub(crate) mod gaps;
 pub(crate) mod key_deletion;
 pub(crate) mod load_disc_only;
+pub(crate) mod local_file;
 pub(crate) mod local_tables;
 pub(crate) mod migrated_record;
 pub(crate) mod range;

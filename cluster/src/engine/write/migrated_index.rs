@@ -8,6 +8,7 @@ use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, TableDef, Upgr
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Duplicates, StoredRecord, TableView};
 
+use crate::engine::write::rejection::not_applicable;
 use crate::engine::write::{DUPLICATES_LISTED_MAX, Rejection, refuse_duplicates};
 
 /// Checks that no record written after `after_version` has the same value of a unique index as another record once
@@ -65,7 +66,7 @@ impl Migrated<'_> {
         if after_version > 0 {
             self.each(written, |value, _| {
                 wanted.insert(value.to_vec());
-            });
+            })?;
             if wanted.is_empty() {
                 return Ok(());
             }
@@ -78,7 +79,7 @@ impl Migrated<'_> {
                     entries.push((value.to_vec(), key.to_vec()));
                 }
             },
-        );
+        )?;
         entries.sort_unstable_by(|one, other| {
             note_step();
             one.cmp(other)
@@ -89,12 +90,19 @@ impl Migrated<'_> {
     }
 
     /// Gives the index values of the selected records, with their storage keys, to `take`. Skips records that
-    /// cannot be read or migrated: another check finds those.
-    fn each(&self, of: impl Fn(&StoredRecord<'_>) -> bool, mut take: impl FnMut(&[u8], &[u8])) {
+    /// cannot be migrated: another check finds those.
+    fn each(
+        &self,
+        of: impl Fn(&StoredRecord<'_>) -> bool,
+        mut take: impl FnMut(&[u8], &[u8]),
+    ) -> Result<(), Rejection> {
         let mut values = IndexValues::default();
-        for stored in
-            self.copy.rows().inspect(|_| note_step()).filter_map(Result::ok).filter(|stored| of(stored))
-        {
+        for stored in self.copy.rows() {
+            note_step();
+            let stored = stored.map_err(|error| not_applicable(self.copy.def(), error))?;
+            if !of(&stored) {
+                continue;
+            }
             let record = self.upgrade.record(stored.record_version(), stored.value());
             let Ok(record) = record else { continue };
             if self.keys.values(&self.next.shape, &record, &mut values).is_ok() {
@@ -102,6 +110,7 @@ impl Migrated<'_> {
                 present.for_each(|value| take(value, stored.key()));
             }
         }
+        Ok(())
     }
 }
 

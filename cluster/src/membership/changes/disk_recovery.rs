@@ -12,8 +12,8 @@
 //! So such a node rejoins like one whose machine crashed (see `membership::crash_rejoin`). A write that failed for
 //! lack of space has lost nothing that was acknowledged, and the node resumes where it was.
 
-use tabularaft_store::StoreError;
 use tabularaft_store::log::LogError;
+use tabularaft_store::{DataDirError, StoreError};
 
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
@@ -74,7 +74,8 @@ fn is_damage(error: &StartError) -> bool {
     matches!(
         error,
         StartError::Log(LogError::Corrupt { .. } | LogError::MissingSegment { .. })
-            | StartError::Store(StoreError::Damaged { .. })
+            | StartError::Store(StoreError::Damaged { .. } | StoreError::MissingLocalTables { .. })
+            | StartError::DataDir(DataDirError::Missing { .. } | DataDirError::MissingLogEnd { .. })
     )
 }
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use tabularaft_schema::NodeName;
-use tabularaft_store::{DataDir, Identity, Retired};
+use tabularaft_store::{DataDir, DataDirError, Identity, Retired};
 
 use super::RecoverError;
 use crate::base::debug::impl_debug;
@@ -24,6 +24,7 @@ impl DamagedNode {
     /// [`RecoverError`] if the node runs, or its name is not known.
     pub fn open(data_dir: &Path, name: Option<NodeName>) -> Result<Self, RecoverError> {
         let dir = DataDir::open(data_dir)?;
+        settle_interrupted_change(&dir)?;
         let identity = Identity::load(data_dir).unwrap_or_else(|error| {
             tracing::warn!(%error, "the identity file cannot be read");
             None
@@ -61,6 +62,16 @@ impl DamagedNode {
         let retired = self.dir.retire_but_local_tables("damaged, to be rebuilt from the cluster")?;
         self.dir.keep_retired(&retired)?;
         Ok(RetiredData { data_dir: self.dir.path().to_owned(), retired })
+    }
+}
+
+/// Restores the data from before an interrupted join or leave, as a start would. If some of that data is missing, the
+/// rest stays where it is: the node is about to be rebuilt anyway.
+fn settle_interrupted_change(dir: &DataDir) -> Result<(), DataDirError> {
+    let Some(retired) = dir.pending_retirement()? else { return Ok(()) };
+    match dir.restore(&retired) {
+        Err(DataDirError::Missing { .. }) => dir.keep_retired(&retired),
+        restored => restored,
     }
 }
 

@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 
 use tabularaft::NodeName;
 use tabularaft::recover::DamagedNode;
+use tabularaft::store::DataDir;
 use tabularaft_processes::{NodeProcess, PATIENCE, binary, join_cluster, wait_for_blocking};
 
 fn name(i: usize) -> String {
@@ -175,6 +176,64 @@ fn a_node_without_its_identity_file_says_so_and_is_rebuilt_only_when_that_is_ask
     assert!(rebuilt.status.success(), "{rebuilt:?}");
     nodes[2].restart(&[]);
     nodes[2].await_text(&["get", "note", "7"], "kept");
+}
+
+#[test]
+fn a_member_that_lacks_a_part_of_its_data_is_rebuilt_from_its_peers() {
+    let mut nodes = three_nodes();
+    nodes[0].done(&["put", "note", r#"{"id":7,"text":"kept"}"#]);
+    let data_dir = nodes[2].data_dir.clone();
+    let peer = nodes[0].address.clone();
+    for (lost, is_joining) in [("log", false), ("tables.redb", false), ("log", true)] {
+        nodes[2].kill();
+        // An interrupted join leaves the node's data in a folder of its own.
+        let folder = match is_joining {
+            true => DataDir::open(&data_dir).unwrap().retire("join").unwrap().path,
+            false => data_dir.clone(),
+        };
+        fs::rename(folder.join(lost), tempfile::tempdir_in(nodes[2].dir()).unwrap().path().join(lost))
+            .unwrap();
+
+        let why = refused(&nodes, 2, &[]);
+        assert!(
+            why.contains(&format!("{lost} is missing")) && why.contains("recover --from-cluster"),
+            "{why}"
+        );
+        if !is_joining {
+            let survivor = said(&recover(&data_dir, &["--keep", &name(2), "--yes"]));
+            assert!(survivor.contains(&format!("{lost} is missing")), "{survivor}");
+        }
+
+        let rebuilt =
+            recover(&data_dir, &["--name", &name(2), "--listen", &nodes[2].address, "--from-cluster", &peer]);
+        assert!(rebuilt.status.success(), "{rebuilt:?}");
+        nodes[2].restart(&[]);
+        nodes[2].await_text(&["get", "note", "7"], "kept");
+    }
+}
+
+#[test]
+fn a_node_without_peers_that_lacks_a_part_of_its_data_has_a_way_out() {
+    let mut nodes = [NodeProcess::launch(&name(0), &[])];
+    nodes[0].done("table create note --kind set --copy disc --field id:u64 --field text:string --key id");
+    nodes[0].done(&["put", "note", r#"{"id":7,"text":"kept"}"#]);
+    nodes[0].done("backup all.backup");
+    let log = nodes[0].data_dir.join("log");
+
+    nodes[0].kill();
+    fs::remove_file(log.join("end")).unwrap();
+    assert!(refused(&nodes, 0, &[]).contains("create an empty file"));
+    fs::write(log.join("end"), "").unwrap();
+    nodes[0].restart(&[]);
+    nodes[0].await_text(&["get", "note", "7"], "kept");
+
+    nodes[0].kill();
+    fs::remove_dir_all(log).unwrap();
+    assert!(refused(&nodes, 0, &[]).contains("an empty data directory, where `store-admin restore`"));
+    nodes[0].lose_disk();
+    nodes[0].restart(&[]);
+    nodes[0].done("restore all.backup");
+    nodes[0].await_text(&["get", "note", "7"], "kept");
 }
 
 #[test]

@@ -8,7 +8,8 @@ use tabularaft_store::log::{Durability, LogError, LogOptions, RaftLog};
 use tabularaft_store::os::faulty_disk::FaultyDisk;
 
 use super::support::{
-    append_each, done, entry, flip_bit, open, read_all, segment, segments, small_options, temp_dir,
+    append_each, copy_dir, done, entry, flip_bit, open, read_all, segment, segments, small_options, temp_dir,
+    waiting,
 };
 
 #[test]
@@ -205,4 +206,23 @@ fn a_newer_format_is_named_and_left_alone() {
     assert_eq!(fs::read(&path).unwrap(), bytes);
     flip_bit(&path, 8, 0);
     assert!(matches!(RaftLog::open(dir.path(), small_options()), Err(LogError::Corrupt { offset: 0, .. })));
+}
+
+/// The callback of an append runs before the log's thread is idle, which under load may never be.
+#[test]
+fn the_loss_of_a_segment_is_noticed_from_its_first_entry_on() {
+    let (dir, killed) = (temp_dir(), temp_dir());
+    let (log, _) = open(dir.path());
+    let (from, to) = (dir.path().to_owned(), killed.path().to_owned());
+    let (tell, waiter) = waiting();
+    let copy_then_tell = Box::new(move |outcome| {
+        copy_dir(&from, &to);
+        tell(outcome);
+    });
+    log.append(vec![(entry(1, 0, &[7; 5_000]), Durability::Synced)], copy_then_tell).unwrap();
+    waiter.wait().unwrap();
+
+    fs::remove_file(segment(killed.path(), 2)).unwrap();
+    let opened = RaftLog::open(killed.path(), small_options());
+    assert!(matches!(opened, Err(LogError::MissingSegment { number: 2, .. })), "{opened:?}");
 }

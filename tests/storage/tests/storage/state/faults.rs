@@ -116,7 +116,7 @@ fn a_disk_that_fails_while_a_copy_is_written_stops_the_store_at_once() {
 }
 
 /// Flips one bit in every place where `needle` occurs in the file.
-fn flip_bit_in(file: &Path, needle: &[u8]) {
+pub(super) fn flip_bit_in(file: &Path, needle: &[u8]) {
     let mut bytes = std::fs::read(file).unwrap();
     let places: Vec<usize> =
         bytes.windows(needle.len()).enumerate().filter(|(_, w)| *w == needle).map(|(at, _)| at).collect();
@@ -128,7 +128,7 @@ fn flip_bit_in(file: &Path, needle: &[u8]) {
 }
 
 #[test]
-fn a_flipped_bit_in_a_record_is_found_at_the_start_and_the_file_and_the_way_out_named() {
+fn a_flipped_bit_in_a_record_is_found_when_it_is_read_and_the_file_and_the_way_out_named() {
     for mode in [CopyMode::Disc, CopyMode::DiscOnly] {
         let dir = tempfile::tempdir().unwrap();
         let store = on_disk(dir.path());
@@ -139,7 +139,8 @@ fn a_flipped_bit_in_a_record_is_found_at_the_start_and_the_file_and_the_way_out_
         store.close().unwrap();
         drop(store);
         flip_bit_in(&dir.path().join("tables.redb"), b"a value that stands out");
-        let error = Store::open(options().with_dir(dir.path())).unwrap_err();
+        let opened = Store::open(options().with_dir(dir.path()));
+        let error = opened.and_then(|store| table(&store, id).get(b"a")).unwrap_err();
         let message = error.to_string();
         assert!(
             message.contains("tables.redb") && message.contains("recover --from-cluster"),

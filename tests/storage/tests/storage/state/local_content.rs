@@ -1,3 +1,6 @@
+use std::fs;
+use std::path::{Path, PathBuf};
+
 use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableId, TableKind};
 use tabularaft_store::{Effect, Store, StoreError};
@@ -88,4 +91,60 @@ fn replicated_tables_cannot_be_written_locally() {
     assert!(matches!(store.writer().apply_local(&[clear(TableId(9))]), Err(StoreError::NotHeld { .. })));
     let barrier = Effect::Barrier { token: 1 };
     assert!(matches!(store.writer().apply_local(&[barrier]), Err(StoreError::NotARecordChange)));
+}
+
+/// A store that was killed before its first checkpoint, with one local record. Returns the file of that record too.
+fn killed_with_a_local_record(dir: &Path) -> (Log, TableId, PathBuf) {
+    let store = on_disk(dir);
+    let mut log = Log::new();
+    let id = create(&mut log, "t", CopyMode::DiscOnly);
+    log.feed(&store);
+    put(&store, id, "a", "a value that stands out");
+    (log, id, dir.join(format!("local/{:032x}.redb", 0)))
+}
+
+fn refusal(dir: &Path) -> String {
+    Store::open(options().with_dir(dir)).unwrap_err().to_string()
+}
+
+#[test]
+fn a_missing_file_of_local_tables_is_refused_until_the_operator_gives_it_up() {
+    let dir = tempfile::tempdir().unwrap();
+    let (log, id, file) = killed_with_a_local_record(dir.path());
+    let lost = file.with_extension("redb.lost");
+
+    // Giving up one file does not excuse the loss of the next.
+    for _ in 0..2 {
+        fs::remove_file(&file).unwrap();
+        assert!(refusal(dir.path()).contains(&format!("create an empty file {}", lost.display())));
+        fs::remove_dir_all(dir.path().join("local")).unwrap();
+        assert!(refusal(dir.path()).contains("is missing"));
+
+        fs::create_dir(dir.path().join("local")).unwrap();
+        fs::write(&lost, "").unwrap();
+        let store = on_disk(dir.path());
+        log.feed(&store);
+        assert!(table(&store, id).is_empty() && !lost.try_exists().unwrap());
+        put(&store, id, "b", "2");
+    }
+}
+
+#[test]
+fn a_damaged_file_of_local_tables_is_refused_until_the_operator_gives_it_up() {
+    let dir = tempfile::tempdir().unwrap();
+    let (log, id, file) = killed_with_a_local_record(dir.path());
+    super::faults::flip_bit_in(&file, b"a value that stands out");
+    let store = on_disk(dir.path());
+    let (position, creation) = &log.entries[0];
+    store.writer().apply(*position, creation).unwrap_err();
+    drop(store);
+
+    let lost = file.with_extension("redb.lost");
+    let why = refusal(dir.path());
+    assert!(why.contains(&format!("rename it to {}", lost.display())) && !why.contains("recover"), "{why}");
+
+    fs::rename(&file, lost).unwrap();
+    let store = on_disk(dir.path());
+    log.feed(&store);
+    assert!(table(&store, id).is_empty());
 }

@@ -22,5 +22,7 @@ mod mode_changes;
 mod queues;
 mod record_versions;
 mod restarts;
+mod running_damage;
 mod sizes;
+mod verified_reads;
 mod views;

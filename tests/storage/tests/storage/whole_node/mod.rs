@@ -4,7 +4,7 @@ mod content;
 mod crash_points;
 pub(crate) mod cut;
 pub(crate) mod damages;
-mod flips;
+pub(crate) mod flips;
 mod power;
 mod receipts;
 mod run;

@@ -1,0 +1,60 @@
+//! The files that a node is known to have had. Creating one of them anew would hide the loss of what it held.
+//!
+//! No list of files is stored, so the rule holds for the directories of every release. It follows from the order in
+//! which a node creates its files, each durably before the next:
+//!
+//! ```text
+//! identity -> log/ -> log/end -> the first segment -> tables.redb -> the founding ends, or the join is decided
+//! ```
+//!
+//! The log finds its own missing segments, and the checkpoint names the file of the local tables.
+
+use std::path::PathBuf;
+
+use super::directory::{DataDir, TABLES};
+use super::error::DataDirError;
+use super::identity::Identity;
+use crate::log::{END_FILE, is_segment};
+
+impl DataDir {
+    /// Refuses a directory that lacks a file or folder which the node of this identity has had. Changes nothing. An
+    /// undecided retirement must be restored first.
+    ///
+    /// # Errors
+    /// [`DataDirError::Missing`], [`DataDirError::MissingLogEnd`].
+    #[doc(hidden)]
+    pub fn check_complete(&self, identity: &Identity) -> Result<(), DataDirError> {
+        let checkpoint = self.path.join(TABLES);
+        let has_checkpoint = self.kind(&checkpoint)?.is_some();
+        let is_established = identity.start > 0 && !identity.founding;
+
+        if is_established || has_checkpoint {
+            self.check_log()?;
+        }
+        if is_established && !has_checkpoint {
+            return Err(DataDirError::Missing { path: checkpoint });
+        }
+        Ok(())
+    }
+
+    fn check_log(&self) -> Result<(), DataDirError> {
+        let log = self.log_dir();
+        self.require(log.clone())?;
+
+        let names = self.files.names(&log).map_err(|error| DataDirError::io(&log, "list", error))?;
+        if !names.iter().any(|name| is_segment(name)) {
+            return Err(DataDirError::Missing { path: log.join("*.log") });
+        }
+        if !names.iter().any(|name| name == END_FILE) {
+            return Err(DataDirError::MissingLogEnd { path: log.join(END_FILE) });
+        }
+        Ok(())
+    }
+
+    pub(super) fn require(&self, path: PathBuf) -> Result<(), DataDirError> {
+        match self.kind(&path)? {
+            Some(_) => Ok(()),
+            None => Err(DataDirError::Missing { path }),
+        }
+    }
+}
