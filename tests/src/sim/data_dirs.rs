@@ -1,9 +1,9 @@
-//! Data directories that are restored from a copy, copied to another machine, or without their identity file.
+//! Data directories that are restored from a copy, copied to another machine, damaged, or without one of their files.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::disk::DiskCopy;
+use super::disk::{DiskCopy, Harm, SimDisk};
 use super::fleet_state::FleetState;
 use super::network::Host;
 
@@ -12,7 +12,48 @@ const REFUSAL_MS: u64 = 3_000;
 /// How long to wait for a moment in which all nodes have the same entries.
 const QUIET_MS: u64 = 300;
 const IDENTITY: &str = "/data/identity";
+const LOG: &str = "/data/log";
+const CHECKPOINT: &str = "/data/tables.redb";
+const RETIREMENT: &str = "/data/retirement";
 pub(super) const REFUSED: &str = "second node on the same data that was refused";
+
+/// What a data directory may lose, besides its identity file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Losable {
+    LogFolder,
+    ContentOfLogFolder,
+    NewestSegment,
+    NewestSegmentAndEnd,
+    End,
+    Checkpoint,
+}
+
+pub(super) const LOSABLE: [Losable; 6] = [
+    Losable::LogFolder,
+    Losable::ContentOfLogFolder,
+    Losable::NewestSegment,
+    Losable::NewestSegmentAndEnd,
+    Losable::End,
+    Losable::Checkpoint,
+];
+
+impl Losable {
+    pub(super) fn remove_from(self, disk: &SimDisk) {
+        let in_log = disk.paths_in(Path::new(LOG));
+        let newest =
+            in_log.iter().rfind(|path| path.extension().is_some_and(|ending| ending == "log")).cloned();
+        let end = Path::new(LOG).join("end");
+        let lost = match self {
+            Self::LogFolder => vec![LOG.into()],
+            Self::ContentOfLogFolder => in_log,
+            Self::NewestSegment => Vec::from_iter(newest),
+            Self::NewestSegmentAndEnd => newest.into_iter().chain([end]).collect(),
+            Self::End => vec![end],
+            Self::Checkpoint => vec![CHECKPOINT.into()],
+        };
+        lost.iter().for_each(|path| disk.lose(path));
+    }
+}
 
 /// The backups of data directories.
 #[derive(Debug, Default)]
@@ -89,12 +130,59 @@ impl FleetState {
         machine.disk.lose(Path::new(IDENTITY));
     }
 
-    /// Acts as an operator who reads why a node does not start, and has it rebuilt from its peers.
-    pub(super) fn rebuild_without_identity(&mut self, host: Host, why: &str) {
-        if why.contains("`identity` is missing") {
-            self.tally.count("start refused without an identity");
-            self.world.machine(host).disk.wipe();
+    /// Kills the process and deletes a part of its data directory.
+    pub(super) fn lose_file(&mut self, host: Host, lost: Losable) {
+        if self.can_be_rebuilt(host) {
+            let machine = self.world.machine(host);
+            machine.kill();
+            lost.remove_from(&machine.disk);
         }
+    }
+
+    pub(super) fn damage_page(&mut self, host: Host) {
+        if self.can_be_rebuilt(host) {
+            self.world.machine(host).disk.damage_page(Path::new(CHECKPOINT));
+        }
+    }
+
+    /// The other voters must be a majority. A node that joins or leaves would start on its retired data instead.
+    fn can_be_rebuilt(&mut self, host: Host) -> bool {
+        self.voters().len() >= 3 && !self.world.machine(host).disk.has(Path::new(RETIREMENT))
+    }
+
+    /// Damage that no read has met may strike at any later time, together with that of another node.
+    pub(super) fn replace_damaged_disk(&mut self, host: Host) {
+        let machine = self.world.machine(host);
+        if machine.disk.harm() == Some(Harm::DamagedPage) {
+            machine.kill();
+            machine.disk.wipe();
+            self.restart(host);
+        }
+    }
+
+    /// No node may run on a directory that has lost a file: it might vote without what it has acknowledged.
+    pub(super) fn check_no_node_lacks_a_file(&self) -> Result<(), String> {
+        let mut running = self.world.machines().iter().filter(|machine| machine.node().is_some());
+        match running.find(|machine| machine.disk.harm() == Some(Harm::LostFile)) {
+            Some(machine) => Err(format!("{} has started although a file is missing", machine.name)),
+            None => Ok(()),
+        }
+    }
+
+    /// Acts as an operator who reads why a node does not start, and has it rebuilt from its peers. A refusal that no
+    /// fault explains is left alone, so that it fails the run.
+    pub(super) fn rebuild_refused_node(&mut self, host: Host, why: &str) {
+        let machine = self.world.machine(host);
+        let refusal = match machine.start_error().and(machine.disk.harm()) {
+            Some(Harm::LostFile) if why.contains("`identity` is missing") => {
+                "start refused without an identity"
+            }
+            Some(Harm::LostFile) if why.contains("is missing") => "start refused for a missing file",
+            Some(Harm::DamagedPage) if why.contains("is damaged") => "start refused for a damaged page",
+            _ => return,
+        };
+        machine.disk.wipe();
+        self.tally.count(refusal);
     }
 }
 

@@ -1,5 +1,6 @@
 //! The faults that a simulation knows.
 
+use super::data_dirs::Losable;
 use super::network::Host;
 
 /// A fault, or the end of one.
@@ -99,6 +100,12 @@ pub(super) enum Fault {
     EndClone(Host),
     /// The process dies, and its identity file is gone.
     LoseIdentity(Host),
+    /// The process dies, and another part of its data directory is gone.
+    LoseFile(Host, Losable),
+    /// A bit flips in a page of a running node's checkpoint.
+    DamagePage(Host),
+    /// A machine whose disk still has that damage starts again with an empty disk.
+    ReplaceDamagedDisk(Host),
     /// The node stops cleanly.
     Shutdown(Host),
     /// The next read of a file fails.
@@ -160,6 +167,9 @@ impl Fault {
             Self::CopyData(_) => "backup of a data directory",
             Self::CloneData { .. } => "data directory copied to another machine",
             Self::LoseIdentity(_) => "lost identity file",
+            Self::LoseFile(..) => "missing file or folder",
+            Self::DamagePage(_) => "damaged page",
+            Self::ReplaceDamagedDisk(_) => return None,
             Self::Shutdown(_) => "clean stop",
             Self::FailRead(_) => "failing read",
             Self::HangReads(_) => "hung reads",

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::data_dirs::LOSABLE;
 use super::fault::Fault;
 use super::network::Host;
 use super::random::Random;
@@ -185,6 +186,11 @@ impl Faults {
     /// A fault of one machine that may cost its node what it has in memory.
     fn harm(&mut self, now_ms: u64, choice: u64, host: Host) -> Vec<Fault> {
         match choice {
+            // Both take a voter away for good, and after an outage the voters wait for each other.
+            0..=1 if self.outage_ms.is_none() => self.lose_file(now_ms, host),
+            2..=4 if self.outage_ms.is_none() => {
+                self.with_end(now_ms, Fault::DamagePage(host), 2_000, 6_000, Fault::ReplaceDamagedDisk(host))
+            }
             0..=11 => self.kill(now_ms, host),
             12..=13 => self.put_data_back(now_ms, host),
             14..=18 => self.with_end(now_ms, Fault::LosePower(host), 500, 6_000, Fault::Restart(host)),
@@ -195,6 +201,11 @@ impl Faults {
             35..=36 => self.fail_to_rejoin(now_ms, host),
             _ => self.with_end(now_ms, Fault::FullDisk(host), 300, 4_000, Fault::Space(host)),
         }
+    }
+
+    fn lose_file(&mut self, now_ms: u64, host: Host) -> Vec<Fault> {
+        let Some(&lost) = self.random.pick(&LOSABLE) else { return Vec::new() };
+        self.with_end(now_ms, Fault::LoseFile(host, lost), 100, 2_000, Fault::Restart(host))
     }
 
     /// A process dies. It may be started again at another address, or advertise a wrong one.

@@ -155,7 +155,7 @@ impl FleetState {
 
     /// Whether a machine's process runs undisturbed as part of the cluster, with its tables loaded.
     fn is_sound(&self, host: Host) -> bool {
-        let Some(node) = self.node(host).filter(|_| !self.is_losing_power(host)) else { return false };
+        let Some(node) = self.node(host).filter(|_| !self.has_doomed_disk(host)) else { return false };
         let in_order = node.standing().is_some_and(|standing| {
             // A node may continue for a while under an id that the cluster has removed.
             let has_place = self.member_id(host) == Some(standing.node);
@@ -169,8 +169,10 @@ impl FleetState {
         self.node(host).and_then(Node::standing).is_some_and(|standing| standing.cluster == self.cluster)
     }
 
-    fn is_losing_power(&self, host: Host) -> bool {
-        self.world.machines().get(host).is_some_and(|machine| machine.disk.is_losing_power())
+    /// Whether the machine is about to lose power, or has files that will have to be replaced.
+    fn has_doomed_disk(&self, host: Host) -> bool {
+        let disk = self.world.machines().get(host).map(|machine| &machine.disk);
+        disk.is_some_and(|disk| disk.is_losing_power() || disk.harm().is_some())
     }
 
     fn sound(&mut self) -> Option<Host> {
@@ -194,7 +196,7 @@ impl FleetState {
         }
         for (host, why) in &failed {
             self.note(&format!("machine {host} failed: {why}"));
-            self.rebuild_without_identity(*host, why);
+            self.rebuild_refused_node(*host, why);
             if why.contains("start it with voter = true") {
                 self.world.learners.remove(host);
             }

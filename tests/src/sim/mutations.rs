@@ -14,7 +14,7 @@ pub const SEEDS_MAX: u64 = 300;
 /// The bugs that can be put back, each with a seed that finds it. Any change of the messages between nodes changes
 /// what a seed does, so the seed is only where a quick search begins. `None`: only the whole search looks for it,
 /// since few seeds find it, or a run that does is long.
-pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
+pub const MUTATIONS: [(Mutation, Option<u64>); 15] = [
     (Mutation::VoteNotSaved, Some(4)),
     (Mutation::AcknowledgedBeforeSync, Some(4)),
     (Mutation::FenceOff, None),
@@ -28,6 +28,8 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 13] = [
     (Mutation::FoundingGivenUp, Some(0)),
     (Mutation::EntriesClosedByRequests, Some(0)),
     (Mutation::MemoryDropped, Some(30)),
+    (Mutation::MissingFilesCreated, None),
+    (Mutation::PagesTrusted, None),
 ];
 
 /// The bugs that only runs with an operator find.

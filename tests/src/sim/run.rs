@@ -134,6 +134,10 @@ impl Run {
         if let Some(bug) = plan.bug {
             simulation::mutate(bug);
         }
+        // Only a page that is read from the disk shows its damage.
+        if !plan.has_operator && Random::new(plan.seed, "caches").once_in(2) {
+            simulation::disable_caches();
+        }
         let clock = world.clock();
         let ledger = ClientLog::new(move || clock.now_ms() * 1_000);
         Self {
@@ -259,6 +263,7 @@ impl Run {
             if self.operator.is_none() || now_ms.is_multiple_of(COMPARE_CALM_EVERY_MS) {
                 self.watchdog.look(&self.stage.world)?;
             }
+            self.stage.check_no_node_lacks_a_file()?;
             self.stage.learn();
             self.stage.count_ram_copies();
             if let Some(operator) = &mut self.operator {

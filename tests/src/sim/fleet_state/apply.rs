@@ -81,6 +81,9 @@ impl FleetState {
             Fault::CloneData { of, on } => self.clone_data(*of, *on),
             Fault::EndClone(on) => self.end_clone(*on),
             Fault::LoseIdentity(host) => self.lose_identity(*host),
+            Fault::LoseFile(host, lost) => self.lose_file(*host, *lost),
+            Fault::DamagePage(host) => self.damage_page(*host),
+            Fault::ReplaceDamagedDisk(host) => self.replace_damaged_disk(*host),
             Fault::KillAll => self.kill_all(),
             Fault::Shutdown(host) => self.shut_down(*host),
             Fault::FailRead(host) => self.world.machine(*host).disk.fail_next_read(true),
@@ -94,7 +97,7 @@ impl FleetState {
         self.count_ram_copies();
     }
 
-    pub(super) fn restart(&mut self, host: Host) {
+    pub(in crate::sim) fn restart(&mut self, host: Host) {
         let others = || self.known.members.iter().copied().filter(|peer| *peer != host);
         // The only member gets no peer: it would give up its cluster for that of the peer.
         let peer = others().find(|peer| self.is_there(*peer)).or_else(|| others().next());

@@ -288,6 +288,8 @@ impl Operator {
             | Fault::PutDataBack(_)
             | Fault::CloneData { .. }
             | Fault::EndClone(_)
+            | Fault::LoseFile(..)
+            | Fault::DamagePage(_)
             | Fault::LoseIdentity(_) => false,
             // These are the operator's.
             Fault::Leave(_) | Fault::Remove(_) | Fault::Table(_) | Fault::Copy(..) => false,

@@ -13,6 +13,7 @@ pub(crate) mod last_copies;
 pub(crate) mod local_tables;
 pub(crate) mod log_lines;
 mod many_learners;
+mod missing_files;
 pub(crate) mod narrow_links;
 pub(crate) mod new_addresses;
 pub(crate) mod paused_leader;

@@ -3,6 +3,7 @@
 //! Names are changed through a journal, as in file systems: a power loss undoes any number of the last changes,
 //! but none before a durable one.
 
+mod harm;
 mod mounted;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use std::sync::atomic::AtomicBool;
 
 use parking_lot::{Mutex, MutexGuard};
 
+pub use self::harm::Harm;
 use super::event_counts::EventCounts;
 use super::file::Content;
 use super::random::Random;
@@ -52,6 +54,7 @@ struct State {
     /// How many of the next changes of the data directory itself succeed, and how many fail after them.
     fail_in_data_dir: (u64, u64),
     power: Power,
+    harm: Option<Harm>,
     tally: EventCounts,
 }
 
@@ -136,6 +139,7 @@ impl SimDisk {
             fail_lookup_after: None,
             fail_in_data_dir: (0, 0),
             power: Power::Lasts,
+            harm: None,
             tally: EventCounts::default(),
         };
         Self { state: Arc::new(Mutex::new(state)) }
@@ -253,19 +257,12 @@ impl SimDisk {
         state.names = copied(&copy.0);
         state.durable = state.names.clone();
         state.journal.clear();
+        state.harm = None;
     }
 
     /// Deletes everything. No process may use the disk.
     pub fn wipe(&self) {
         self.put_back(&DiskCopy(Names::new()));
-    }
-
-    /// Deletes a file durably.
-    pub fn lose(&self, file: &Path) {
-        let mut state = self.state();
-        state.names.remove(file);
-        state.durable = state.names.clone();
-        state.journal.clear();
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 /// All kinds of faults.
-pub const FAULTS: [&str; 36] = [
+pub const FAULTS: [&str; 38] = [
     // Processes and machines.
     "kill",
     "restart",
@@ -38,6 +38,8 @@ pub const FAULTS: [&str; 36] = [
     "backup of a data directory",
     "data directory copied to another machine",
     "lost identity file",
+    "missing file or folder",
+    "damaged page",
     // The cluster.
     "join",
     "leave",
@@ -48,7 +50,7 @@ pub const FAULTS: [&str; 36] = [
 ];
 
 /// Events that only faults cause.
-const EFFECTS: [&str; 29] = [
+const EFFECTS: [&str; 31] = [
     // The network.
     "packet held up",
     "packet lost and sent again",
@@ -66,6 +68,8 @@ const EFFECTS: [&str; 29] = [
     "data directory that was found to be put back",
     "second node on the same data that was refused",
     "start refused without an identity",
+    "start refused for a missing file",
+    "start refused for a damaged page",
     "founding that was cut off",
     // The cluster.
     "table copied",

@@ -17,6 +17,8 @@ pub(super) struct Content {
     unsynced: BTreeMap<u64, Option<Sector>>,
     /// How long it was at the last sync.
     synced_len: u64,
+    /// Where a process has last read.
+    pub(super) last_read_at: u64,
 }
 
 impl Content {
@@ -69,6 +71,15 @@ impl Content {
         if let Some(place) = sector.get_mut(within..within + piece.len()) {
             place.copy_from_slice(piece);
         }
+    }
+
+    /// Flips a bit on the disk itself. Returns whether anything was ever written there.
+    pub(super) fn flip(&mut self, offset: u64, bit: u8) -> bool {
+        let sector = self.sectors.get_mut(&(offset / SECTOR_BYTES));
+        let byte = sector.and_then(|sector| sector.get_mut((offset % SECTOR_BYTES) as usize));
+        let Some(byte) = byte else { return false };
+        *byte ^= 1 << bit;
+        true
     }
 
     pub(super) fn set_len(&mut self, len: u64) {

@@ -195,7 +195,9 @@ impl DiskFile for OpenFile {
         if std::mem::take(&mut self.mounted.state()?.fail_next_read) {
             return Err(io::Error::other("the read failed (simulated)"));
         }
-        self.content()?.read(bytes, offset)
+        let mut content = self.content()?;
+        content.last_read_at = offset;
+        content.read(bytes, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
