@@ -109,12 +109,15 @@ impl StorageBackend for Backend {
         }
         let read = self.file.read_exact_at(out, offset);
         let Some((verifier, markers)) = &self.verification else { return self.noted(read) };
-        match read {
-            Ok(()) if verifier.accepts(offset, out) => Ok(()),
-            Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => self.noted(Err(error)),
-            // A page beyond the end of the file is damage too.
-            _ => Err(self.damaged(markers, offset..offset + out.len() as u64)),
+        let is_damaged = match &read {
+            Ok(()) => !verifier.accepts(offset, out),
+            // The file ends before the page.
+            Err(error) => error.kind() == io::ErrorKind::UnexpectedEof,
+        };
+        if is_damaged {
+            return Err(self.damaged(markers, offset..offset + out.len() as u64));
         }
+        self.noted(read)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
