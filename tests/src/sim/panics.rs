@@ -1,7 +1,11 @@
 //! Counts the panics on the thread of a simulation.
 
 use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
+
+/// Why a run fails after a panic.
+pub(super) const PANICKED: &str = "something panicked; see the output";
 
 thread_local! {
     pub(super) static PANICS: Cell<u64> = const { Cell::new(0) };
@@ -24,4 +28,9 @@ pub(super) fn without_panic<T>(run: impl FnOnce() -> Result<T, String>) -> Resul
     note_panics();
     let (before, outcome) = (PANICS.get(), run());
     if PANICS.get() == before { outcome } else { Err("a task has panicked".to_owned()) }
+}
+
+/// The store's threads and the checks run outside of any task, so their panic would end the search for seeds.
+pub(super) fn unless_it_panics(run: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err(PANICKED.to_owned()))
 }

@@ -22,7 +22,7 @@ use super::history::History;
 use super::network::Host;
 use super::operator::{Operator, Swarm};
 use super::oracle::{self, Holdings};
-use super::panics::{PANICS, note_panics};
+use super::panics::{PANICKED, PANICS, note_panics, unless_it_panics};
 use super::plan::{Failure, Plan, Report};
 use super::random::Random;
 use super::watchdog::{Watchdog, leases_are_gone};
@@ -87,7 +87,7 @@ impl Plan {
     pub fn run_and_record(&self) -> (Result<Report, Failure>, History) {
         note_panics();
         let mut run = Run::new(self);
-        let checked = run.all();
+        let checked = unless_it_panics(|| run.all());
         let failure = |why| Failure {
             seed: self.seed,
             at_ms: run.stage.world.now_ms(),
@@ -271,7 +271,7 @@ impl Run {
             }
         }
         if PANICS.get() > self.panics {
-            return Err("something panicked; see the output".to_owned());
+            return Err(PANICKED.to_owned());
         }
         Ok(())
     }
