@@ -400,11 +400,13 @@ impl NodeStorage {
         }
     }
 
-    /// Moves the data away (see `Retired`); `None` without a disk. A rejoining node keeps tables with local data.
+    /// Moves the data away (see `Retired`); `None` without a disk. A rejoining node keeps tables with local data,
+    /// and so does a node without an identity, which `recover` is rebuilding.
     pub(crate) fn retire(&self, reason: Reason) -> Result<Option<Retired>, StartError> {
         let retire = |dir: Arc<DataDir>| match reason {
             Reason::Rejoin => dir.retire_but_local_tables("rejoin"),
             Reason::Leave => dir.retire("leave"),
+            _ if self.identity().is_none() => dir.retire_but_local_tables("join"),
             _ => dir.retire("join"),
         };
         let retired = self.dir().map(retire).transpose()?;

@@ -13,6 +13,7 @@ use super::{Plan, RecoverError};
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
+use crate::engine::error::StartError;
 use crate::engine::raft::{self, Peer};
 use crate::engine::replica::Opened;
 use crate::node::storage::{NodeStorage, StorageSeams};
@@ -45,6 +46,10 @@ impl Survivor {
             NodeStorage::open(identity.node.clone(), config, Some(data_dir), StorageSeams::default())?;
         let opened = storage.begin_incarnation()?;
         let remembered = raft::replay(&opened.store, &opened.log).map_err(RecoverError::Log)?;
+        // The start has not read the disc-only tables, and the other members are about to be given up for them.
+        for table in opened.store.view().tables().filter(|table| table.is_ready()) {
+            table.digest().map_err(StartError::Store)?;
+        }
         let voters = remembered.voters.into_keys().collect();
         Ok(Self { path: data_dir.to_owned(), storage, identity, opened, voters })
     }

@@ -182,13 +182,15 @@ fn a_node_without_its_identity_file_says_so_and_is_rebuilt_only_when_that_is_ask
 fn a_member_that_lacks_a_part_of_its_data_is_rebuilt_from_its_peers() {
     let mut nodes = three_nodes();
     nodes[0].done(&["put", "note", r#"{"id":7,"text":"kept"}"#]);
+    nodes[2].done("table create private --kind set --copy disc --local-content --field id:u64 --key id");
+    nodes[2].done(&["put", "private", r#"{"id":41}"#]);
     let data_dir = nodes[2].data_dir.clone();
     let peer = nodes[0].address.clone();
     for (lost, is_joining) in [("log", false), ("tables.redb", false), ("log", true)] {
         nodes[2].kill();
-        // An interrupted join leaves the node's data in a folder of its own.
+        // An interrupted rejoin leaves the node's data in a folder of its own.
         let folder = match is_joining {
-            true => DataDir::open(&data_dir).unwrap().retire("join").unwrap().path,
+            true => DataDir::open(&data_dir).unwrap().retire_but_local_tables("rejoin").unwrap().path,
             false => data_dir.clone(),
         };
         fs::rename(folder.join(lost), tempfile::tempdir_in(nodes[2].dir()).unwrap().path().join(lost))
@@ -209,6 +211,7 @@ fn a_member_that_lacks_a_part_of_its_data_is_rebuilt_from_its_peers() {
         assert!(rebuilt.status.success(), "{rebuilt:?}");
         nodes[2].restart(&[]);
         nodes[2].await_text(&["get", "note", "7"], "kept");
+        nodes[2].await_text("get private 41", "41");
     }
 }
 
