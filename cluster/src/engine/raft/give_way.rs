@@ -10,10 +10,8 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 
 use super::handle::RaftHandle;
@@ -21,33 +19,6 @@ use super::stall::{Stage, Stall};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;
-
-/// For how many election timeouts a node that has given way does not stand. Afterwards it may be the only voter that
-/// can win.
-const ABSTAINED_ELECTIONS: u32 = 5;
-/// For how long no leader prefers such a node as its successor. Only a leader notices that a link drops its entries.
-const AVOIDED_FOR: Duration = Duration::from_secs(600);
-
-/// When this node last gave way.
-pub(super) struct Abstention {
-    since: Mutex<Option<Instant>>,
-    lasts: Duration,
-}
-
-impl Abstention {
-    pub(super) fn new(config: &NodeConfig) -> Self {
-        Self { since: Mutex::default(), lasts: runtime::ms(config.election_ms) * ABSTAINED_ELECTIONS }
-    }
-
-    /// Whether this node starts no election now.
-    pub(super) fn holds(&self) -> bool {
-        self.began_within(self.lasts)
-    }
-
-    fn began_within(&self, duration: Duration) -> bool {
-        self.since.lock().is_some_and(|since| runtime::now() < since + duration)
-    }
-}
 
 impl RaftHandle {
     /// Runs beside the heartbeats of a leader.
@@ -63,7 +34,7 @@ impl RaftHandle {
 
             simulation::mark!("leader that gave way");
             tracing::warn!(why = %stall, successor, "this leader makes no progress, and gives way");
-            *self.network.abstention.since.lock() = Some(runtime::now());
+            self.network.abstention.begin();
             if let Err(error) = self.hand_over_to(successor).await {
                 tracing::warn!(%error, "the leader cannot give way");
             }
@@ -74,7 +45,7 @@ impl RaftHandle {
     /// and began a little later, know of their own stalls by now.
     fn lasting_stall(&self) -> Option<Stall> {
         let may_give_way = !self.network.abstention.holds() && !simulation::has(Mutation::StalledLeaderStays);
-        self.stall().filter(|stall| may_give_way && stall.waited >= 2 * self.stalls.hung_after)
+        self.stalls.longest().filter(|stall| may_give_way && stall.waited >= 2 * self.stalls.hung_after)
     }
 
     /// The voter with the longest log among those that can work, if those can elect a leader.
@@ -112,11 +83,11 @@ impl RaftHandle {
     /// Whether this node would do better than a stalled leader.
     pub(super) fn can_work(&self) -> bool {
         let has_slow_disk = self.times.last_sync().is_some_and(|took| took >= self.stalls.hung_after);
-        self.stall().is_none() && !has_slow_disk && self.status().fatal.is_none()
+        self.stalls.longest().is_none() && !has_slow_disk && self.status().fatal.is_none()
     }
 
     /// Whether this node has given way in the last minutes.
     pub(crate) fn has_given_way(&self) -> bool {
-        self.network.abstention.began_within(AVOIDED_FOR)
+        self.network.abstention.is_recent()
     }
 }

@@ -75,7 +75,7 @@ pub(crate) struct RaftHandle {
     pub(super) majority: MajorityWatch,
     pub(super) busy_core: Arc<BusyCore>,
     pub(super) network: Arc<Network>,
-    pub(super) stalls: Arc<StallWatch>,
+    pub(crate) stalls: Arc<StallWatch>,
     pub(super) lag: Arc<Mutex<CommitLag>>,
     pub(crate) times: Arc<DiskTimes>,
     pub(crate) pacing: Arc<Pacing>,

@@ -1,5 +1,6 @@
 //! The adapter to openraft; no other module names an openraft type.
 
+mod abstention;
 mod applied;
 mod busy_core;
 mod codec;

@@ -17,10 +17,10 @@ use openraft::raft::{
     VoteRequest, VoteResponse,
 };
 
+use super::abstention::Abstention;
 use super::codec;
 use super::deliveries::{Attempt, Deliveries, Delivery};
 use super::disk_times::DiskTimes;
-use super::give_way::Abstention;
 use super::hearing::{LeaderReport, MajorityWatch};
 use super::message::{RaftAnswer, RaftMessage};
 use super::pacing::{Gate, Pacing};

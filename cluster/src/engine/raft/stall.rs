@@ -13,9 +13,9 @@ use tabularaft_store::log::RaftLog;
 use tabularaft_store::os::activity::Activity;
 use tokio::sync::mpsc;
 
-use super::handle::RaftHandle;
+use super::deliveries::Deliveries;
 use super::hearing::acknowledged_by;
-use super::types::Metrics;
+use super::types::{Metrics, MetricsReceiver};
 use crate::base::runtime;
 use crate::base::text::duration_text;
 
@@ -67,7 +67,9 @@ impl Decisions {
     }
 }
 
-pub(super) struct StallWatch {
+pub(crate) struct StallWatch {
+    pub(super) metrics: MetricsReceiver,
+    pub(super) deliveries: Arc<Deliveries>,
     pub(super) store: Arc<Store>,
     pub(super) log: RaftLog,
     pub(super) decisions: Decisions,
@@ -140,20 +142,18 @@ impl StallWatch {
             }
         }
     }
-}
 
-impl RaftHandle {
     /// For how long work has waited at the stage without progress, at least.
     pub(crate) fn waited_at(&self, stage: Stage) -> Option<Duration> {
-        let counters = self.stalls.counters(stage, &self.metrics.borrow_watched());
-        self.stalls.waits.lock().waited(stage, counters, runtime::now())
+        let counters = self.counters(stage, &self.metrics.borrow_watched());
+        self.waits.lock().waited(stage, counters, runtime::now())
     }
 
     /// The longest wait that counts as a hang.
-    pub(crate) fn stall(&self) -> Option<Stall> {
+    pub(crate) fn longest(&self) -> Option<Stall> {
         let stalls =
             [Stage::Commit, Stage::Decide, Stage::Apply, Stage::Sync].into_iter().filter_map(|stage| {
-                let waited = self.waited_at(stage).filter(|waited| *waited >= self.stalls.hung_after)?;
+                let waited = self.waited_at(stage).filter(|waited| *waited >= self.hung_after)?;
                 let is_only_slow = stage == Stage::Commit && self.is_sending_to_a_voter();
                 (!is_only_slow).then_some(Stall { stage, waited })
             });
@@ -161,12 +161,13 @@ impl RaftHandle {
         let has_failed = self.metrics.borrow_watched().running_state.is_err();
         let longest = stalls.max_by_key(|stall| stall.waited).filter(|_| !has_failed);
 
-        self.stalls.waits.lock().log_change(longest);
+        self.waits.lock().log_change(longest);
         longest
     }
 
     fn is_sending_to_a_voter(&self) -> bool {
-        self.membership().voters.into_iter().any(|voter| self.network.deliveries.is_receiving(voter))
+        let membership = Arc::clone(&self.metrics.borrow_watched().membership_config);
+        membership.membership().voter_ids().any(|voter| self.deliveries.is_receiving(voter))
     }
 }
 

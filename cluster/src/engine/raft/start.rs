@@ -8,11 +8,11 @@ use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
 
+use super::abstention::Abstention;
 use super::applied::AppliedSignals;
 use super::busy_core::BusyCore;
 use super::commit_lag::CommitLag;
 use super::divergence::DivergenceCheck;
-use super::give_way::Abstention;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
 use super::leadership::{self, Leadership};
@@ -77,19 +77,22 @@ pub(crate) async fn start(
     let state_machine =
         StateMachine::new(Arc::clone(&parts.store), parts.log.clone(), parts.applied, counters, runtimes)
             .of_node(parts.node);
-    let stalls = StallWatch {
-        store: parts.store,
-        log: parts.log.clone(),
-        decisions: parts.decisions,
-        applying: Arc::clone(&state_machine.activity),
-        hung_after: parts.config.hung_after(),
-        waits: Mutex::default(),
-    };
+    let applying = Arc::clone(&state_machine.activity);
 
     let starting = Raft::new(parts.node, Arc::new(config), network.clone(), log_store, state_machine);
     let raft = log_filter::filtered(starting).await.map_err(failed)?;
     let metrics = raft.metrics();
     majority.begin(metrics.clone());
+    let stalls = StallWatch {
+        metrics: metrics.clone(),
+        deliveries: Arc::clone(&network.deliveries),
+        store: parts.store,
+        log: parts.log.clone(),
+        decisions: parts.decisions,
+        applying,
+        hung_after: parts.config.hung_after(),
+        waits: Mutex::default(),
+    };
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
     let lag_window = runtime::ms(parts.config.write_timeout_ms.max(parts.config.election_ms));
     let handle = RaftHandle {

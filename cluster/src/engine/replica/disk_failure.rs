@@ -34,7 +34,7 @@ impl Replica {
 
     /// For how long the log has waited for the disk, at least.
     pub(crate) fn sync_pending_for(&self) -> Option<Duration> {
-        self.raft()?.waited_at(Stage::Sync)
+        self.raft()?.stalls.waited_at(Stage::Sync)
     }
 
     /// The same, if that counts as hung.
