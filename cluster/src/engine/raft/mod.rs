@@ -27,6 +27,7 @@ mod role_watch;
 mod runtime;
 mod server;
 mod snapshot;
+mod snapshot_intake;
 mod snapshot_offer;
 mod stall;
 mod start;
