@@ -175,7 +175,7 @@ pub enum StoreError {
     /// The file of the tables with local content is gone.
     #[error(
         "{file} is missing. It held the tables with local content, which no other node has: put the file back, or \
-         create an empty file {file}.lost to start with those tables empty",
+         create an empty file {file}.lost, and its folder if that is missing, to start with those tables empty",
         file = file.display()
     )]
     MissingLocalTables {

@@ -56,6 +56,8 @@ pub(crate) struct NodeShared {
     pub(crate) replica: ArcSwapOption<Replica>,
     /// The store of the former replica, which answers reads until the next replica has loaded the same data.
     pub(crate) former_store: ArcSwapOption<Store>,
+    /// Why the last attempt to open the data again after a disk failure has failed, until a replica runs.
+    pub(crate) reopening_failure: Mutex<Option<String>>,
     pub(crate) listeners: Mutex<Vec<Listener>>,
 }
 
@@ -157,6 +159,8 @@ impl NodeShared {
             self.membership.formation.why_no_cluster()
         } else if self.is_stopping() {
             "this node has stopped".to_owned()
+        } else if let Some(why) = self.reopening_failure.lock().clone() {
+            why
         } else {
             "this node is restarting; try again".to_owned()
         }

@@ -76,6 +76,7 @@ pub(crate) async fn listen(
         record_types: RecordTypes::default(),
         replica: ArcSwapOption::empty(),
         former_store: ArcSwapOption::empty(),
+        reopening_failure: Default::default(),
         listeners: Mutex::new(vec![listener]),
     });
     *admission.node.lock() = Arc::downgrade(&inner);

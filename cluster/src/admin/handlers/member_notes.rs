@@ -70,7 +70,7 @@ impl<'a> MemberNotes<'a> {
         if votes && !self.running.contains(&node) && !self.has_majority() {
             let recovery = self.recovery();
             return Some(format!(
-                "the voters that answer are no majority, so start it with its data; {recovery}"
+                "no majority of the voters answers; start this member on its data directory, if it has one; {recovery}"
             ));
         }
         (member.status == MemberStatus::Down).then(|| self.of_down(&member.name))
@@ -113,6 +113,10 @@ impl<'a> MemberNotes<'a> {
     }
 
     fn why_no_vote(&self, node: NodeId, member: &Member, answers: bool) -> String {
+        if member.may_vote && !self.has_majority() {
+            return "no member gets a vote until a majority of the voters answers".to_owned();
+        }
+
         let candidate = Candidate {
             node,
             may_vote: member.may_vote,

@@ -82,7 +82,7 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
         replica.leadership.borrow().leader()
     };
     let Some((_, leader)) = leader else {
-        return CheckReply::NotReady("it knows no leader with a majority at the moment".to_owned());
+        return CheckReply::NotReady("it knows no leader with a majority at the moment; `store-admin cluster status` there names the way out".to_owned());
     };
     if let Err(why) =
         reach(replica, &request.name, &request.address, replica.config.patience_ms(REACH_MS)).await

@@ -58,7 +58,12 @@ async fn recover(node: Weak<NodeShared>, replica: Weak<Replica>, disk_failure: D
         runtime::sleep(backoff.pause()).await;
         let Some(node) = node.upgrade() else { return };
         let uses_ballast = runtime::now() >= failed_at + BALLAST_AFTER;
-        match start_over(&node, &replica, &disk_failure, uses_ballast).await {
+        let started = start_over(&node, &replica, &disk_failure, uses_ballast).await;
+        // Before a failure is reported, which the health then explains.
+        *node.reopening_failure.lock() =
+            started.as_ref().err().map(|error| format!("this node cannot open its data again: {error}"));
+
+        match started {
             Ok(()) => return,
             Err(error) if error.downcast_ref().is_some_and(is_damage) => {
                 // No attempt can succeed. The next start refuses with the same error, which names the way out.

@@ -38,7 +38,7 @@ pub(crate) mod not_member;
 pub(crate) mod presence;
 pub(crate) mod removal_watch;
 pub(crate) mod remove;
-mod vote_changes;
+pub(crate) mod vote_changes;
 mod voters;
 
 pub(crate) use admit::{admit, finish};

@@ -219,6 +219,15 @@ pub(crate) async fn replace_voter(
     propose(replica, raft, voters, &able).await
 }
 
+/// Whether the node has a disk, and there are other members that may vote, all of them known to be diskless.
+pub(crate) fn is_last_disk_that_may_vote(replica: &Replica, node: NodeId) -> bool {
+    let system = Arc::clone(replica.store.view().system());
+    let others = system.members.iter().filter(|(other, member)| **other != node && member.may_vote);
+    let have_disks: BTreeSet<_> = others.map(|(other, _)| replica.member_disks.has_disk(*other)).collect();
+
+    replica.member_disks.has_disk(node) == Some(true) && have_disks == BTreeSet::from([Some(false)])
+}
+
 /// Sets whether a member may vote, for an operator.
 pub(crate) async fn set_may_vote(
     replica: &Replica,
@@ -226,6 +235,17 @@ pub(crate) async fn set_may_vote(
     may_vote: bool,
 ) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
+    if !may_vote && raft.membership().voters.contains(&node) {
+        // The members tell their disks when they are asked.
+        able(replica, raft).await;
+        if is_last_disk_that_may_vote(replica, node) {
+            return Ok(Answer::Failed(format!(
+                "{} is the last member with a disk that may vote, so no write to a disc table would wait for a disk \
+                 any more; first add or promote a node with a data directory",
+                replica.name_of(node)
+            )));
+        }
+    }
     if node == replica.node() && !may_vote {
         return transfer_leadership(replica, raft, false).await;
     }

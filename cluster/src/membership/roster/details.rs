@@ -198,10 +198,14 @@ pub(crate) async fn of_other(replica: &Replica, member: KnownMember, within_ms: 
             of: Some(of),
             ..serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown))
         },
-        // A member that joins has no incarnation yet.
+        // A member that joins has no incarnation yet, and neither has a member that cannot open its data.
         Ok(Answer::Details { of: None, json }) => {
             let details = serde_json::from_str(&json).ok().filter(|it: &NodeDetails| it.name == unknown.name);
             Reported::only(NodeDetails {
+                problem: details
+                    .as_ref()
+                    .filter(|it| it.copying.is_empty())
+                    .and_then(|it| it.problem.clone()),
                 copying: details.map(|it| it.copying).unwrap_or_default(),
                 ..unknown
             })

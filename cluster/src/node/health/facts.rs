@@ -18,6 +18,7 @@ pub(crate) fn of(node: &NodeShared) -> Verdict {
         why_down: node.lifecycle.why_down(),
         is_draining: node.lifecycle.is_draining(),
         has_left_fleet: has_left && node.membership.formation.has_discovery(),
+        reopening_failure: node.reopening_failure.lock().clone(),
         is_unformed: node.is_unformed(),
         replica: node.replica().map(|replica| of_replica(node, &replica)),
     })

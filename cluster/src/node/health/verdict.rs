@@ -14,6 +14,7 @@ pub(super) struct Facts {
     /// It has left its cluster, and has a discovery, so it is not meant to run alone.
     pub(super) has_left_fleet: bool,
     pub(super) is_unformed: bool,
+    pub(super) reopening_failure: Option<String>,
     pub(super) replica: Option<ReplicaFacts>,
 }
 
@@ -65,6 +66,7 @@ const STOPPING: &str = "this node is stopping";
 
 pub(super) fn judge(facts: &Facts) -> Verdict {
     let absent = if facts.is_unformed { "this node is in no cluster yet" } else { RESTARTING };
+    let absent = facts.reopening_failure.as_deref().unwrap_or(absent);
     let of_replica = |check: fn(&ReplicaFacts) -> Option<String>| {
         facts.replica.as_ref().map_or_else(|| Some(absent.to_owned()), check)
     };
@@ -107,6 +109,8 @@ impl Verdict {
 /// A failed disk is no reason for a restart: the node recovers by itself, and keeps its ram tables.
 fn process(facts: &Facts) -> Option<String> {
     match facts.failed_task {
+        // No restart helps a node whose data is damaged, and the failure names the remedy.
+        Some(_) if facts.reopening_failure.is_some() => facts.reopening_failure.clone(),
         Some(task) => Some(format!("the task `{task}` has panicked or ended; restart the node")),
         None => facts.has_stopped.then(|| "this node has stopped".to_owned()),
     }
@@ -128,7 +132,9 @@ fn member(replica: &ReplicaFacts) -> Option<String> {
     Some(match replica.exclusion.as_ref()? {
         Exclusion::Restarting => RESTARTING.to_owned(),
         Exclusion::Removed(how) => {
-            format!("this node was {how}; `store-admin cluster join` makes it a member again")
+            format!(
+                "this node was {how}; `store-admin cluster join` makes it a member again, with `--on-local-data` if it has records"
+            )
         }
         Exclusion::DiskFailed(why) => format!("{why}; the node rejoins when it can write again"),
         Exclusion::Outdated => {

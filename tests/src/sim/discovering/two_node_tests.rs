@@ -85,6 +85,18 @@ fn a_third_voter_that_goes_leaves_the_only_vote_to_the_node_with_the_disk() {
 }
 
 #[test]
+fn the_last_node_with_a_disk_is_not_demoted_and_is_not_advised_to_be() {
+    let mut fleet = formed(&[true, false]);
+    let advice =
+        fleet.run(0, async |node| node.await_safe_to_stop(std::time::Duration::ZERO).await).unwrap_err();
+    assert!(!advice.to_string().contains("demote"), "{advice}");
+
+    let refused = fleet.run(0, async |node| node.demote(node.name()).await).unwrap_err();
+    assert!(refused.to_string().contains("last member with a disk"), "{refused}");
+    until_sole_voter(&mut fleet, 0);
+}
+
+#[test]
 fn the_node_with_the_disk_can_leave_the_cluster_to_the_diskless_node() {
     let mut fleet = formed(&[true, false]);
     fleet.run(0, async |node| node.leave().await).unwrap();

@@ -52,9 +52,8 @@ impl FleetState {
             Fault::Disturb { slow_ms, loses_one_in } => {
                 self.world.network.wires().disturb(*slow_ms, *loses_one_in);
             }
-            Fault::Narrow { between: (a, b), bytes_per_ms, delay_ms } => {
-                let pace = Pace { bytes_per_ms: *bytes_per_ms, delay_ms: *delay_ms };
-                self.world.network.wires().paces.set(*a, *b, Some(pace));
+            &Fault::Narrow { between, bytes_per_ms, delay_ms } => {
+                self.narrow(between, bytes_per_ms, delay_ms)
             }
             Fault::Widen => self.world.network.wires().widen(),
             Fault::SlowDisk(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
@@ -227,6 +226,10 @@ impl FleetState {
         let mut wires = self.world.network.wires();
         wires.block(a, b);
         wires.block(b, a);
+    }
+
+    fn narrow(&self, (a, b): (Host, Host), bytes_per_ms: u64, delay_ms: u64) {
+        self.world.network.wires().paces.set(a, b, Some(Pace { bytes_per_ms, delay_ms }));
     }
 
     fn hang_reads(&mut self, host: Host) {

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use tabularaft::LocalData;
+use tabularaft::{LocalData, Node};
 
-use super::basics::form_of;
+use super::basics::{fast, form_of};
 use super::dropped_calls::{in_time, node};
+use super::last_copies::{cluster, status, write};
 use crate::sim::data_dirs::LOSABLE;
 use crate::sim::network::Host;
 use crate::sim::world::World;
@@ -36,6 +37,23 @@ fn a_member_that_lacks_a_file_refuses_each_start_until_the_file_is_back() {
         }
         world.machine(OTHER).disk.put_back(&complete);
         assert_eq!(refusal(&mut world), None, "{lost:?}");
+    }
+}
+
+#[test]
+fn a_running_node_that_cannot_open_its_data_again_names_the_remedy_everywhere() {
+    let mut world = cluster(3, fast());
+    LOSABLE[0].remove_from(&world.machine(OTHER).disk);
+    world.machine(OTHER).disk.fail_next_sync(true);
+    write(&mut world, 0, "second");
+    let health = |world: &World| world.machines()[OTHER].with_node(Node::health).unwrap();
+    assert!(world.wait(20_000, |world| !health(world).is_live()));
+
+    let liveness = health(&world).checks.into_iter().find(|check| check.name == "process").unwrap().problem;
+    let own_status = in_time(&mut world, OTHER, |node| async move { node.status().await }).unwrap_err();
+    let peers_note = status(&mut world, 0).nodes[OTHER].note.clone();
+    for said in [liveness.unwrap(), own_status.to_string(), peers_note.unwrap()] {
+        assert!(said.contains("is missing") && said.contains("recover --from-cluster"), "{said}");
     }
 }
 

@@ -62,8 +62,13 @@ async fn a_node_recovers_from_a_failed_write_while_views_are_held() {
     let cluster = filled(1).await;
     let node = cluster[0].node();
     while_held(node, async {
-        cluster[0].disk().fail_write_number(1);
-        drop(node.table::<Local>().unwrap().insert(&Local { id: 2 }).await);
+        // The failure may meet the note of the log's end instead, which the node does without.
+        let before = node.incarnation();
+        let mut is_written = true;
+        while is_written && node.incarnation() == before {
+            cluster[0].disk().fail_write_number(1);
+            is_written = node.table::<Local>().unwrap().insert(&Local { id: 2 }).await.is_ok();
+        }
     })
     .await;
 }

@@ -44,7 +44,10 @@ fn judge(report: &VerifyReport, running: &[NodeName]) -> Outcome {
             .then(|| format!("the copies on {} could not be compared; {advice}", nodes.join(", ")))
     };
     let missing = [
-        advice(true, "these nodes run and are catching up: verify again when `cluster status` shows no lag"),
+        advice(
+            true,
+            "these nodes run, and are catching up or have failed: verify again when `cluster status` shows no lag and no problem",
+        ),
         advice(false, "start these nodes or remove them from the cluster"),
     ];
     let missing: Vec<String> = missing.into_iter().flatten().collect();
