@@ -21,7 +21,7 @@ use crate::table::local_file;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::{Body, Saved, TableState};
 
-/// After two false alarms, the pages of a file are no longer verified.
+/// The checkpoint and the file of the local tables may each raise an alarm.
 const ALARMS_MAX: usize = 2;
 
 /// The state as of the last checkpoint, and where its files report their failure.

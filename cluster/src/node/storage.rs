@@ -128,15 +128,15 @@ impl NodeStorage {
         self.dir.load_full()
     }
 
-    /// Rejects a directory whose data was moved away to rebuild a member: a node that founded a cluster there would
-    /// run beside its own cluster, under the same name.
+    /// Rejects a directory whose data was moved away to rebuild a member, or is lost but for the local tables: a node
+    /// that founded a cluster there would run beside its own cluster, under the same name.
     pub(crate) fn check_nothing_retired(&self) -> Result<(), StartError> {
         let Some(dir) = self.dir() else { return Ok(()) };
         match dir.retired()?.pop() {
             Some(Retired { path: retired, .. }) => {
                 Err(DataDirError::OnlyRetired { path: dir.path().to_owned(), retired }.into())
             }
-            None => Ok(()),
+            None => Ok(dir.check_no_local_tables()?),
         }
     }
 

@@ -9,7 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 use redb::{BackendError, StorageBackend};
 
 use super::failure::StoreFailure;
-use super::markers::Markers;
+use super::suspect_marker::SuspectMarker;
 use super::verifier::Verifier;
 use crate::error::StoreError;
 use crate::os::activity::note_step;
@@ -24,7 +24,7 @@ pub(super) struct Backend {
     /// Updated only while the file is being opened, when the caller holds it.
     watch: Weak<Watch>,
     /// `None`: pages are trusted, because the whole file is checked when it is opened.
-    verification: Option<(Verifier, Markers)>,
+    verification: Option<(Verifier, SuspectMarker)>,
 }
 
 /// What has happened to the file while it was opened.
@@ -45,18 +45,18 @@ impl Backend {
         file: Arc<dyn DiskFile>,
         failure: &Arc<StoreFailure>,
         watch: &Arc<Watch>,
-        verification: Option<(Verifier, Markers)>,
+        verification: Option<(Verifier, SuspectMarker)>,
     ) -> Self {
         let watch = Arc::downgrade(watch);
         Self { file, path: path.to_owned(), failure: Arc::clone(failure), watch, verification }
     }
 
     /// Fails the store. redb gets an error in place of the page, so it can neither serve nor copy the page.
-    fn damaged(&self, markers: &Markers, page: Range<u64>) -> io::Error {
+    fn damaged(&self, marker: &SuspectMarker, page: Range<u64>) -> io::Error {
         let Range { start, end } = page;
         tracing::error!(file = %self.path.display(), start, end, "a page of the database is damaged");
         // The marker comes first: the store may be opened again as soon as it has failed.
-        markers.raise_alarm();
+        marker.set();
 
         let why = format!("a page is not as it was written; noticed in bytes {start} to {end}");
         self.failure.note(StoreError::damaged_database(&self.path, &why));
@@ -108,14 +108,14 @@ impl StorageBackend for Backend {
             watch.note_read(offset, out.len());
         }
         let read = self.file.read_exact_at(out, offset);
-        let Some((verifier, markers)) = &self.verification else { return self.noted(read) };
+        let Some((verifier, marker)) = &self.verification else { return self.noted(read) };
         let is_damaged = match &read {
             Ok(()) => !verifier.accepts(offset, out),
             // The file ends before the page.
             Err(error) => error.kind() == io::ErrorKind::UnexpectedEof,
         };
         if is_damaged {
-            return Err(self.damaged(markers, offset..offset + out.len() as u64));
+            return Err(self.damaged(marker, offset..offset + out.len() as u64));
         }
         self.noted(read)
     }

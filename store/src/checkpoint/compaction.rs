@@ -9,9 +9,9 @@ use super::database::TablesFile;
 use super::failure::StoreFailure;
 use super::integrity::Unopened;
 use super::load;
-use super::markers::Markers;
 use super::repack::{loose_tables, repack};
 use super::space::{PAGE_BYTES, SPARE_BYTES, step_bytes};
+use super::suspect_marker::SuspectMarker;
 use crate::error::StoreError;
 use crate::os::files::{DiskFile, FileSystem, Opening};
 
@@ -107,7 +107,7 @@ fn compact(
 ) -> Result<(), CompactionError> {
     let file = files.open(path, Opening::Existing)?;
     let unopened = Unopened { path, file: Arc::clone(&file), cache_bytes, failure: &Arc::default() };
-    let database = unopened.open(&Markers::of(path, files))?;
+    let database = unopened.open(&SuspectMarker::of(path, files))?;
     let mut compaction = Compaction { database, file, path, files: files.as_ref() };
     // The file is cut even if the repacking has run out of space.
     let repacked = if repacks { compaction.repack_all() } else { Ok(()) };

@@ -12,7 +12,7 @@ use super::detachable::DetachableFile;
 use super::failure::StoreFailure;
 use super::integrity::Unopened;
 use super::layout;
-use super::markers::Markers;
+use super::suspect_marker::SuspectMarker;
 use crate::error::StoreError;
 use crate::os::atomic_file::{rename_durably, unfinished};
 use crate::os::files::{DiskFile as _, FileSystem, Opening};
@@ -48,7 +48,7 @@ impl TablesFile {
         let (opened_bytes, file) = opened.map_err(|error| StoreError::io("opening", &path, error))?;
         let file = Arc::new(DetachableFile::new(&path, file, failure));
         let unopened = Unopened { path: &path, file: Arc::clone(&file) as _, cache_bytes, failure };
-        let database = unopened.open(&Markers::of(&path, files))?;
+        let database = unopened.open(&SuspectMarker::of(&path, files))?;
         let tables = Self {
             database: Mutex::new(Some(Arc::new(database))),
             file,
@@ -183,7 +183,7 @@ fn create(
 ) -> Result<(), StoreError> {
     let unfinished = unfinished(path, ".new");
     let failed = |error| StoreError::io("creating", path, error);
-    Markers::of(path, files).remove().map_err(failed)?;
+    SuspectMarker::of(path, files).remove()?;
     let file = files.open(&unfinished, Opening::Emptied).map_err(failed)?;
     // redb syncs what it has written when it closes the file.
     drop(Unopened { path: &unfinished, file, cache_bytes, failure }.fully_checked()?);

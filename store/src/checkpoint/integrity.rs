@@ -16,7 +16,7 @@ use redb::{Builder, Database, DatabaseError, StorageBackend, StorageError};
 use super::backend::{Backend, Watch};
 use super::failure::StoreFailure;
 use super::header::{FLAGS_AT, Header, SECOND_COUNTS};
-use super::markers::{Alarm, Markers};
+use super::suspect_marker::SuspectMarker;
 use super::trial::Trial;
 use super::verifier::Verifier;
 use crate::error::StoreError;
@@ -33,7 +33,7 @@ pub(super) struct Unopened<'a> {
 
 impl Unopened<'_> {
     /// Opens the database. Damage fails the opening, or else the read that meets the damage.
-    pub(super) fn open(&self, markers: &Markers) -> Result<Database, StoreError> {
+    pub(super) fn open(&self, marker: &SuspectMarker) -> Result<Database, StoreError> {
         let mut header = self.header()?;
         if !header.newest_commit_counts() {
             choose_commit(self.path, &self.file, self.cache_bytes)?;
@@ -44,31 +44,22 @@ impl Unopened<'_> {
             return self.fully_checked();
         }
 
-        let alarm = markers.alarm()?;
-        if alarm == Alarm::Repeated {
-            let database = self.fully_checked()?;
-            tracing::warn!(
-                file = %self.path.display(),
-                marker = %markers.suspect.display(),
-                "after two false alarms this database is checked as a whole at each start, and its pages are not \
-                 verified when they are read; delete the marker to verify them again"
-            );
-            return Ok(database);
-        }
-
-        if alarm == Alarm::First || (header.has_known_format() && !header.is_settled()) {
+        let is_suspect = marker.is_set()?;
+        if is_suspect || (header.has_known_format() && !header.is_settled()) {
             // Closing the database settles its header.
             drop(self.fully_checked()?);
             header = self.header()?;
         }
-        if alarm == Alarm::First {
-            tracing::warn!(file = %self.path.display(), "a page was read wrongly, but the database is intact");
-            markers.note_false_alarm()?;
+
+        let is_known = header.has_known_format() && header.is_settled();
+        if is_known && !(is_suspect && self.verifier_misreads(&header)?) {
+            if is_suspect {
+                tracing::warn!(file = %self.path.display(), "a page was read wrongly, but the database is intact");
+                marker.remove()?;
+            }
+            return self.with(Some((Verifier::new(&header), marker.clone())));
         }
 
-        if header.has_known_format() && header.is_settled() {
-            return self.with(Some((Verifier::new(&header), markers.clone())));
-        }
         let database = self.fully_checked()?;
         tracing::warn!(
             file = %self.path.display(),
@@ -78,12 +69,29 @@ impl Unopened<'_> {
         Ok(database)
     }
 
+    /// Whether the verifier rejects a file that the full check has accepted. A disk that sometimes reads wrongly needs
+    /// the verifier most, so only the same rejection twice in a row counts.
+    fn verifier_misreads(&self, header: &Header) -> Result<bool, StoreError> {
+        let Some(rejected) = self.first_rejected_page(header)? else { return Ok(false) };
+        Ok(self.first_rejected_page(header)? == Some(rejected))
+    }
+
+    /// Reads every page through a verifier, without changing the file.
+    fn first_rejected_page(&self, header: &Header) -> Result<Option<Range<u64>>, StoreError> {
+        let trial = Trial::new(Arc::clone(&self.file));
+        let mut trial = trial.map_err(|error| StoreError::io("opening", self.path, error))?;
+        trial.verifier = Some(Verifier::new(header));
+        let watch = Arc::clone(&trial.watch);
+
+        Ok(check(self.path, trial, self.cache_bytes).is_err().then(|| watch.last_read()))
+    }
+
     /// Opens the database after the full check, and trusts its pages. In an empty file redb creates a new database.
     pub(super) fn fully_checked(&self) -> Result<Database, StoreError> {
         self.with(None)
     }
 
-    fn with(&self, verification: Option<(Verifier, Markers)>) -> Result<Database, StoreError> {
+    fn with(&self, verification: Option<(Verifier, SuspectMarker)>) -> Result<Database, StoreError> {
         let makes_full_check = verification.is_none();
         let watch = Arc::new(Watch::default());
         let backend = Backend::new(self.path, Arc::clone(&self.file), self.failure, &watch, verification);
@@ -211,7 +219,7 @@ mod tests {
     fn open(path: &Path, file: Arc<dyn DiskFile>) -> Result<Database, StoreError> {
         let files: Arc<dyn FileSystem> = Arc::new(OsFiles);
         Unopened { path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default() }
-            .open(&Markers::of(path, &files))
+            .open(&SuspectMarker::of(path, &files))
     }
 
     fn reopen(path: &Path) -> Result<Database, StoreError> {
@@ -230,6 +238,22 @@ mod tests {
             transaction.open_table(TABLE).unwrap().insert(number, number).unwrap();
             transaction.commit().unwrap();
         }
+    }
+
+    #[test]
+    fn an_intact_file_that_the_verifier_misreads_opens_after_the_alarm() {
+        // The verifier knows no fixed width of this size.
+        const WIDE: TableDefinition<'_, [u8; 300], u64> = TableDefinition::new("wide");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("a.redb");
+        let database = Database::create(&path).unwrap();
+        let transaction = database.begin_write().unwrap();
+        transaction.open_table(WIDE).unwrap().insert([7; 300], 1).unwrap();
+        transaction.commit().unwrap();
+        drop(database);
+
+        let records = || reopen(&path).ok()?.begin_read().ok()?.open_table(WIDE).ok()?.len().ok();
+        assert_eq!([records(), records(), records()], [None, Some(1), Some(1)]);
     }
 
     #[test]

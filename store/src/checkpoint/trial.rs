@@ -9,6 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 use redb::{BackendError, StorageBackend};
 
 use super::backend::Watch;
+use super::verifier::Verifier;
 use crate::os::files::DiskFile;
 
 const BLOCK_BYTES: u64 = 4096;
@@ -19,6 +20,8 @@ pub(super) struct Trial {
     file: Arc<dyn DiskFile>,
     changed: Mutex<Changed>,
     pub(super) watch: Arc<Watch>,
+    /// A read that this rejects is an error.
+    pub(super) verifier: Option<Verifier>,
 }
 
 #[derive(Debug)]
@@ -33,7 +36,7 @@ impl Trial {
     pub(super) fn new(file: Arc<dyn DiskFile>) -> io::Result<Self> {
         let len = file.len()?;
         let changed = Changed { blocks: BTreeMap::new(), len, file_len: len };
-        Ok(Self { file, changed: Mutex::new(changed), watch: Arc::default() })
+        Ok(Self { file, changed: Mutex::new(changed), watch: Arc::default(), verifier: None })
     }
 
     fn changed(&self) -> MutexGuard<'_, Changed> {
@@ -88,7 +91,11 @@ impl StorageBackend for Trial {
                 to.copy_from_slice(from);
             }
         }
-        Ok(())
+
+        match self.verifier.as_ref().is_none_or(|verifier| verifier.accepts(offset, out)) {
+            true => Ok(()),
+            false => Err(io::ErrorKind::InvalidData.into()),
+        }
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -108,6 +115,10 @@ impl StorageBackend for Trial {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        if let Some(verifier) = &self.verifier {
+            verifier.note_write(offset, data);
+        }
+
         let changed = &mut *self.changed();
         for (number, within, part) in parts(offset, data.len()) {
             if !changed.blocks.contains_key(&number) {

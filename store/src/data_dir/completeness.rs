@@ -11,7 +11,7 @@
 
 use std::path::PathBuf;
 
-use super::directory::{DataDir, TABLES};
+use super::directory::{DataDir, LOCAL, TABLES};
 use super::error::DataDirError;
 use super::identity::Identity;
 use crate::log::{END_FILE, is_segment};
@@ -35,6 +35,24 @@ impl DataDir {
             return Err(DataDirError::Missing { path: checkpoint });
         }
         Ok(())
+    }
+
+    /// For a directory without an identity: refuses it if a node has left its local tables there.
+    ///
+    /// # Errors
+    /// [`DataDirError::OnlyLocalTables`].
+    #[doc(hidden)]
+    pub fn check_no_local_tables(&self) -> Result<(), DataDirError> {
+        let path = self.path.join(LOCAL);
+        if self.kind(&path)?.is_none() {
+            return Ok(());
+        }
+
+        let names = self.files.names(&path).map_err(|error| DataDirError::io(&path, "list", error))?;
+        match names.iter().any(|name| name.to_string_lossy().ends_with(".redb")) {
+            true => Err(DataDirError::OnlyLocalTables { path }),
+            false => Ok(()),
+        }
     }
 
     fn check_log(&self) -> Result<(), DataDirError> {

@@ -10,7 +10,8 @@ pub(super) const WAY_OUT: &str =
     "nothing was touched, look into the retired-* folders beside it and remove it by hand";
 
 /// What to do about a node whose replicated data is damaged or incomplete.
-pub(crate) const REBUILD: &str = "`store-admin recover --from-cluster` rebuilds this node from its peers. A node without \
+pub(crate) const REBUILD: &str = "`store-admin recover --from-cluster` rebuilds this node from its peers, if \
+    they have a quorum; without a quorum, `store-admin cluster status` at a peer names the first step. A node without \
     peers has to start in an empty data directory, where `store-admin restore` loads a backup";
 
 /// Why an operation on a data directory failed.
@@ -58,6 +59,16 @@ pub enum DataDirError {
         path: PathBuf,
         /// The newest retired data in it.
         retired: PathBuf,
+    },
+    /// A node would create a cluster in a directory that has only the local tables of a member left.
+    #[error(
+        "{} has tables with local content, but the identity, the log and the checkpoint of their node are missing. \
+         Start the node with `--join HOST:PORT`, or move that folder away to begin a new cluster",
+        path.display()
+    )]
+    OnlyLocalTables {
+        /// The folder of the local tables.
+        path: PathBuf,
     },
     /// The retired data asked for does not exist.
     #[error("there is no retired data in {}", path.display())]

@@ -5,7 +5,7 @@
 //! identity       who this node is
 //! log/           the Raft log
 //! tables.redb    the checkpoint of the disc tables
-//! *.suspect      beside a database in which a page has failed its verification; *.cleared after a false alarm
+//! *.suspect      beside a database in which a page has failed its verification
 //! local/         the tables whose content is this node's own, a file for each cluster
 //! exports/       what was exported before a join, and backups without a path of their own
 //! retirement     a retirement that is not decided yet

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::checkpoint::{Alarm, Markers, StoreFailure, TablesFile, layout};
+use crate::checkpoint::{StoreFailure, SuspectMarker, TablesFile, layout};
 use crate::data_dir::LOCAL;
 use crate::error::StoreError;
 use crate::options::StoreOptions;
@@ -41,16 +41,19 @@ pub(crate) fn check(
     let files = &options.files;
 
     let is_given_up = exists(&lost, files.as_ref())?;
-    if !is_given_up && !exists(&path, files.as_ref())? {
+    let is_missing = !exists(&path, files.as_ref())?;
+    if is_missing && !is_given_up {
         return Err(StoreError::MissingLocalTables { file: path });
     }
 
-    if is_given_up || Markers::of(&path, files).alarm()? != Alarm::None {
+    if is_given_up || SuspectMarker::of(&path, files).is_set()? {
         TablesFile::open(path.clone(), files, options.cache_bytes, failure)?.close();
     }
     // Only once the new file exists; and under its old name, the operator's file would excuse the next loss too.
     if is_given_up {
-        tracing::warn!(file = %path.display(), "the former content of the local tables is given up");
+        if is_missing {
+            tracing::warn!(file = %path.display(), "the former content of the local tables is given up");
+        }
         let renamed = rename_durably(&lost, &unfinished(&path, ".discarded"), files.as_ref());
         renamed.map_err(|error| StoreError::io("renaming", &lost, error))?;
     }

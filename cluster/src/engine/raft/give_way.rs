@@ -1,12 +1,15 @@
 //! A leader whose work is stalled gives way to a voter that can work; see decision 0022.
 //!
 //! An ordinary hand-over waits until the successor has the whole log, which is what a stalled leader may be unable to
-//! send. So the leader only tells the voters that its lease is over, stops its heartbeats, and does not stand:
+//! send. So the leader tells the voters that its lease is over, stops its heartbeats, and does not stand:
 //!
 //! ```text
 //! unsafe: n1 cannot send entry 8 -> it stops leading -> its log is the longest -> it is elected again -> ...
 //! safe:   n1 cannot send entry 8 -> it stops leading, and abstains -> n2 and n3 elect one of them
 //! ```
+//!
+//! A voter that has received the waiting entry is on the leader's side of the faulty link, and would stall in the same
+//! way. So the successor is one of the majority that lacks the entry, and stands before any timeout can elect another.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -15,6 +18,7 @@ use futures::future::join_all;
 use tabularaft_schema::NodeId;
 
 use super::handle::RaftHandle;
+use super::network::Link;
 use super::stall::{Stage, Stall};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
@@ -35,6 +39,9 @@ impl RaftHandle {
             simulation::mark!("leader that gave way");
             tracing::warn!(why = %stall, successor, "this leader makes no progress, and gives way");
             self.network.abstention.begin();
+            if stall.stage == Stage::Commit && self.lacks_waiting_entry(successor) {
+                self.link_to(successor).ask_to_stand(self.vote(), runtime::ms(config.election_ms)).await;
+            }
             if let Err(error) = self.hand_over_to(successor).await {
                 tracing::warn!(%error, "the leader cannot give way");
             }
@@ -54,24 +61,37 @@ impl RaftHandle {
         let asked =
             others.map(|voter| async move { self.voter_can_work(voter, config).await.then_some(voter) });
         let mut working: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().collect();
-        let successor = self.most_up_to_date(&working)?;
+
+        let beyond_the_fault =
+            working.iter().copied().filter(|voter| self.lacks_waiting_entry(*voter)).collect();
+        if stall.stage == Stage::Commit && self.can_elect(&beyond_the_fault) {
+            return self.most_up_to_date(&beyond_the_fault);
+        }
 
         // This node cannot save a vote while its log hangs, and refuses a candidate that lacks its last entries.
         if matches!(stall.stage, Stage::Decide | Stage::Apply) {
             working.insert(self.node());
         }
-        let elects = self
-            .voter_sets()
-            .iter()
-            .all(|voters| voters.keys().filter(|voter| working.contains(voter)).count() > voters.len() / 2);
+        self.most_up_to_date(&working).filter(|_| self.can_elect(&working))
+    }
 
-        elects.then_some(successor)
+    fn lacks_waiting_entry(&self, voter: NodeId) -> bool {
+        self.acknowledged_by(voter).is_none_or(|at| at.index <= self.status().committed)
+    }
+
+    fn can_elect(&self, electors: &BTreeSet<NodeId>) -> bool {
+        let sets = self.voter_sets();
+        sets.iter()
+            .all(|voters| voters.keys().filter(|voter| electors.contains(voter)).count() > voters.len() / 2)
+    }
+
+    fn link_to(&self, voter: NodeId) -> Link {
+        self.network.link(voter, self.address_of(voter).unwrap_or_default())
     }
 
     async fn voter_can_work(&self, voter: NodeId, config: &NodeConfig) -> bool {
         let limit = runtime::ms(config.election_ms);
-        let link = self.network.link(voter, self.address_of(voter).unwrap_or_default());
-        if let Some(can_work) = link.ask_whether_it_can_work(limit).await {
+        if let Some(can_work) = self.link_to(voter).ask_whether_it_can_work(limit).await {
             return can_work;
         }
 

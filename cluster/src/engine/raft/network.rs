@@ -159,6 +159,14 @@ impl Link {
         Some(matches!(answer, RaftAnswer::CanWork(true)))
     }
 
+    /// Makes the peer start an election now, although it lacks entries of this leader.
+    pub(super) async fn ask_to_stand(&self, leader: Vote, limit: Duration) {
+        let request = TransferLeaderRequest::<TypeConfig>::new(leader, self.target, None);
+        if let Err(error) = self.call(&RaftMessage::TransferLeader(request.into()), limit).await {
+            tracing::debug!(%error, "the successor was not asked to stand");
+        }
+    }
+
     /// The answers to a stream of entries.
     async fn send_entries(
         &self,

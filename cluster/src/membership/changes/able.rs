@@ -39,6 +39,15 @@ impl Able {
     }
 }
 
+/// Whether one of these members runs a release up to 0.1.2, which gives a diskless node the second vote.
+pub(super) async fn has_older_release(replica: &Replica, nodes: &BTreeSet<NodeId>) -> bool {
+    let members = replica.peers.members().into_iter().filter(|member| nodes.contains(&member.id));
+    let asked =
+        members.map(|member| details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS)));
+
+    join_all(asked).await.iter().any(|reported| reported.functions.is_none())
+}
+
 /// Whether the log allows this learner a vote.
 pub(super) fn is_eligible(view: &View, node: NodeId) -> bool {
     let is_willing =

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
-use super::able::{Able, able, is_announced, is_eligible};
+use super::able::{Able, able, has_older_release, is_announced, is_eligible};
 use super::last_copy;
 use super::leader_answer::{leading, not_leader, write};
 use super::voters::{Candidate, is_mixed_pair, steps, wanted};
@@ -38,7 +38,8 @@ pub(super) async fn adjust(
     complete(replica, raft, &able.fit).await?;
     let voters_max = voters_max(replica, raft).await;
     let wanted = wanted(&candidates(replica, raft, None, |node| able.fit.contains(&node)), voters_max);
-    if !may_hand_over && !wanted.contains(&replica.node()) {
+    // An older release would keep both votes, and may hand the leadership back.
+    if !wanted.contains(&replica.node()) && (!may_hand_over || has_older_release(replica, &wanted).await) {
         return Ok(());
     }
     change_or_hand_over(replica, raft, wanted, &able, false).await

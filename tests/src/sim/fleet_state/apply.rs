@@ -49,9 +49,7 @@ impl FleetState {
             Fault::Remember => simulation::clear(NodeFault::LosesRecords),
             Fault::Heal => self.world.network.wires().heal(),
             Fault::Break(a, b) => self.world.network.wires().break_between(*a, *b),
-            Fault::Disturb { slow_ms, loses_one_in } => {
-                self.world.network.wires().disturb(*slow_ms, *loses_one_in);
-            }
+            &Fault::Disturb { slow_ms, loses_one_in } => self.disturb(slow_ms, loses_one_in),
             &Fault::Narrow { between, bytes_per_ms, delay_ms } => {
                 self.narrow(between, bytes_per_ms, delay_ms)
             }
@@ -226,6 +224,10 @@ impl FleetState {
         let mut wires = self.world.network.wires();
         wires.block(a, b);
         wires.block(b, a);
+    }
+
+    fn disturb(&self, slow_ms: u64, loses_one_in: u64) {
+        self.world.network.wires().disturb(slow_ms, loses_one_in);
     }
 
     fn narrow(&self, (a, b): (Host, Host), bytes_per_ms: u64, delay_ms: u64) {

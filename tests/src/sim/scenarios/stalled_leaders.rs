@@ -72,6 +72,18 @@ fn a_leader_whose_link_drops_large_packets_gives_way_and_is_not_elected_again() 
 }
 
 #[test]
+fn the_leadership_crosses_a_link_between_two_zones_that_drops_large_packets() {
+    let mut world = cluster(5, NodeConfig::default());
+    assert!(world.wait(10_000, |world| node(world, 0).unwrap().voters().len() == 5));
+    for near in 0..2 {
+        (2..5).for_each(|far| world.network.wires().drop_large_packets(near, far));
+    }
+    assert!(writes_continue(&mut world));
+
+    assert!(world.leader() >= Some(2));
+}
+
+#[test]
 fn without_the_rule_both_faults_stop_all_writes() {
     for is_link in [false, true] {
         let mut world = cluster(3, NodeConfig::default());

@@ -130,6 +130,16 @@ fn a_missing_file_of_local_tables_is_refused_until_the_operator_gives_it_up() {
 }
 
 #[test]
+fn a_directory_with_nothing_but_local_tables_is_not_new() {
+    let dir = tempfile::tempdir().unwrap();
+    tabularaft_store::DataDir::open(dir.path()).unwrap().check_no_local_tables().unwrap();
+    let (_, _, file) = killed_with_a_local_record(dir.path());
+
+    let data_dir = tabularaft_store::DataDir::open(file.ancestors().nth(2).unwrap()).unwrap();
+    assert!(data_dir.check_no_local_tables().unwrap_err().to_string().contains("--join"));
+}
+
+#[test]
 fn a_damaged_file_of_local_tables_is_refused_until_the_operator_gives_it_up() {
     let dir = tempfile::tempdir().unwrap();
     let (log, id, file) = killed_with_a_local_record(dir.path());

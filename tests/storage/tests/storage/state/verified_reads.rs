@@ -102,20 +102,15 @@ fn a_compaction_gives_a_damaged_page_no_new_checksum() {
 }
 
 #[test]
-fn one_false_alarm_costs_one_full_check_and_two_cost_one_at_each_start() {
+fn each_false_alarm_costs_one_start_with_the_full_check_and_reads_stay_verified() {
     let dir = scratch();
     filled(dir.path()).close().unwrap();
 
-    raise_false_alarm(dir.path());
-    assert!(reads_of_a_start(dir.path()) > PAGES_MIN);
-    assert!(reads_of_a_start(dir.path()) < PAGES_MIN);
-
-    raise_false_alarm(dir.path());
-    assert!(reads_of_a_start(dir.path()) > PAGES_MIN);
-    assert!(reads_of_a_start(dir.path()) > PAGES_MIN);
-
-    fs::remove_file(dir.path().join("tables.redb.suspect")).unwrap();
-    assert!(reads_of_a_start(dir.path()) < PAGES_MIN);
+    for _ in 0..4 {
+        raise_false_alarm(dir.path());
+        assert!(reads_of_a_start(dir.path()) > PAGES_MIN);
+        assert!(reads_of_a_start(dir.path()) < PAGES_MIN);
+    }
 }
 
 #[test]
