@@ -51,6 +51,8 @@ fn a_running_node_that_cannot_open_its_data_again_names_the_remedy_everywhere() 
 
     let liveness = health(&world).checks.into_iter().find(|check| check.name == "process").unwrap().problem;
     let own_status = in_time(&mut world, OTHER, |node| async move { node.status().await }).unwrap_err();
+    // The peers dial the node again.
+    world.wait(2_000, |_| false);
     let peers_note = status(&mut world, 0).nodes[OTHER].note.clone();
     for said in [liveness.unwrap(), own_status.to_string(), peers_note.unwrap()] {
         assert!(said.contains("is missing") && said.contains("recover --from-cluster"), "{said}");
