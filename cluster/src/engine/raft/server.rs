@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendError};
 use tokio::sync::mpsc;
 
@@ -98,6 +99,8 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
 async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Reply) {
     let raft = &handle.raft;
     let answer = match message {
+        // openraft would log an error for each message.
+        _ if handle.metrics.borrow_watched().running_state.is_err() => None,
         RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,

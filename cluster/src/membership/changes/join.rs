@@ -263,12 +263,16 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
         added.map(drop).map_err(|why| rolled_back(step, &why))
     };
     let watched = Arc::downgrade(replica);
+    let mut leadership = replica.leadership.clone();
+    let raft_has_ended = async { drop(leadership.wait_for(|_| false).await) };
     tokio::select! {
         // All arms may be dropped: the leader may still carry out a dropped call, as if its answer were lost.
         biased;
         added = unless_stopping(node, step, added) => added,
         // A replica whose log or store has failed will not catch up.
         Some(failure) = disk_failure::failed(&watched) => Err(rolled_back(step, &failure.why)),
+        // Nor will a replica without Raft, as after the panic of a task.
+        () = raft_has_ended => Err(rolled_back(step, &"Raft has stopped on this node; restart the node")),
         () = until_leaderless(replica, &members) => {
             let why = format!("the cluster has had no leader for {}", duration_text(LEADERLESS_TIMEOUT));
             Err(rolled_back(step, &why))

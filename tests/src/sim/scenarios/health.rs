@@ -37,6 +37,21 @@ fn a_leader_without_its_sequencer_is_replaced_and_not_live() {
 }
 
 #[test]
+fn a_node_without_its_sequencer_gives_up_a_join_at_once() {
+    let mut world = super::basics::form_of(1, 1, 2);
+    world.start(1, None);
+    assert!(world.wait(5_000, |world| is_ready(world, 1)));
+    // Both nodes have the id 1, and only the second node has something to decide.
+    simulation::inject(NodeFault::SequencerEnds, 1);
+    world.machine(1).spawn(|node| async move { node.create_table::<crate::tables::RamWord>().await });
+    assert!(world.wait(5_000, |world| fails(world, 1, "process")));
+
+    let peer = world.machine(0).address.to_string();
+    let failed = in_time(&mut world, 1, |node| async move { node.join(&peer).await }).unwrap_err();
+    assert!(failed.to_string().contains("restart the node"), "{failed}");
+}
+
+#[test]
 fn a_failed_read_of_the_log_is_a_disk_failure() {
     let mut world = cluster(3, fast());
     world.machine(2).kill();
