@@ -64,7 +64,8 @@ pub(crate) fn cluster(
             missing_needs(node)
         );
         let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
-        let lacked_functions = needed_functions::warning(&replica, &reports).await;
+        let lacked_functions =
+            needed_functions::warning(&replica, &details::programs(&replica, &reports).await);
         let view = replica.store.view();
         let on_few_disks = placement::on_few_disks(&view, &reports);
         status.warnings = [

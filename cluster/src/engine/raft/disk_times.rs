@@ -6,6 +6,13 @@
 //! unsafe: n1 syncs its vote of term 5 -> its timeout has expired meanwhile -> it stands in term 6 -> ...
 //! safe:   n1 syncs its vote of term 5 -> it stands no more for 2 to 4 times as long -> n2's vote arrives
 //! ```
+//!
+//! A hand-over ends the leader's lease at once, while the successor asks for votes only after it has synced its own:
+//!
+//! ```text
+//! unsafe: n1 hands over -> n2 syncs its vote -> n1 stands, and wins -> n1 hands over again -> ...
+//! safe:   n1 hands over -> n2 syncs its vote, and n1 and n3 wait -> n2 asks for their votes
+//! ```
 
 use std::time::{Duration, Instant};
 
@@ -29,6 +36,8 @@ struct State {
     is_saving_vote: bool,
     /// Until when the election in which this node has voted may still succeed.
     electing_until: Option<Instant>,
+    /// The last term whose leader has handed over to another node, and when.
+    hand_over: Option<(u64, Instant)>,
 }
 
 impl DiskTimes {
@@ -53,6 +62,21 @@ impl DiskTimes {
         let mut state = self.0.lock();
         state.is_saving_vote = false;
         state.electing_until = Some(runtime::now() + pause);
+    }
+
+    /// The leader of this term hands over to another node than this one.
+    pub(super) fn note_hand_over(&self, term: u64) {
+        let mut state = self.0.lock();
+        if state.hand_over.is_none_or(|(noted, _)| noted < term) {
+            state.hand_over = Some((term, runtime::now()));
+        }
+    }
+
+    /// Whether a leader's successor may still be syncing its vote for this term.
+    pub(super) fn awaits_successor_in(&self, term: u64) -> bool {
+        let Some((handed_over_in, at)) = self.0.lock().hand_over else { return false };
+        let is_awaited = term == handed_over_in + 1 && runtime::now() < at + VOTE_SYNC_MAX;
+        is_awaited && !simulation::has(Mutation::SlowDisksGivenUp)
     }
 
     /// Whether a candidacy now would only end an election that still waits for disks.

@@ -110,8 +110,9 @@ pub(super) fn majority_answered(metrics: &Metrics, within: Duration) -> bool {
     if !metrics.state.is_leader() {
         return false;
     }
-    let is_alone = metrics.membership_config.membership().voter_ids().eq([metrics.id]);
-    is_alone || metrics.last_quorum_acked.as_ref().is_some_and(|at| at.elapsed() < within)
+    // Each append asks this, and listing the voters allocates, so the list comes last.
+    metrics.last_quorum_acked.as_ref().is_some_and(|at| at.elapsed() < within)
+        || metrics.membership_config.membership().voter_ids().eq([metrics.id])
 }
 
 /// The last entry that the follower has acknowledged to this leader.

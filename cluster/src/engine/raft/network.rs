@@ -259,7 +259,8 @@ impl RaftNetworkV2<TypeConfig> for Link {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        if self.network.times.is_electing() {
+        let times = &self.network.times;
+        if times.is_electing() || times.awaits_successor_in(rpc.vote.leader_id.term) {
             return Err(unreachable_because("an election is under way"));
         }
         if self.network.abstention.holds() {

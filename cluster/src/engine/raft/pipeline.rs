@@ -67,13 +67,25 @@ struct Pipeline<R, S, A> {
 
 impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipeline<R, S, A> {
     fn poll_answer(&mut self, context: &mut Context<'_>) -> Poll<Option<A>> {
+        // An answer comes first: a poll of openraft's requests costs far more, and the caller polls again at once.
+        if let Poll::Ready(answer) = self.poll_oldest(context) {
+            return Poll::Ready(Some(answer));
+        }
+
+        let was_idle = self.in_flight.is_empty();
         let has_sent_all = self.poll_send(context).is_ready();
-        let Some(oldest) = self.in_flight.front_mut() else {
-            return if has_sent_all { Poll::Ready(None) } else { Poll::Pending };
-        };
+        if has_sent_all && self.in_flight.is_empty() {
+            return Poll::Ready(None);
+        }
+        if was_idle { self.poll_oldest(context).map(Some) } else { Poll::Pending }
+    }
+
+    /// Pending, too, while nothing is in flight.
+    fn poll_oldest(&mut self, context: &mut Context<'_>) -> Poll<A> {
+        let Some(oldest) = self.in_flight.front_mut() else { return Poll::Pending };
         let answer = ready!(oldest.poll_unpin(context));
         self.in_flight.pop_front();
-        Poll::Ready(Some(answer))
+        Poll::Ready(answer)
     }
 
     /// Sends what may be sent. Ready after the last request.

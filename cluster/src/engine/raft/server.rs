@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, AppendError};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest};
 use tokio::sync::mpsc;
 
 use super::codec;
@@ -114,13 +114,21 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
             .await
             .ok()
             .map(|answer| RaftAnswer::Vote(answer.into())),
-        RaftMessage::TransferLeader(request) => {
-            let answer = raft.handle_transfer_leader(request.into()).await;
-            answer.ok().map(|answer| RaftAnswer::TransferLeader(TransferRefusal::of(answer)))
-        }
+        RaftMessage::TransferLeader(request) => answer_transfer(&handle, request.into()).await,
         RaftMessage::CanWork => Some(RaftAnswer::CanWork(handle.can_work())),
     };
     reply.send_encoded(&answer.unwrap_or(RaftAnswer::Stopped));
+}
+
+async fn answer_transfer(
+    handle: &RaftHandle,
+    request: TransferLeaderRequest<TypeConfig>,
+) -> Option<RaftAnswer> {
+    if *request.to_node_id() != handle.node() {
+        handle.times.note_hand_over(request.from_leader().leader_id.term);
+    }
+    let answer = handle.raft.handle_transfer_leader(request).await.ok()?;
+    Some(RaftAnswer::TransferLeader(TransferRefusal::of(answer)))
 }
 
 /// `None` if this node takes no entries: its Raft has stopped, or its log cannot be trusted.

@@ -98,7 +98,7 @@ async fn change_or_hand_over(
     if wanted.contains(&replica.node()) {
         return propose(replica, raft, wanted, &able.agreeing(is_for_stop)).await;
     }
-    hand_over(replica, raft, &wanted, able, is_for_stop).await?;
+    promote_and_hand_over(replica, raft, &wanted, able, is_for_stop).await?;
     await_next_leader(replica).await;
     Err(RaftError::NotLeader)
 }
@@ -115,14 +115,14 @@ pub(super) async fn transfer_leadership(
     complete(replica, raft, &able.agreeing(stops)).await?;
     let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
     let wanted = wanted(&others, voters_max(replica, raft).await);
-    hand_over(replica, raft, &wanted, &able, stops).await?;
+    promote_and_hand_over(replica, raft, &wanted, &able, stops).await?;
     drop(one_at_a_time);
     await_next_leader(replica).await;
     Ok(not_leader(replica))
 }
 
 /// Hands the leadership to one of the `wanted` voters. If none of them votes yet, they get their votes first.
-async fn hand_over(
+async fn promote_and_hand_over(
     replica: &Replica,
     raft: &RaftHandle,
     wanted: &BTreeSet<NodeId>,

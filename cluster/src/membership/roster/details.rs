@@ -18,7 +18,7 @@ use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
 use crate::node::shared::NodeShared;
-use tabularaft_schema::TableName;
+use tabularaft_schema::{NodeName, TableName};
 
 /// The only release that does not understand [`Call::Details`].
 const FIRST_RELEASE: &str = "0.1.0";
@@ -64,6 +64,14 @@ pub(crate) struct Reported {
     pub(crate) has_given_way: bool,
 }
 
+/// The functions of the members that have answered.
+pub(crate) async fn programs(replica: &Replica, reports: &[Reported]) -> BTreeMap<NodeName, Functions> {
+    let asked = reports.iter().map(|reported| async move {
+        Some((reported.details.name.clone(), reported.program(replica).await?))
+    });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
 impl Reported {
     /// Whether the quorum can count on this member. Releases up to 0.1.1 send no verdict, so the rest of their
     /// report and their description decide.
@@ -74,6 +82,15 @@ impl Reported {
     /// Whether the member would work as the leader. One that has given way may be ready only as long as it follows.
     pub(crate) fn is_fit_to_lead(&self) -> bool {
         self.is_ready() && !self.has_given_way
+    }
+
+    /// The functions of the member's program; `None` if the member has not answered.
+    pub(super) async fn program(&self, replica: &Replica) -> Option<Functions> {
+        self.details.version.as_ref()?;
+        match &self.functions {
+            Some(functions) => Some(functions.clone()),
+            None => Functions::of_older_release(replica, &self.details.name).await,
+        }
     }
 
     /// Whether the member has answered, and names no problem.

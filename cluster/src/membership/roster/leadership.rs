@@ -10,7 +10,6 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::Member;
 
 use super::details;
-use super::needed_functions::Functions;
 use crate::base::{runtime, simulation};
 use crate::engine::config::membership::MembershipConfig;
 use crate::engine::error::MembershipError;
@@ -27,7 +26,7 @@ const REPORT_MS: u64 = 250;
 /// Whether a member may lead, is in `leader_zone`, and has `leader_role`.
 pub(super) type Rank = (bool, bool, bool);
 
-/// Whether a voter is fit to lead, and the score of its [`Functions`].
+/// Whether a voter is fit to lead, and the score of its functions.
 type Ability = (bool, (Reverse<usize>, usize));
 
 /// Returns once `to` leads; without it, once there was an election.
@@ -125,7 +124,7 @@ async fn abilities(replica: &Replica, voters: &[NodeId]) -> BTreeMap<NodeId, Abi
         runtime::within(runtime::ms(within_ms), async move {
             let node = member.id;
             let reported = details::of_other(replica, member, within_ms).await;
-            let functions = Functions::of_member(replica, &reported).await?;
+            let functions = reported.program(replica).await?;
             Some((node, (reported.is_fit_to_lead(), functions.score())))
         })
     });

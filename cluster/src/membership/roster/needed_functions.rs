@@ -6,12 +6,10 @@
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{IndexOn, NodeName, Schema, TableName};
 use tabularaft_store::{IndexState, View};
 
-use super::details::Reported;
 use crate::data::indexes::report;
 use crate::engine::raft::voters_of;
 use crate::engine::replica::Replica;
@@ -60,17 +58,8 @@ impl Functions {
         own
     }
 
-    /// The functions of the member that has sent this report; `None` if it has not answered.
-    pub(super) async fn of_member(replica: &Replica, reported: &Reported) -> Option<Self> {
-        reported.details.version.as_ref()?;
-        match &reported.functions {
-            Some(functions) => Some(functions.clone()),
-            None => Self::of_older_release(replica, &reported.details.name).await,
-        }
-    }
-
     /// Every release answers which indexes of a table it cannot build.
-    async fn of_older_release(replica: &Replica, name: &NodeName) -> Option<Self> {
+    pub(super) async fn of_older_release(replica: &Replica, name: &NodeName) -> Option<Self> {
         let member = replica.peers.members().into_iter().find(|member| member.name == *name)?;
         let schema = std::sync::Arc::clone(replica.store.view().schema());
         let mut found = Self { schema_version: schema.version(), ..Self::default() };
@@ -141,13 +130,9 @@ fn by_inclusion(includes: bool, is_included: bool) -> Option<Ordering> {
 }
 
 /// For the status: what the leader lacks, and whether a voter has it.
-pub(crate) async fn warning(replica: &Replica, reports: &[Reported]) -> Option<String> {
+pub(crate) fn warning(replica: &Replica, programs: &BTreeMap<NodeName, Functions>) -> Option<String> {
     let leader = replica.hearing().leader(replica.node())?;
     let leader = replica.store.view().system().members.get(&leader)?.name.clone();
-    let asked = reports.iter().map(|reported| async move {
-        Some((&reported.details.name, Functions::of_member(replica, reported).await?))
-    });
-    let programs: BTreeMap<_, _> = join_all(asked).await.into_iter().flatten().collect();
 
     let needed_updates =
         programs.values().flat_map(|program| program.updates.iter().flatten()).cloned().collect();
@@ -164,7 +149,7 @@ pub(crate) async fn warning(replica: &Replica, reports: &[Reported]) -> Option<S
     let voters = voters_of(&view);
     let mut names = voters.keys().filter_map(|id| Some(&view.system().members.get(id)?.name));
     let complete = names
-        .find(|name| programs.get(name).is_some_and(|program| program.lacked(&needed_updates).is_empty()));
+        .find(|name| programs.get(*name).is_some_and(|program| program.lacked(&needed_updates).is_empty()));
     let remedy = match complete {
         Some(voter) => {
             format!("if {voter} does not take over, run `store-admin cluster transfer-leader {voter}`")

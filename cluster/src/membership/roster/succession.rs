@@ -104,7 +104,7 @@ impl Succession {
         let within_ms = replica.config.patience_ms(ANSWER_MS);
         let asked = unknown.map(|(key, voter)| async move {
             let reported = details::of_other(replica, voter.clone(), within_ms).await;
-            let program = runtime::within(runtime::ms(within_ms), Functions::of_member(replica, &reported));
+            let program = runtime::within(runtime::ms(within_ms), reported.program(replica));
             Some((key, program.await??))
         });
         let learned = join_all(asked).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tabularaft::simulation::{self, NodeFault};
+use tabularaft::simulation::{self, Mutation, NodeFault};
 use tabularaft::{Node, NodeConfig};
 
 use super::basics::fast;
@@ -84,6 +84,27 @@ fn slow_disks_elect_and_keep_a_leader_and_are_named() {
             .all(|node| node.note.as_ref().is_some_and(|note| note.contains("disk is slow"))),
         "{status:?}"
     );
+}
+
+#[test]
+fn a_hand_over_waits_for_the_slow_disk_of_the_successor() {
+    for is_mutated in [false, true] {
+        let mut world = cluster(3, fast());
+        world.machine(2).disk_period_ms = 2_000;
+        if is_mutated {
+            simulation::mutate(Mutation::SlowDisksGivenUp);
+        }
+        let successor = node(&world, 2).unwrap().name().clone();
+        world.machine(0).spawn(|node| async move { node.transfer_leader(Some(&successor)).await });
+        let first_term = node(&world, 1).unwrap().standing().unwrap().term;
+
+        let elected = |world: &World| {
+            let mut standings = world.nodes().filter_map(|(host, node)| Some((host, node.standing()?)));
+            standings.find(|(_, it)| it.leads && it.term > first_term).map(|(host, _)| host)
+        };
+        assert!(world.wait(15_000, |world| elected(world).is_some()));
+        assert_eq!(elected(&world) == Some(2), !is_mutated);
+    }
 }
 
 #[test]
