@@ -88,8 +88,8 @@ pub enum DataDirError {
     /// The file that says where the log ends is gone.
     #[error(
         "{} is missing, so the log may have lost its newest segments too. Put the file back if you can; otherwise \
-         `store-admin recover --from-cluster` rebuilds this node from its peers. A node without peers starts with \
-         the segments that are left if you create an empty file of that name",
+         `store-admin recover --from-cluster` rebuilds this node from its peers. If this node is the only voter, \
+         create an empty file of that name instead: the node then starts with the segments that are left",
         path.display()
     )]
     MissingLogEnd {

@@ -34,12 +34,19 @@ impl<'a> MemberNotes<'a> {
         let system = Arc::clone(replica.store.view().system());
         let reporting = reports.iter().filter_map(|report| Some(report.of?.node)).collect();
         let without_data = &replica.electorate().gone - &reporting;
-        Self { replica, system, reports, voters, running: &answering - &without_data, without_data }
+        let is_damaged =
+            |member: &Member| reports.iter().any(|it| it.is_damaged && it.details.name == member.name);
+        let mut running = &answering - &without_data;
+        running.retain(|node| !system.members.get(node).is_some_and(is_damaged));
+
+        Self { replica, system, reports, voters, running, without_data }
     }
 
     /// Why a member has no vote, or what to do about its absence.
     pub(super) fn of(&self, node: NodeId, member: &Member, answers: bool) -> Option<String> {
-        if !answers && let Some(note) = self.of_absent(node, member) {
+        if !(answers && self.running.contains(&node))
+            && let Some(note) = self.of_absent(node, member)
+        {
             return Some(note);
         }
         if member.draining && answers {
@@ -70,7 +77,7 @@ impl<'a> MemberNotes<'a> {
         if votes && !self.running.contains(&node) && !self.has_majority() {
             let recovery = self.recovery();
             return Some(format!(
-                "no majority of the voters answers; start this member on its data directory, if it has one; {recovery}"
+                "no majority of the voters answers; start this member on an intact data directory, if it has one; {recovery}"
             ));
         }
         (member.status == MemberStatus::Down).then(|| self.of_down(&member.name))
@@ -105,7 +112,7 @@ impl<'a> MemberNotes<'a> {
             ),
             None => {
                 "run `store-admin backup FILE --read local` and restore the backup into a new cluster, because \
-                 no node with a data directory is left"
+                 no node with a data directory is left; that backup lacks the writes that have not reached this node"
                     .to_owned()
             }
         };

@@ -31,6 +31,7 @@ use crate::membership::roster::{needed_functions, placement, settings_drift};
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
 use crate::node::shared::NodeShared;
+use crate::transport::Refusal;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
@@ -299,7 +300,11 @@ impl MemberReport {
             Ok(Answer::Describe(_)) => Self::Unreachable,
             Ok(_) => Self::Nothing,
             Err(PeerError::Connect(error)) if error.says_process_is_gone() => Self::Gone,
-            Err(PeerError::Connect(error)) if error.refusal().is_some() => Self::Nothing,
+            Err(PeerError::Connect(error)) => match error.refusal() {
+                // A node of another cluster runs at its address, such as one that has started without its data.
+                None | Some(Refusal::ClusterId { .. }) => Self::Unreachable,
+                Some(_) => Self::Nothing,
+            },
             Err(_) => Self::Unreachable,
         }
     }

@@ -36,8 +36,8 @@ struct State {
     is_saving_vote: bool,
     /// Until when the election in which this node has voted may still succeed.
     electing_until: Option<Instant>,
-    /// The last term whose leader has handed over to another node, and when.
-    hand_over: Option<(u64, Instant)>,
+    /// Until when a leader's successor may still be syncing its vote.
+    successor_awaited_until: Option<Instant>,
 }
 
 impl DiskTimes {
@@ -64,18 +64,13 @@ impl DiskTimes {
         state.electing_until = Some(runtime::now() + pause);
     }
 
-    /// The leader of this term hands over to another node than this one.
-    pub(super) fn note_hand_over(&self, term: u64) {
-        let mut state = self.0.lock();
-        if state.hand_over.is_none_or(|(noted, _)| noted < term) {
-            state.hand_over = Some((term, runtime::now()));
-        }
+    /// The leader hands over to another node than this one.
+    pub(super) fn note_hand_over(&self) {
+        self.0.lock().successor_awaited_until = Some(runtime::now() + VOTE_SYNC_MAX);
     }
 
-    /// Whether a leader's successor may still be syncing its vote for this term.
-    pub(super) fn awaits_successor_in(&self, term: u64) -> bool {
-        let Some((handed_over_in, at)) = self.0.lock().hand_over else { return false };
-        let is_awaited = term == handed_over_in + 1 && runtime::now() < at + VOTE_SYNC_MAX;
+    pub(super) fn awaits_successor(&self) -> bool {
+        let is_awaited = self.0.lock().successor_awaited_until.is_some_and(|until| runtime::now() < until);
         is_awaited && !simulation::has(Mutation::SlowDisksGivenUp)
     }
 

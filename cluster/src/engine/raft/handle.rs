@@ -265,7 +265,7 @@ impl RaftHandle {
     }
 
     pub(crate) async fn hand_over_to(&self, node: NodeId) -> Result<(), RaftError> {
-        self.times.note_hand_over(self.vote().leader_id.term);
+        self.times.note_hand_over();
         self.raft.trigger().transfer_leader(node).await.map_err(failed)
     }
 

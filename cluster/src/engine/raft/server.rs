@@ -125,7 +125,7 @@ async fn answer_transfer(
     request: TransferLeaderRequest<TypeConfig>,
 ) -> Option<RaftAnswer> {
     if *request.to_node_id() != handle.node() {
-        handle.times.note_hand_over(request.from_leader().leader_id.term);
+        handle.times.note_hand_over();
     }
     let answer = handle.raft.handle_transfer_leader(request).await.ok()?;
     Some(RaftAnswer::TransferLeader(TransferRefusal::of(answer)))

@@ -32,6 +32,7 @@ mod join_copy;
 pub(crate) mod join_peer;
 mod join_request;
 mod last_copy;
+pub(crate) mod last_disk;
 pub(crate) mod leader_answer;
 mod leave;
 pub(crate) mod not_member;

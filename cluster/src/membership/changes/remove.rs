@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
 
-use super::last_copy;
 use super::leader_answer::{leading, write_in_term};
 use super::presence::is_alive_after_retries;
-use super::vote_changes::{adjust, is_at_best, take_vote, transfer_leadership};
+use super::vote_changes::{Departure, adjust, is_at_best, take_vote, transfer_leadership};
+use super::{last_copy, last_disk};
 use crate::base::runtime;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
@@ -31,8 +31,8 @@ use crate::engine::write::Op;
 
 /// How long the leader tries to notify a node of its removal.
 const NOTIFY_MS: u64 = 1_000;
-/// For so long a new diskless leader keeps its vote: the node with the disk may have handed over in order to leave.
-const TENURE_MIN: Duration = Duration::from_secs(2);
+/// For so long a new leader does not hand over: the leader before may have handed over in order to leave.
+pub(crate) const TENURE_MIN: Duration = Duration::from_secs(2);
 
 /// Removes a member, dead or alive, and fences its id.
 pub(crate) async fn remove(
@@ -62,7 +62,8 @@ pub(crate) async fn remove(
         return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
     }
     if node == replica.node() {
-        return transfer_leadership(replica, raft, false).await;
+        let departure = if options.force { Departure::Forced } else { Departure::Requested };
+        return transfer_leadership(replica, raft, departure).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.is_leading() {
@@ -77,6 +78,7 @@ pub(crate) async fn remove(
     let stays = |error: RaftError| error.context(format!("{name} stays a member"));
     if !options.force && reason != RemovalReason::JoinFailed {
         last_copy::check_going(replica, node).await.map_err(stays)?;
+        last_disk::check_going(replica, node).await.map_err(stays)?;
     }
     fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
     // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.

@@ -8,9 +8,9 @@ use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
 use super::able::{Able, able, has_older_release, is_announced, is_eligible};
-use super::last_copy;
 use super::leader_answer::{leading, not_leader, write};
 use super::voters::{Candidate, is_mixed_pair, steps, wanted};
+use super::{last_copy, last_disk};
 use crate::base::runtime;
 use crate::engine::error::WITHOUT_QUORUM;
 use crate::engine::raft::{RaftError, RaftHandle};
@@ -40,6 +40,9 @@ pub(super) async fn adjust(
     let wanted = wanted(&candidates(replica, raft, None, |node| able.fit.contains(&node)), voters_max);
     // An older release would keep both votes, and may hand the leadership back.
     if !wanted.contains(&replica.node()) && (!may_hand_over || has_older_release(replica, &wanted).await) {
+        return Ok(());
+    }
+    if last_disk::check_voters(replica, &raft.membership().voters, &wanted, &able).is_err() {
         return Ok(());
     }
     change_or_hand_over(replica, raft, wanted, &able, false).await
@@ -83,7 +86,11 @@ pub(super) async fn take_vote(
     if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
         others.retain(|other| other.is_able);
     }
-    change_or_hand_over(replica, raft, wanted(&others, voters_max), &able, is_for_stop).await
+    let wanted = wanted(&others, voters_max);
+    if !force {
+        last_disk::check_voters(replica, &voters, &wanted, &able)?;
+    }
+    change_or_hand_over(replica, raft, wanted, &able, is_for_stop).await
 }
 
 /// Makes these nodes the voters. If this leader is not among them, it hands over instead, and returns
@@ -103,18 +110,33 @@ async fn change_or_hand_over(
     Err(RaftError::NotLeader)
 }
 
+/// Why a leader is to lose its vote.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Departure {
+    /// A leave, a demotion or a removal.
+    Requested,
+    /// A removal with `--force`.
+    Forced,
+    /// The node is about to stop.
+    Stop,
+}
+
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
-/// asks the next leader. `stops`: this node is about to stop.
+/// asks the next leader.
 pub(super) async fn transfer_leadership(
     replica: &Replica,
     raft: &RaftHandle,
-    stops: bool,
+    departure: Departure,
 ) -> Result<Answer, RaftError> {
+    let stops = departure == Departure::Stop;
     let one_at_a_time = replica.membership.lock().await;
     let able = able(replica, raft).await;
     complete(replica, raft, &able.agreeing(stops)).await?;
     let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
     let wanted = wanted(&others, voters_max(replica, raft).await);
+    if departure != Departure::Forced {
+        last_disk::check_voters(replica, &raft.membership().voters, &wanted, &able)?;
+    }
     promote_and_hand_over(replica, raft, &wanted, &able, stops).await?;
     drop(one_at_a_time);
     await_next_leader(replica).await;
@@ -161,7 +183,7 @@ async fn await_next_leader(replica: &Replica) {
 pub(crate) async fn take_vote_of_stopping(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if node == replica.node() {
-        return transfer_leadership(replica, raft, true).await;
+        return transfer_leadership(replica, raft, Departure::Stop).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     take_vote(replica, raft, node, false).await?;
@@ -177,11 +199,13 @@ pub(crate) async fn begin_leave(
 ) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if of.node == replica.node() {
-        return transfer_leadership(replica, raft, stops).await;
+        let departure = if stops { Departure::Stop } else { Departure::Requested };
+        return transfer_leadership(replica, raft, departure).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
     last_copy::check_going(replica, of.node).await.map_err(|error| error.context(stays()))?;
+    last_disk::check_going(replica, of.node).await.map_err(|error| error.context(stays()))?;
     take_vote(replica, raft, of.node, false).await.map_err(|error| error.context(stays()))?;
     // An incarnation that is down, or not announced yet, leaves without this status.
     if let Err(error) =
@@ -212,21 +236,14 @@ pub(crate) async fn replace_voter(
     if group.is_changing || replaced(&learners).is_none() {
         return Ok(());
     }
-    let able = able(replica, raft).await.fit;
-    let Some(voters) = replaced(&(&learners & &able)) else { return Ok(()) };
-    if is_mixed_pair(voters.iter().map(|node| replica.member_disks.has_disk(*node))) {
+    let able = able(replica, raft).await;
+    let Some(voters) = replaced(&(&learners & &able.fit)) else { return Ok(()) };
+    if is_mixed_pair(voters.iter().map(|node| replica.member_disks.has_disk(*node)))
+        || last_disk::check_voters(replica, &group.voters, &voters, &able).is_err()
+    {
         return Ok(());
     }
-    propose(replica, raft, voters, &able).await
-}
-
-/// Whether the node has a disk, and there are other members that may vote, all of them known to be diskless.
-pub(crate) fn is_last_disk_that_may_vote(replica: &Replica, node: NodeId) -> bool {
-    let system = Arc::clone(replica.store.view().system());
-    let others = system.members.iter().filter(|(other, member)| **other != node && member.may_vote);
-    let have_disks: BTreeSet<_> = others.map(|(other, _)| replica.member_disks.has_disk(*other)).collect();
-
-    replica.member_disks.has_disk(node) == Some(true) && have_disks == BTreeSet::from([Some(false)])
+    propose(replica, raft, voters, &able.fit).await
 }
 
 /// Sets whether a member may vote, for an operator.
@@ -236,19 +253,8 @@ pub(crate) async fn set_may_vote(
     may_vote: bool,
 ) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
-    if !may_vote && raft.membership().voters.contains(&node) {
-        // The members tell their disks when they are asked.
-        able(replica, raft).await;
-        if is_last_disk_that_may_vote(replica, node) {
-            return Ok(Answer::Failed(format!(
-                "{} is the last member with a disk that may vote, so no write to a disc table would wait for a disk \
-                 any more; first add or promote a node with a data directory",
-                replica.name_of(node)
-            )));
-        }
-    }
     if node == replica.node() && !may_vote {
-        return transfer_leadership(replica, raft, false).await;
+        return transfer_leadership(replica, raft, Departure::Requested).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.store.view().system().members.contains_key(&node) {

@@ -39,11 +39,11 @@ pub(super) fn number_of_voters(candidates: usize, voters_max: usize) -> usize {
 }
 
 /// The voters that the cluster should have. Present voters come first. If there are too many of them, those that do
-/// not answer lose their votes first, and the leader last. A diskless leader may not be among them.
+/// not answer lose their votes first, then diskless voters, and the leader last. A diskless leader may not be among them.
 pub(super) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<NodeId> {
     let counts = |candidate: &&Candidate| candidate.may_vote && (candidate.votes || candidate.is_able);
     let mut ranked: Vec<&Candidate> = candidates.iter().filter(counts).collect();
-    ranked.sort_by_key(|candidate| (!candidate.leads, !candidate.votes, !candidate.is_able, candidate.node));
+    ranked.sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, it.has_disk == Some(false), it.node));
     let number = number_of_voters(ranked.len(), voters_max);
 
     let can_vote_alone = |candidate: &&Candidate| candidate.has_disk == Some(true) && candidate.is_able;
@@ -126,7 +126,7 @@ pub(crate) fn why_no_vote(
         return "it may not vote: `voter = false`, or demoted".to_owned();
     }
     if !candidate.is_able {
-        return "it becomes a voter if one is needed, once it runs and has the newest log".to_owned();
+        return "it may become a voter once it runs and has the newest log".to_owned();
     }
     let voters = voters_have_disks.len();
     if voters >= number_of_voters(voters_max, voters_max) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
-use tabularaft_store::{LogIndex, Member, MemberStatus, SystemState};
+use tabularaft_store::{LogIndex, Member, MemberStatus};
 
 use crate::base::runtime;
 use crate::engine::error::WITHOUT_QUORUM;
@@ -12,8 +12,8 @@ use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call};
+use crate::membership::changes::last_disk;
 use crate::membership::changes::presence::presence_of;
-use crate::membership::changes::vote_changes::is_last_disk_that_may_vote;
 use crate::membership::roster::details::{self, Reported, drain_order};
 use crate::node::health::quorum;
 use crate::node::shared::NodeShared;
@@ -67,7 +67,7 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
         let need = voters_then / 2 + 1;
         if have < need {
             let why = match others.len() < need {
-                true => ways_to_stop(&replica, &system),
+                true => ways_to_stop(&replica),
                 false => unfit.join(", "),
             };
             return Err(format!("without this node {have} of the {need} voters needed are left: {why}"));
@@ -77,11 +77,8 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
 }
 
 /// For a voter that the cluster cannot spare. Only a member that may vote can take over its vote.
-fn ways_to_stop(replica: &Replica, system: &SystemState) -> String {
-    let own = replica.node();
-    let has_successor =
-        system.members.iter().any(|(id, member)| *id != own && member.may_vote && member.status.is_active());
-    let can_demote = has_successor && !is_last_disk_that_may_vote(replica, own);
+fn ways_to_stop(replica: &Replica) -> String {
+    let can_demote = last_disk::may_give_up_vote(replica);
     let demote = if can_demote { " make this node a learner with `store-admin cluster demote`," } else { "" };
     format!("add nodes,{demote} or stop all after `store-admin cluster prepare-shutdown`")
 }

@@ -22,11 +22,9 @@ use crate::engine::rpc::message::Answer;
 use crate::engine::write::{Op, Request};
 use crate::membership::changes;
 use crate::membership::changes::leader_answer::answer_of;
+use crate::membership::changes::remove::TENURE_MIN;
 use crate::membership::downing::resolver::possible_winners;
 use crate::node::shared::NodeShared;
-
-/// A new leader does not hand over for so long: the one before may have handed over to it in order to leave.
-const TENURE_MIN: Duration = Duration::from_secs(2);
 
 pub(crate) struct Autopilot {
     leads_since: Instant,

@@ -48,6 +48,9 @@ pub(crate) struct Reported {
     /// Whether it acknowledges no entry, because its disk or its Raft has failed.
     #[serde(default)]
     pub(crate) is_out_of_raft: bool,
+    /// Whether it cannot open its data again, which only an operator can change.
+    #[serde(default)]
+    pub(crate) is_damaged: bool,
     /// The first of its tables that wait for a member.
     #[serde(default)]
     pub(crate) waiting: Vec<Waiting>,
@@ -111,6 +114,7 @@ impl Reported {
             unix_ms: None,
             is_diskless: false,
             is_out_of_raft: false,
+            is_damaged: false,
             waiting: Vec::new(),
             declines_vote: false,
             drift: Vec::new(),
@@ -152,6 +156,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         unix_ms: Some(runtime::unix_ms()),
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),
+        is_damaged: node.reopening_failure.lock().is_some() && !node.runtimes().failed.borrow().is_empty(),
         waiting: replica
             .map(|replica| {
                 replica.loading.waiting.lock().values().take(WAITING_TABLES_MAX).cloned().collect()

@@ -4,7 +4,9 @@ use tabularaft::discovery::Form;
 use tabularaft::{MemberStatus, RemoveOptions};
 
 use super::harness::Fleet;
+use crate::sim::disk::SimDisk;
 use crate::sim::network::Host;
+use crate::sim::random::Random;
 use crate::tables::DiscWord;
 
 /// Nodes that join in this order, with a record. The first one leads, if it may.
@@ -97,12 +99,59 @@ fn the_last_node_with_a_disk_is_not_demoted_and_is_not_advised_to_be() {
 }
 
 #[test]
-fn the_node_with_the_disk_can_leave_the_cluster_to_the_diskless_node() {
+fn only_a_forced_removal_takes_the_last_disk() {
     let mut fleet = formed(&[true, false]);
-    fleet.run(0, async |node| node.leave().await).unwrap();
-    until_sole_voter(&mut fleet, 1);
-    fleet.write(1, "after");
+    let name = fleet.world.machine(0).name.clone();
+    let refused = fleet.run(0, async |node| node.leave().await).unwrap_err();
+    assert!(refused.to_string().contains("last member with a disk"), "{refused}");
+
+    for force in [false, true] {
+        let name = name.clone();
+        let options = RemoveOptions { live: true, force };
+        assert_eq!(fleet.run(1, async move |node| node.remove(&name, options).await).is_ok(), force);
+        until_sole_voter(&mut fleet, usize::from(force));
+    }
     assert!(fleet.has(1, "before"));
+}
+
+#[test]
+fn a_demoted_node_keeps_the_last_disk_in_the_cluster_and_another_disk_among_the_voters() {
+    let mut fleet = formed(&[true, false, true]);
+    make_leader(&mut fleet, 1);
+    fleet.run(0, async |node| node.demote(node.name()).await).unwrap();
+    until_sole_voter(&mut fleet, 2);
+    fleet.run(2, async |node| node.leave().await).unwrap_err();
+
+    let name = fleet.world.machine(2).name.clone();
+    let forced = RemoveOptions { live: true, force: true };
+    fleet.run(1, async move |node| node.remove(&name, forced).await).unwrap();
+    until_sole_voter(&mut fleet, 1);
+    let refused = fleet.run(0, async |node| node.leave().await).unwrap_err();
+    assert!(refused.to_string().contains("last member with a disk"), "{refused}");
+}
+
+#[test]
+fn a_disk_that_is_down_does_not_stand_in_for_the_last_disk() {
+    let mut fleet = formed(&[true, false, true]);
+    make_leader(&mut fleet, 0);
+    fleet.run(2, async |node| node.demote(node.name()).await).unwrap();
+    fleet.run(2, async |node| node.shutdown().await);
+    let name = fleet.world.machine(2).name.clone();
+    fleet.run(0, async move |node| node.promote(&name).await).unwrap();
+
+    fleet.run(0, async |node| node.demote(node.name()).await).unwrap_err();
+    until_sole_voter(&mut fleet, 0);
+}
+
+#[test]
+fn diskless_voters_lose_their_votes_first() {
+    let mut fleet = formed(&[true, false, false, false, true]);
+    fleet.until("all vote", |fleet| fleet.node(0).voters().len() == 5);
+    fleet.run(0, async |node| node.leave().await).unwrap();
+
+    let with_disk = fleet.member(4, 4).id;
+    fleet.until("three nodes vote", |fleet| fleet.node(4).voters().len() == 3);
+    assert!(fleet.node(4).voters().contains(&with_disk));
 }
 
 #[test]
@@ -136,6 +185,18 @@ fn the_status_advises_a_removal_only_with_a_quorum_and_a_recovery_only_with_a_di
         let note = note(&mut fleet, 0, 1);
         assert!(note.contains(advised) && note.matches("`store-admin").count() == 1, "{note}");
     }
+}
+
+#[test]
+fn the_status_advises_a_backup_when_the_only_voter_has_started_on_an_empty_disk() {
+    let mut fleet = formed(&[true, false]);
+    fleet.world.machine(0).kill();
+    fleet.world.machine(0).disk = SimDisk::new(Random::new(1, "new disk"));
+    fleet.world.machine(0).start(u64::MAX, |builder| builder);
+    fleet.pass(10_000);
+
+    let note = note(&mut fleet, 1, 0);
+    assert!(note.contains("`store-admin backup FILE --read local`"), "{note}");
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn judge(report: &VerifyReport, running: &[NodeName]) -> Outcome {
     let missing = [
         advice(
             true,
-            "these nodes run, and are catching up or have failed: verify again when `cluster status` shows no lag and no problem",
+            "these nodes run, but lag or have found damage: `cluster status` names the problem and its remedy",
         ),
         advice(false, "start these nodes or remove them from the cluster"),
     ];
