@@ -76,9 +76,6 @@ mod tests {
         let Err(Failure::Said(message)) = judge(&report(true, &["n2@h"]), &[]) else { panic!("incomplete") };
         assert!(message.contains("n2@h could not be compared; start"), "{message}");
         let behind = judge(&report(true, &["n2@h"]), &["n2@h".parse().unwrap()]).unwrap_err();
-        assert!(
-            behind.message().contains("catching up") && !behind.message().contains("remove"),
-            "{behind:?}"
-        );
+        assert!(behind.message().contains("lag") && !behind.message().contains("remove"), "{behind:?}");
     }
 }
