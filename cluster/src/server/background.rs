@@ -30,6 +30,7 @@ use crate::membership::changes::diverged_copy;
 use crate::membership::changes::held_tables::HeldTables;
 use crate::membership::changes::incarnation::run_again;
 use crate::membership::changes::incarnation_check::IncarnationCheck;
+use crate::membership::changes::last_disk::DiskSurvey;
 use crate::membership::changes::removal_watch::RemovalWatch;
 use crate::membership::changes::remove::MemberChanges;
 use crate::membership::changes::{LocalData, disk_recovery, join};
@@ -47,7 +48,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 33] = [
+const TASKS: [(&str, When, Run); 34] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
     ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
@@ -77,6 +78,7 @@ const TASKS: [(&str, When, Run); 33] = [
     }),
     ("settings", When::Member, |node, replica| settings_drift::log_at_start(node, replica).boxed()),
     ("held tables", When::Member, |node, replica| run(HeldTables::new(node), replica)),
+    ("disk survey", When::Member, |_, replica| run(DiskSurvey, replica)),
     ("own status", When::Member, |node, replica| run(OwnStatus(node), replica)),
     ("declarations", When::Member, |node, replica| run(Renewal::new(node), replica)),
     ("events", When::Member, |node, replica| run(Observer::new(node), replica)),

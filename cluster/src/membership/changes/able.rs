@@ -56,7 +56,6 @@ pub(super) fn is_eligible(view: &View, node: NodeId) -> bool {
 }
 
 pub(super) async fn able(replica: &Replica, raft: &RaftHandle) -> Able {
-    replica.member_disks.forget_former_members(replica.node(), replica.store.view().system());
     let group = &raft.membership();
     let is_asked = |node: NodeId| {
         group.voters.contains(&node)

@@ -6,6 +6,7 @@
 //! ```
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeId};
 
@@ -14,8 +15,10 @@ use super::presence::presence_of;
 use super::voters::steps;
 use crate::engine::raft::RaftError;
 use crate::engine::replica::Replica;
+use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::rpc::client::KnownMember;
 
-/// Refuses new voters of which none runs with a disk, if one of the old voters does.
+/// Refuses new voters of which none runs with a disk, if a node with a disk would lose its vote.
 pub(super) fn check_voters(
     replica: &Replica,
     old: &BTreeSet<NodeId>,
@@ -23,35 +26,30 @@ pub(super) fn check_voters(
     able: &Able,
 ) -> Result<(), RaftError> {
     let answering = able.agreeing(true);
-    let mut with_disk = answering.clone();
-    with_disk.retain(|node| replica.member_disks.has_disk(*node) == Some(true));
+    let keeps_disk = new.intersection(&answering).any(|node| has_disk(replica, *node));
 
     // A change that is impossible anyway is refused for that reason, which has another remedy.
-    if !with_disk.is_disjoint(new) || steps(old, new, &answering).is_err() {
+    if keeps_disk || steps(old, new, &answering).is_err() {
         return Ok(());
     }
-    with_disk.intersection(old).try_for_each(|node| refuse(replica, *node, "that may vote"))
+    old.difference(new)
+        .filter(|node| has_disk(replica, **node))
+        .try_for_each(|node| refuse(replica, *node, " that may vote"))
 }
 
-/// Refuses that a running member with a disk goes, if all other members are diskless.
+/// Refuses that a member with a disk goes, unless another member is known to have a disk.
 pub(super) async fn check_going(replica: &Replica, node: NodeId) -> Result<(), RaftError> {
-    let members = replica.peers.members();
-    for other in members.iter().filter(|member| member.id != node) {
-        if replica.member_disks.has_disk(other.id).is_none()
-            && let Some(presence) = presence_of(replica, other.id, &other.address).await
-        {
-            replica.member_disks.note(other.id, !presence.diskless);
-        }
-        if replica.member_disks.has_disk(other.id) == Some(true) {
-            return Ok(());
-        }
-    }
+    let mut members = replica.peers.members();
+    // The member that goes is asked last, and so only if it matters.
+    members.sort_by_key(|member| member.id == node);
 
-    let Some(going) = members.iter().find(|member| member.id == node) else { return Ok(()) };
-    match presence_of(replica, node, &going.address).await {
-        Some(presence) if !presence.diskless => refuse(replica, node, "that answers"),
-        _ => Ok(()),
+    for member in members {
+        learn_disk(replica, &member).await;
+        if has_disk(replica, member.id) {
+            return if member.id == node { refuse(replica, node, "") } else { Ok(()) };
+        }
     }
+    Ok(())
 }
 
 /// Whether this node's vote could go to the other members without giving up the last disk.
@@ -60,19 +58,51 @@ pub(crate) fn may_give_up_vote(replica: &Replica) -> bool {
     let own = replica.node();
     let mut successors =
         view.system().members.iter().filter(|(id, it)| **id != own && it.may_vote && it.status.is_active());
-    let needs_disk = replica.member_disks.has_disk(own) == Some(true) && disc_table(replica, own).is_some();
+    let needs_disk = has_disk(replica, own) && disc_table(replica, own).is_some();
 
     successors.any(|(id, _)| !needs_disk || replica.member_disks.has_disk(*id) != Some(false))
 }
 
-/// `among`: the members of which the node is the last one with a disk.
+/// A voter's task: asks the other voters for their disks, since it may lead once they are down.
+pub(crate) struct DiskSurvey;
+
+impl Reconcile for DiskSurvey {
+    const PAUSE_MS: u64 = 1_000;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        replica.member_disks.forget_former_members(replica.node(), replica.store.view().system());
+
+        let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
+        if voters.contains(&replica.node()) {
+            for voter in replica.peers.members().iter().filter(|member| voters.contains(&member.id)) {
+                learn_disk(replica, voter).await;
+            }
+        }
+        Next::OnChange
+    }
+}
+
+async fn learn_disk(replica: &Replica, member: &KnownMember) {
+    if replica.member_disks.has_disk(member.id).is_none()
+        && let Some(presence) = presence_of(replica, member.id, &member.address).await
+    {
+        replica.member_disks.note(member.id, !presence.diskless);
+    }
+}
+
+/// False, too, for a member that has not told this node.
+fn has_disk(replica: &Replica, node: NodeId) -> bool {
+    replica.member_disks.has_disk(node) == Some(true)
+}
+
+/// `among` narrows the members of which the node is the last one with a disk.
 fn refuse(replica: &Replica, node: NodeId, among: &str) -> Result<(), RaftError> {
     let Some(table) = disc_table(replica, node) else { return Ok(()) };
     let name = replica.name_of(node);
     Err(RaftError::Failed(format!(
-        "{name} is the last member with a disk {among}, so writes to table {table} would reach no disk; first add, \
-         start or promote a node with a data directory, or give the disk up with \
-         `store-admin cluster remove {name} --force --live`"
+        "{name} is the last member with a disk{among}, so writes to table {table} would reach no disk; first add, \
+         start or promote a node with a data directory, or give the disk up: run \
+         `store-admin cluster remove {name} --force --live` at another member"
     )))
 }
 

@@ -222,15 +222,15 @@ pub(crate) async fn of_other(replica: &Replica, member: KnownMember, within_ms: 
         },
         // A member that joins has no incarnation yet, and neither has a member that cannot open its data.
         Ok(Answer::Details { of: None, json }) => {
-            let details = serde_json::from_str(&json).ok().filter(|it: &NodeDetails| it.name == unknown.name);
-            Reported::only(NodeDetails {
-                problem: details
-                    .as_ref()
-                    .filter(|it| it.copying.is_empty())
-                    .and_then(|it| it.problem.clone()),
-                copying: details.map(|it| it.copying).unwrap_or_default(),
-                ..unknown
-            })
+            let theirs =
+                serde_json::from_str(&json).ok().filter(|it: &Reported| it.details.name == unknown.name);
+            let Some(Reported { details, is_damaged, .. }) = theirs else { return Reported::only(unknown) };
+            let problem = details.problem.filter(|_| details.copying.is_empty());
+
+            Reported {
+                is_damaged,
+                ..Reported::only(NodeDetails { problem, copying: details.copying, ..unknown })
+            }
         }
         Ok(Answer::Failed(_)) => {
             let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());

@@ -144,6 +144,22 @@ fn a_disk_that_is_down_does_not_stand_in_for_the_last_disk() {
 }
 
 #[test]
+fn the_last_disk_keeps_its_vote_and_its_membership_while_it_is_down() {
+    let mut fleet = formed(&[true, false, false, false]);
+    fleet.pass(5_000);
+    let voters = fleet.node(1).voters();
+    let name = fleet.world.machine(0).name.clone();
+    fleet.world.machine(0).kill();
+    fleet.pass(90_000);
+
+    let refusals = fleet.run(1, async move |node| {
+        [node.demote(&name).await, node.remove(&name, RemoveOptions::default()).await.map(drop)]
+    });
+    assert!(refusals.into_iter().all(|it| it.unwrap_err().to_string().contains("last member with a disk")));
+    assert_eq!(fleet.node(1).voters(), voters);
+}
+
+#[test]
 fn diskless_voters_lose_their_votes_first() {
     let mut fleet = formed(&[true, false, false, false, true]);
     fleet.until("all vote", |fleet| fleet.node(0).voters().len() == 5);
