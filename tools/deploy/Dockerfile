@@ -19,6 +19,8 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 RUN install --directory --owner 10001 --group 10001 --mode 0700 /data
 USER 10001:10001
 VOLUME /data
+# `store-admin restore` copies a backup from S3 or from a pipe there, also if the root is read-only.
+ENV TMPDIR=/data
 EXPOSE 7100 7180
 STOPSIGNAL SIGTERM
 # Without --require-ready, so that a lost quorum restarts nothing. It takes the secret from STORE_SECRET_FILE, as the node does.

@@ -82,6 +82,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOMAIN, value: "tabularaft-nodes.$(NAMESPACE).svc.cluster.local"}
             - {name: STORE_SECRET_FILE, value: /etc/tabularaft/secret/cluster.secret}
+            # `store-admin restore` copies a backup from S3 or from a pipe there.
+            - {name: TMPDIR, value: /scratch}
           # The node advertises its DNS name, so it stays the same node at a new IP address.
           args:
             - node
@@ -126,9 +128,12 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: scratch, mountPath: /scratch}
             - {name: secret, mountPath: /etc/tabularaft/secret, readOnly: true}
             - {name: tls, mountPath: /etc/tabularaft/tls, readOnly: true}
       volumes:
+        - name: scratch
+          emptyDir: {}
         # 288 is the mode 0440.
         - name: secret
           secret: {secretName: tabularaft, defaultMode: 288}

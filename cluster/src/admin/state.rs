@@ -1,10 +1,12 @@
 //! What a node keeps between the requests of administrative clients.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tabularaft_schema::TableName;
 use tabularaft_store::{BackupPart, BackupSource, View};
 use tokio::sync::watch;
 
@@ -34,6 +36,10 @@ pub(crate) struct AdminState {
     /// When a request that was refused for its rights was last logged.
     pub(super) refusal_logged: Mutex<Option<Instant>>,
     pub(super) has_backup_schedule: AtomicBool,
+    /// By this node's schedule, no backup has been verified for two intervals.
+    pub(super) is_backup_overdue: AtomicBool,
+    /// The sets of tables that the program lets a restore replace only together.
+    pub(super) restore_groups: Mutex<BTreeSet<BTreeSet<TableName>>>,
 }
 
 impl AdminState {
@@ -45,6 +51,8 @@ impl AdminState {
             writes: watch::Sender::new(false),
             refusal_logged: Mutex::default(),
             has_backup_schedule: AtomicBool::new(false),
+            is_backup_overdue: AtomicBool::new(false),
+            restore_groups: Mutex::default(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Backups that a cluster takes by itself.
 
 use serde_json::Value;
-use tabularaft_processes::{NodeProcess, create_table};
+use tabularaft_processes::{NodeProcess, PATIENCE, create_table, wait_for_blocking};
 
 #[test]
 fn a_new_cluster_leaves_the_backups_that_restore_it_and_a_failure_is_in_the_status() {
@@ -53,4 +53,45 @@ fn a_setting_or_a_backup_that_is_probably_not_meant_is_refused() {
         });
     }
     assert!(node.refused("restore b").contains("--at"));
+}
+
+#[test]
+fn the_backup_of_a_ram_table_outlasts_a_restart_and_the_status_names_it() {
+    let flags = ["--backup-to", "b", "--backup-every", "1s", "--backup-keep", "1"];
+    let mut node = NodeProcess::launch("n1@localhost", &flags);
+    create_table(&node);
+    node.done("table create cart --kind set --copy ram --field id:u64 --key id");
+    for line in [r#"put cart {"id":1}"#, r#"put cart {"id":2}"#, r#"put item {"id":7}"#] {
+        node.done(line);
+    }
+    node.await_json("backup-list b", |all: &Vec<Value>| all.iter().any(|it| it["records"] == 3));
+    node.stop();
+    node.restart(&flags);
+
+    let status = node.await_text("cluster status", "table cart has become empty");
+    let advice = status.split('`').find_map(|text| text.strip_prefix("store-admin ")).unwrap();
+    let dry_run = node.admin("restore b --replace --dry-run");
+    assert!(String::from_utf8_lossy(&dry_run.stderr).contains(advice), "{dry_run:?}");
+    node.done(&advice.replace("LOCATION", "b"));
+    assert_eq!(node.done("scan cart").lines().count(), 2);
+    node.await_json("cluster status", |status: &Value| {
+        !status["warnings"].to_string().contains("become empty")
+    });
+}
+
+#[test]
+fn a_restore_warns_if_the_last_good_backup_is_in_another_folder() {
+    let mut node = NodeProcess::launch("n1@localhost", &["--backup-to", "here", "--backup-every", "1s"]);
+    create_table(&node);
+    node.done(r#"put item {"id":7}"#);
+    node.await_json("backup-list here", |all: &Vec<Value>| all.iter().any(|it| it["records"] == 1));
+    node.stop();
+    node.restart(&["--backup-to", "there", "--backup-every", "1s"]);
+
+    let is_stale = |folder: &str| {
+        let output = node.admin(&format!("restore {folder} --replace --dry-run"));
+        String::from_utf8_lossy(&output.stderr).contains("not in this folder")
+    };
+    wait_for_blocking("the former folder is stale", PATIENCE, || is_stale("here"));
+    assert!(!is_stale("there"));
 }

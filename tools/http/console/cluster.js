@@ -3,7 +3,7 @@
 import { empty, facts, h, heading, matches, muted, progress, prose, search, state, svg, table, tag } from "./dom.js";
 import { NONE, age, bytes, count, moment, plural, seconds, sentence, span } from "./format.js";
 import { plots } from "./plots.js";
-import { tableLink } from "./tables.js";
+import { isSystem, tableLink } from "./tables.js";
 
 const STATE_TONES = { running: "good", joining: "busy", leaving: "warn", stopped: "bad", unreachable: "bad" };
 const EVENT_TONES = { audit: "warn", leader: "busy" };
@@ -34,7 +34,8 @@ function copies(status, short) {
 
 export const overview = {
   needs: () => ({ history: "history.json" }),
-  draw({ level, sentence: verdict, status, tables, short }, { history }, view) {
+  draw({ level, sentence: verdict, status, tables: all, short }, { history }, view) {
+    const tables = all.filter((row) => !isSystem(row));
     const [slowest, fullest] = [best(status.nodes, "lag", 1), best(status.nodes, "disk_free_bytes", -1)];
     const voters = status.nodes.filter((node) => node.role === "voter").length;
     const detail = status.not_ready ? `This node is not ready: ${status.not_ready.why}.` : `Cluster ${status.cluster}, at log index ${count(status.committed)}`;

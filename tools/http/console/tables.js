@@ -9,7 +9,7 @@ const COPY_TONES = { ready: "good", loading: "busy", waiting: "warn", unknown: "
 
 export const tableLink = (name) => h("a", { href: `#/tables/${encodeURIComponent(name)}` }, h("strong", {}, name));
 
-const isSystem = (row) => row.name.startsWith("tabularaft_");
+export const isSystem = (row) => row.name.startsWith("tabularaft_");
 
 export const tables = {
   needs: () => ({}),

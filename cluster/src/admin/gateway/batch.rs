@@ -90,11 +90,14 @@ impl Session {
                 }
                 Err(error) => error,
             };
-        let WriteError::Rejected(Rejection::Conflict { table, key: Some(changed), .. }) = &error else {
+        let WriteError::Rejected(Rejection::Conflict { table, key: Some(changed), version: found, .. }) =
+            &error
+        else {
             return Err(error.into());
         };
+        // Of several conditions on one key, some may hold.
         let failed = request.guards.iter().zip(guarded).find(|(guard, (_, name))| {
-            name.as_str() == table && matches!(guard, Guard::Unchanged { key, .. } if key == changed)
+            name.as_str() == table && matches!(guard, Guard::Unchanged { key, version, .. } if key == changed && version != found)
         });
         Err(failed.map_or_else(|| error.into(), |(_, (place, _))| WriteFailure::Condition(place)))
     }

@@ -223,7 +223,11 @@ impl Metrics {
         let backed_up = self.last_backup_unix_ms.map(|at| gauge(at / 1_000));
         all.one("last_backup_timestamp_seconds", "When the last good backup was taken.", backed_up);
         all.one("last_backup_age_seconds", "The time since then.", self.last_backup_age.map(seconds));
-        all.one("backup_failing", "1 if the last scheduled backup has failed.", gauge(self.backup_failing));
+        all.one(
+            "backup_failing",
+            "1 if scheduled backups fail, or have stopped.",
+            gauge(self.backup_failing),
+        );
         let calls = [
             ("ok", self.call_duration.count()),
             ("failed", self.calls_failed),

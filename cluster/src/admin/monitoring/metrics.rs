@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName, Record, TableName};
 use tabularaft_store::{Member, MemberStatus, TableView, View};
 
+use crate::admin::scheduled::health as backup_health;
 use crate::base::counters::{Counters, Histogram};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
-use crate::engine::system::backup_record::BackupRecord;
 use crate::engine::system::records::{LockRecord, ServiceRecord};
 use crate::engine::write::WAITING_BYTES_MAX;
 use crate::membership::roster::details;
@@ -106,7 +106,7 @@ pub struct Metrics {
     pub last_backup_unix_ms: Option<u64>,
     /// The time since then.
     pub last_backup_age: Option<Duration>,
-    /// Whether the last scheduled backup has failed, or could not delete older ones.
+    /// Whether the last scheduled backup has failed or could not delete older backups, or none was verified for two intervals.
     pub backup_failing: bool,
     /// The checkpoints that were written since the store was opened.
     pub checkpoints: u64,
@@ -238,7 +238,7 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> Metrics {
     Metrics {
         checkpoints,
         last_checkpoint_duration,
-        backup_failing: BackupRecord::problem(&view).is_some(),
+        backup_failing: backup_health::problem(node, &view).is_some(),
         has_quorum,
         failures_tolerated: failures_tolerated(node, replica, &verdict).filter(|_| has_quorum),
         is_leader: replica.leads_a_majority(),

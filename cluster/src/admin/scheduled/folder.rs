@@ -7,8 +7,7 @@ use std::path::PathBuf;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tabularaft_store::BackupFile;
 
-use super::shelf::{Done, Pieces, Shelf};
-use super::stored::StoredBackup;
+use super::storage::{BackupStorage, Done, Pieces};
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::feed::blocking;
 use crate::admin::handlers::backups::PART_BYTES;
@@ -28,22 +27,13 @@ impl Folder {
         };
         blocking(move || work(folder)).await?.map_err(failed)
     }
-
-    /// Deletes what members have left of earlier backups when they died.
-    async fn delete_unfinished(&self, next: &str) -> Result<(), BackupFailure> {
-        let Some(next) = StoredBackup::named(next, 0) else { return Ok(()) };
-        for (name, _) in self.list().await? {
-            let begun = name.strip_suffix(".part").and_then(|name| StoredBackup::named(name, 0));
-            if begun.is_some_and(|begun| begun.precedes(&next)) {
-                // A file that stays is no reason to take no backup.
-                let _ = self.delete(&name).await;
-            }
-        }
-        Ok(())
-    }
 }
 
-impl Shelf for Folder {
+impl BackupStorage for Folder {
+    fn exists(&self) -> Done<'_, bool> {
+        Box::pin(self.with("list", |folder| folder.try_exists()))
+    }
+
     fn list(&self) -> Done<'_, Vec<(String, u64)>> {
         Box::pin(self.with("list", |folder| {
             let entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
@@ -58,8 +48,6 @@ impl Shelf for Folder {
     fn write<'a>(&'a self, name: &'a str, mut pieces: Pieces<'a>) -> Done<'a> {
         Box::pin(async move {
             self.with("create", fs::create_dir_all).await?;
-            // First, since they may have filled the volume.
-            self.delete_unfinished(name).await?;
             let path = self.0.join(name);
             let mut file = blocking(move || BackupFile::create(&path)).await??;
             while let Some(piece) = pieces.try_next().await? {
@@ -85,6 +73,9 @@ impl Shelf for Folder {
 
     fn delete<'a>(&'a self, name: &'a str) -> Done<'a> {
         let path = self.0.join(name);
-        Box::pin(self.with("delete from", |_| fs::remove_file(path)))
+        Box::pin(self.with("delete from", |_| match fs::remove_file(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }))
     }
 }

@@ -1,14 +1,28 @@
 //! Backups that a cluster takes by itself, and the folders and buckets that keep them.
+//!
+//! A backup is one file, whose name [`StoredBackup`] describes. Once the file has been read back, a marker is stored beside it.
+//! No file is ever changed, so a location may forbid that.
 
+mod choice;
+mod contents;
 mod folder;
+pub(crate) mod health;
 mod job;
+mod listing;
 mod location;
+mod place;
+mod retention;
+mod rotation;
+#[cfg(test)]
+mod rotation_tests;
 #[cfg(feature = "s3")]
 mod s3;
 mod schedule;
-mod shelf;
+mod storage;
 mod stored;
+mod verification;
 
+pub use choice::ChosenBackup;
 pub use location::BackupLocation;
 pub use schedule::BackupSchedule;
 pub use stored::StoredBackup;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::location::Place;
+use super::place::Place;
 use crate::admin::backup::BackupFailure;
 
 const EVERY_MIN: Duration = Duration::from_secs(1);
@@ -21,12 +21,25 @@ pub struct BackupSchedule {
     /// A backup is due at each multiple of this since 1970. From 1 s to 366 days; default 1 h. In a file it is text, such as `"6h"`.
     #[serde(default = "hourly", serialize_with = "to_text", deserialize_with = "from_text")]
     pub every: Duration,
-    /// How many of this cluster's backups are kept. Default 24.
+    /// How many of this cluster's newest verified backups are kept. Default 24.
     #[serde(default = "for_a_day")]
     pub keep: u32,
     /// Without credentials in the variables `AWS_*`, those of the machine or the pod are asked for. Default false.
     #[serde(default)]
     pub instance_credentials: bool,
+    /// The last backup of each of this many days is kept too. Days are in UTC, and only days with a backup count. Default 0.
+    #[serde(default)]
+    pub keep_daily: u32,
+    /// The last backup of each of this many weeks is kept too. A week begins on Monday. Default 0.
+    #[serde(default)]
+    pub keep_weekly: u32,
+    /// At most this many older backups are kept because a table became empty after them. Default 10.
+    #[serde(default = "emptied_max")]
+    pub keep_emptied: u32,
+    /// A new node forms no cluster by itself while the location has backups of this cluster's name, or cannot be listed. So a
+    /// cluster that has lost all its disks waits for an operator, and does not serve empty tables. Default false.
+    #[serde(default)]
+    pub guard_forming: bool,
 }
 
 const fn hourly() -> Duration {
@@ -35,6 +48,10 @@ const fn hourly() -> Duration {
 
 const fn for_a_day() -> u32 {
     24
+}
+
+const fn emptied_max() -> u32 {
+    10
 }
 
 fn to_text<S: Serializer>(every: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
@@ -55,7 +72,16 @@ fn from_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::
 impl BackupSchedule {
     /// Hourly backups to this location, of which 24 are kept.
     pub fn new(to: impl Into<String>) -> Self {
-        Self { to: to.into(), every: hourly(), keep: for_a_day(), instance_credentials: false }
+        Self {
+            to: to.into(),
+            every: hourly(),
+            keep: for_a_day(),
+            instance_credentials: false,
+            keep_daily: 0,
+            keep_weekly: 0,
+            keep_emptied: emptied_max(),
+            guard_forming: false,
+        }
     }
 
     /// Checks the values, but not the credentials.

@@ -1,4 +1,4 @@
-//! The name of a scheduled backup, and which backups a newer one replaces.
+//! The names of a scheduled backup and of its marker.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -25,6 +25,15 @@ pub struct StoredBackup {
     pub records: u64,
     /// The size of the file.
     pub bytes: u64,
+    /// Whether a marker says that the backup was read back whole. Release 0.1.2 wrote no markers.
+    pub verified: bool,
+    /// Orders the backups of one cluster. It is the log index, unless the log has gone back, as with a volume's snapshot: then
+    /// it continues above the earlier backups. `None` until the marker's name or the header has been read.
+    #[serde(skip)]
+    pub(super) rank: Option<u64>,
+    /// The epoch of its cluster; 0 while the rank is not known.
+    #[serde(skip)]
+    pub(super) epoch: u16,
 }
 
 impl StoredBackup {
@@ -33,7 +42,17 @@ impl StoredBackup {
         let cluster_id = format!("{:032x}", header.cluster_id);
         let time = time_text(created_unix_ms).replace(':', "-");
         let name = format!("{cluster}_{cluster_id}_{time}_{records}.backup");
-        Self { name, cluster, cluster_id, created_unix_ms, records, bytes: 0 }
+        Self {
+            name,
+            cluster,
+            cluster_id,
+            created_unix_ms,
+            records,
+            bytes: 0,
+            verified: false,
+            rank: None,
+            epoch: 0,
+        }
     }
 
     /// `None` for any other file.
@@ -49,21 +68,36 @@ impl StoredBackup {
         (found.name == name).then_some(Self { bytes, ..found })
     }
 
-    /// Whether this is an earlier backup of the same cluster. A copy that an operator has renamed is not.
-    pub(super) fn precedes(&self, newer: &Self) -> bool {
-        self.cluster_id == newer.cluster_id
-            && self.cluster == newer.cluster
-            && self.created_unix_ms < newer.created_unix_ms
+    /// `NAME.EPOCH_RANK_BYTES.verified`, so that a listing alone orders the verified backups. Persistent: never change.
+    pub(super) fn marker_name(&self) -> String {
+        format!("{}.{}_{}_{}.verified", self.name, self.epoch, self.rank.unwrap_or(0), self.bytes)
     }
 
-    /// Those that may be deleted once this one is verified. `all` begins with the oldest.
-    ///
-    /// A backup without records replaces none that has some: a cluster of ram tables is empty after a restart, and keeps its id.
-    pub(super) fn replaces<'a>(&self, all: &'a [Self], keep: usize) -> Vec<&'a Self> {
-        let earlier = || all.iter().rev().filter(|old| old.precedes(self));
-        let empty = earlier().skip(keep - 1).filter(|old| old.records == 0);
-        let filled = earlier().filter(|old| old.records > 0 && self.records > 0).skip(keep - 1);
-        empty.chain(filled).collect()
+    /// The backup that a marker vouches for; `None` for any other file.
+    pub(super) fn of_marker(marker_name: &str) -> Option<Self> {
+        let (name, numbers) = marker_name.strip_suffix(".verified")?.rsplit_once('.')?;
+        let mut numbers = numbers.split('_');
+        let epoch = numbers.next()?.parse().ok()?;
+        let rank = numbers.next()?.parse().ok()?;
+        let bytes = numbers.next()?.parse().ok()?;
+        let found = Self { verified: true, rank: Some(rank), epoch, ..Self::named(name, bytes)? };
+        (found.marker_name() == marker_name).then_some(found)
+    }
+
+    /// Takes the rank and the epoch from the backup's header.
+    pub(super) fn rank_by(&mut self, header: &BackupHeader) {
+        self.rank = Some(header.log_index.0);
+        self.epoch = header.recoveries;
+    }
+
+    /// Of two backups of one cluster, the later backup has the greater key.
+    pub(super) fn order_key(&self) -> (Option<u64>, u64) {
+        (self.rank, self.created_unix_ms)
+    }
+
+    /// A copy that an operator has renamed is of another cluster.
+    pub(super) fn is_of_same_cluster(&self, other: &Self) -> bool {
+        self.cluster_id == other.cluster_id && self.cluster == other.cluster
     }
 }
 
@@ -79,45 +113,33 @@ pub(super) fn time_text(unix_ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
-
     use super::*;
 
-    fn backup(cluster_id: u128, unix_ms: u64, records: u64) -> StoredBackup {
-        let header =
-            BackupHeader { cluster_name: "my_shop/é".to_owned(), cluster_id, ..BackupHeader::default() };
-        StoredBackup::new(&header, unix_ms, records)
-    }
+    const NAME: &str = "my_shop--_000000000000000000000000000000ab_1970-01-02T00-00-01.500Z_7.backup";
 
     #[test]
     fn only_a_whole_name_is_that_of_a_backup() {
-        let name = "my_shop--_000000000000000000000000000000ab_1970-01-02T00-00-01.500Z_7.backup";
-        assert_eq!(StoredBackup::named(name, 0), Some(backup(0xab, 86_401_500, 7)));
+        let header = BackupHeader {
+            cluster_name: "my_shop/é".to_owned(),
+            cluster_id: 0xab,
+            ..BackupHeader::default()
+        };
+        assert_eq!(StoredBackup::named(NAME, 0), Some(StoredBackup::new(&header, 86_401_500, 7)));
         for other in
-            [format!("{name}.part"), format!("._{name}"), name.replace("_7", "_07"), "monday.backup".into()]
+            [format!("{NAME}.part"), format!("._{NAME}"), NAME.replace("_7", "_07"), "monday.backup".into()]
         {
             assert_eq!(StoredBackup::named(&other, 0), None);
         }
     }
 
-    proptest! {
-        #[test]
-        fn each_cluster_keeps_its_newest_backups_and_its_newest_with_records(
-            taken in proptest::collection::vec((0..3_u128, 0..2_u64), 1..40),
-            keep in 1..4_usize,
-        ) {
-            let mut stored = Vec::new();
-            for (time, (cluster, records)) in (0..).zip(&taken) {
-                let new = backup(*cluster, time, *records);
-                stored.push(new.clone());
-                let before = stored.clone();
-                stored.retain(|it| !new.replaces(&before, keep).contains(&it));
-            }
-            for (time, (cluster, records)) in taken.iter().enumerate() {
-                let later = || taken[time + 1..].iter().filter(|(other, _)| other == cluster);
-                let is_there = stored.iter().any(|it| it.created_unix_ms == time as u64);
-                prop_assert_eq!(is_there, later().filter(|(_, theirs)| theirs >= records).count() < keep, "backup {}", time);
-            }
+    #[test]
+    fn the_name_of_a_marker_has_the_epoch_the_rank_and_the_size() {
+        let marker = format!("{NAME}.2_41_900.verified");
+        let backup = StoredBackup::of_marker(&marker).unwrap();
+        assert_eq!((backup.name.as_str(), backup.epoch, backup.rank, backup.bytes), (NAME, 2, Some(41), 900));
+        assert_eq!(StoredBackup::named(&marker, 0), None);
+        for other in [format!("{marker}.part"), marker.replace("_900", ""), marker.replace("900", "900_1")] {
+            assert_eq!(StoredBackup::of_marker(&other), None);
         }
     }
 }

@@ -38,6 +38,7 @@ pub struct Schedule {
     period: Duration,
     missed: MissedRuns,
     repeats_interrupted: bool,
+    follows_clock_backwards: bool,
 }
 
 /// What happens to runs that became due while no node had the job, or while the run before was under way.
@@ -65,7 +66,12 @@ impl_debug!(JobRun);
 impl Schedule {
     /// A run is due at each multiple of `period` since 1970, from the job's first start on. 1 ms to 366 days.
     pub fn every(period: Duration) -> Self {
-        Self { period, missed: MissedRuns::RunLast, repeats_interrupted: false }
+        Self {
+            period,
+            missed: MissedRuns::RunLast,
+            repeats_interrupted: false,
+            follows_clock_backwards: false,
+        }
     }
 
     /// Default: [`MissedRuns::RunLast`].
@@ -76,6 +82,11 @@ impl Schedule {
     /// A run whose node dies counts as missed, so it may begin twice. Default: each run begins at most once.
     pub fn repeat_interrupted(self) -> Self {
         Self { repeats_interrupted: true, ..self }
+    }
+
+    /// The job does not wait for a last run that lies in the future. It is for a job whose runs may be repeated.
+    pub(crate) fn follow_clock_backwards(self) -> Self {
+        Self { follows_clock_backwards: true, ..self }
     }
 
     /// When the run after `done_ms` is due.
@@ -169,7 +180,8 @@ async fn next_run(context: &SingletonContext, schedule: Schedule) -> Result<u64,
     };
     let (mut now_ms, mut has_warned) = (clock::now(node).await, false);
     loop {
-        let Some(done_ms) = last_run()? else {
+        let counted = last_run()?.filter(|done_ms| *done_ms <= now_ms || !schedule.follows_clock_backwards);
+        let Some(done_ms) = counted else {
             record(context, now_ms).await?;
             continue;
         };

@@ -9,6 +9,8 @@ use super::records::SingletonRecord;
 
 /// The name of their periodic job.
 pub(crate) const BACKUP_JOB: &str = "tabularaft-backup";
+/// The key of a second record, whose `problem` is about a table that has become empty. Release 0.1.2 does not read it.
+const EMPTIED_KEY: &str = "tabularaft-backup/emptied";
 
 /// Persistent: the order of the fields is the format.
 #[derive(Default, Record, Serialize, Deserialize)]
@@ -30,6 +32,20 @@ impl BackupRecord {
     /// The default before the first attempt.
     pub(crate) fn of(view: &View) -> Self {
         read::get(view, BACKUP_JOB).ok().flatten().unwrap_or_default()
+    }
+
+    /// Whether a member offers to take the backups.
+    pub(crate) fn has_candidate(view: &View) -> bool {
+        read::named::<SingletonRecord>(view, BACKUP_JOB).is_ok_and(|members| !members.is_empty())
+    }
+
+    /// Names a backup that is kept only because a table has become empty.
+    pub(crate) fn emptied_warning(view: &View) -> Option<String> {
+        read::get::<Self>(view, EMPTIED_KEY).ok()??.problem
+    }
+
+    pub(crate) fn with_emptied_warning(warning: Option<String>) -> Self {
+        Self { job: EMPTIED_KEY.to_owned(), problem: warning, ..Self::default() }
     }
 
     /// The problem of the last attempt, as long as a member has a schedule.

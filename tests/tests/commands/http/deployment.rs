@@ -132,6 +132,9 @@ fn the_stateful_set_can_start_all_at_once_and_stops_a_node_safely() {
     let probes = ["startupProbe", "livenessProbe", "readinessProbe"]
         .map(|probe| node[probe]["httpGet"]["path"].clone());
     assert_eq!(probes, ["/livez", "/livez", "/readyz"]);
+    let temporary = node["env"].as_array().unwrap().iter().find(|it| it["name"] == "TMPDIR").unwrap();
+    let mounts = node["volumeMounts"].as_array().unwrap();
+    assert!(mounts.iter().any(|it| it["mountPath"] == temporary["value"] && it["readOnly"].is_null()));
 
     let arguments = node["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap());
     let arguments: Vec<_> = arguments

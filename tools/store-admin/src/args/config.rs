@@ -48,9 +48,33 @@ pub(crate) struct SettingsArgs {
     /// How often [default: 1h]
     #[arg(long, value_name = "TIME", value_parser = span)]
     pub(crate) backup_every: Option<Duration>,
-    /// How many of them are kept [default: 24]
+    /// How many of the newest backups are kept [default: 24]
     #[arg(long, value_name = "N")]
     pub(crate) backup_keep: Option<u32>,
+    /// Also keep the last backup of each of this many days [default: 0]
+    #[arg(long, value_name = "N")]
+    pub(crate) backup_keep_daily: Option<u32>,
+    /// Also keep the last backup of each of this many weeks [default: 0]
+    #[arg(long, value_name = "N")]
+    pub(crate) backup_keep_weekly: Option<u32>,
+    /// Also keep up to this many backups from before a table became empty [default: 10]
+    #[arg(long, value_name = "N")]
+    pub(crate) backup_keep_emptied: Option<u32>,
+    /// Form no cluster automatically while the location has backups of this cluster's name, or cannot be listed
+    #[arg(long)]
+    pub(crate) backup_guard_forming: bool,
     #[command(flatten)]
     pub(crate) s3: CredentialsFlag,
+}
+
+impl SettingsArgs {
+    /// Whether a flag is given that means nothing without a location for the backups.
+    pub(crate) fn needs_backup_location(&self) -> bool {
+        let counts =
+            [self.backup_keep, self.backup_keep_daily, self.backup_keep_weekly, self.backup_keep_emptied];
+        counts.iter().any(Option::is_some)
+            || self.backup_every.is_some()
+            || self.backup_guard_forming
+            || self.s3.instance_credentials
+    }
 }

@@ -25,10 +25,7 @@ pub(super) fn of(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<NodeFile>
     let settings = with_flags(read(file)?, flags)?;
     match &settings.backup {
         Some(backup) => backup.validate().map_err(Failure::new)?,
-        None if flags.backup_every.is_some()
-            || flags.backup_keep.is_some()
-            || flags.s3.instance_credentials =>
-        {
+        None if flags.needs_backup_location() => {
             return Err(Failure::usage(
                 "scheduled backups need --backup-to, or `to` under [backup] in the settings",
             ));
@@ -53,6 +50,10 @@ fn with_flags(NodeFile { mut config, mut backup }: NodeFile, flags: &SettingsArg
     if let Some(backup) = &mut backup {
         backup.every = flags.backup_every.unwrap_or(backup.every);
         backup.keep = flags.backup_keep.unwrap_or(backup.keep);
+        backup.keep_daily = flags.backup_keep_daily.unwrap_or(backup.keep_daily);
+        backup.keep_weekly = flags.backup_keep_weekly.unwrap_or(backup.keep_weekly);
+        backup.keep_emptied = flags.backup_keep_emptied.unwrap_or(backup.keep_emptied);
+        backup.guard_forming |= flags.backup_guard_forming;
         backup.instance_credentials |= flags.s3.instance_credentials;
     }
     Ok(NodeFile { config, backup })

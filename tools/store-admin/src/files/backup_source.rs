@@ -6,11 +6,13 @@ use std::io::{self, IsTerminal as _};
 use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use tabularaft::admin::AdminClient;
 use tabularaft::{BackupFailure, BackupLocation};
 use tempfile::TempDir;
 
 use crate::args::SourceArgs;
 use crate::failure::{Context as _, Failure, Outcome};
+use crate::output;
 
 const NO_ROOM: &str = "cannot copy the backup to a temporary folder; TMPDIR names one with room for it";
 
@@ -18,6 +20,10 @@ pub(crate) struct BackupSource {
     pub(crate) file: PathBuf,
     /// The name of the backup, if it was chosen among scheduled ones.
     pub(crate) chosen: Option<String>,
+    /// The highest epoch among the scheduled backups of its cluster's name.
+    pub(crate) highest_epoch: Option<u16>,
+    /// The folder whose newest backup this is.
+    newest_of: Option<BackupLocation>,
     copy: Option<TempDir>,
 }
 
@@ -47,7 +53,13 @@ impl BackupSource {
         if is_pipe(&args.file) {
             Self::piped(args.file.clone()).await
         } else {
-            Ok(Self { file: args.file.clone(), chosen: None, copy: None })
+            Ok(Self {
+                file: args.file.clone(),
+                chosen: None,
+                highest_epoch: None,
+                newest_of: None,
+                copy: None,
+            })
         }
     }
 
@@ -55,13 +67,42 @@ impl BackupSource {
         let failed = |failure: BackupFailure| Failure::of(&failure);
         let location = BackupLocation::open(&args.file.to_string_lossy(), args.s3.instance_credentials)
             .map_err(failed)?;
-        let backup = location.newest(args.cluster.as_deref(), args.at).await.map_err(failed)?;
+        let chosen = location.choose(args.cluster.as_deref(), args.at).await.map_err(failed)?;
+        chosen.warnings.iter().for_each(|warning| output::warn(warning));
+
+        let backup = chosen.backup;
         let copy = is_url(&args.file).then(temporary_folder).transpose()?;
         let file = match &copy {
             Some(folder) => location.fetch(&backup, folder.path()).await.map_err(failed)?,
             None => args.file.join(&backup.name),
         };
-        Ok(Self { file, chosen: Some(backup.name), copy })
+        let newest_of = (copy.is_none() && args.at.is_none()).then_some(location);
+        Ok(Self {
+            file,
+            chosen: Some(backup.name),
+            highest_epoch: Some(chosen.highest_epoch),
+            newest_of,
+            copy,
+        })
+    }
+
+    /// Warns if the cluster knows of a later backup than the folder has, as when each member writes to its own disk.
+    pub(crate) async fn warn_if_stale(&self, client: &AdminClient) {
+        let Some(folder) = &self.newest_of else { return };
+        // The status first, so that a backup which is taken meanwhile is in the list too.
+        let Ok((status, details)) = client.detailed_status().await else { return };
+        let Ok(mut backups) = folder.list().await else { return };
+
+        let cluster_id = format!("{:032x}", status.position.cluster_id());
+        backups.retain(|backup| backup.cluster_id == cluster_id);
+        let is_own = backups.iter().any(|backup| self.chosen.as_ref() == Some(&backup.name));
+        let known_unix_ms = details.nodes.iter().filter_map(|node| node.last_backup_unix_ms).max();
+        if is_own && known_unix_ms > backups.iter().map(|backup| backup.created_unix_ms).max() {
+            output::warn(
+                "the cluster's last good backup is not in this folder; it was taken with `store-admin backup`, or by a \
+                 member that does not share the folder",
+            );
+        }
     }
 
     async fn piped(pipe: PathBuf) -> Outcome<Self> {
@@ -83,7 +124,7 @@ impl BackupSource {
         let (done, copied) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || done.send(copy()));
         copied.await.map_err(Failure::new)?.context(NO_ROOM)?;
-        Ok(Self { file, chosen: None, copy: Some(folder) })
+        Ok(Self { file, chosen: None, highest_epoch: None, newest_of: None, copy: Some(folder) })
     }
 
     /// Without the path of the copy, and with the way out.

@@ -1,39 +1,56 @@
 //! The files under one prefix of a bucket.
 
-use std::error::Error;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
-use object_store::client::HttpError;
 use object_store::path::Path;
-use object_store::{MultipartUpload, ObjectStore as _, ObjectStoreExt as _, PutPayloadMut};
+use object_store::{
+    GetOptions, GetRange, MultipartUpload, ObjectStore as _, ObjectStoreExt as _, PutPayloadMut,
+};
 
-use super::environment;
+use super::cause::Secrets;
+use super::connector::SILENCE_MAX;
+use super::environment::{self, Variables};
 use crate::admin::backup::BackupFailure;
-use crate::admin::scheduled::shelf::{Done, Pieces, Shelf};
+use crate::admin::scheduled::storage::{BackupStorage, Done, Pieces};
 use crate::base::executor::Executor;
 use crate::base::runtime;
 
 /// S3 takes 10,000 parts, and some stores need them to be of one size. So a backup has at most 156 GiB.
 const UPLOAD_PART_BYTES: usize = 16 << 20;
-/// For one part of an upload with its retries, and for its completion. A backup holds its view meanwhile.
-const PART_TIMEOUT: Duration = Duration::from_secs(120);
-/// For any other request, and for one piece of a download.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(30);
+/// For one part of an upload, and for its completion: time for two attempts. A backup holds its view meanwhile.
+const PART_TIMEOUT: Duration = Duration::from_secs(250);
+/// The same for any other request.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(45);
+/// A download fails after this many attempts in a row that bring no byte.
+const DOWNLOAD_ATTEMPTS_MAX: u32 = 4;
+const DOWNLOAD_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Bucket {
     client: AmazonS3,
     name: String,
     prefix: Path,
+    secrets: Secrets,
 }
 
 impl Bucket {
     pub(crate) fn open(name: &str, prefix: &str, instance_credentials: bool) -> Result<Self, String> {
+        Self::with_variables(name, prefix, &environment::variables(), instance_credentials)
+    }
+
+    pub(super) fn with_variables(
+        name: &str,
+        prefix: &str,
+        variables: &Variables,
+        instance_credentials: bool,
+    ) -> Result<Self, String> {
         let prefix = Path::parse(prefix)
             .map_err(|_| "the prefix in s3://BUCKET/PREFIX has an empty part, `.` or `..`")?;
-        let client = environment::client(name, &environment::variables(), instance_credentials)?;
-        Ok(Self { client, name: name.to_owned(), prefix })
+        let client = environment::client(name, variables, instance_credentials)?;
+        Ok(Self { client, name: name.to_owned(), prefix, secrets: Secrets::of(variables) })
     }
 
     fn path(&self, name: &str) -> Path {
@@ -48,26 +65,57 @@ impl Bucket {
     ) -> Result<T, BackupFailure> {
         let why = match runtime::within(limit, request).await {
             Some(Ok(done)) => return Ok(done),
-            Some(Err(error)) => cause(&error),
+            Some(Err(error)) => self.secrets.cause(&error),
             None => format!("the store has not answered within {} s", limit.as_secs()),
         };
-        Err(BackupFailure::Location(format!("cannot {verb} s3://{}/{}: {why}", self.name, self.prefix)))
+        Err(self.failure(verb, &why))
+    }
+
+    fn failure(&self, verb: &str, why: &str) -> BackupFailure {
+        BackupFailure::Location(format!("cannot {verb} s3://{}/{}: {why}", self.name, self.prefix))
+    }
+
+    /// The library resumes a download only a few times, and only early on. So this asks for the rest after each break.
+    async fn next_piece(&self, mut download: Download) -> Result<Option<(Bytes, Download)>, BackupFailure> {
+        let mut failures = 0;
+        while download.read_bytes < download.file_bytes {
+            match self.read_on(&mut download).await {
+                Ok(piece) => {
+                    download.read_bytes += piece.len() as u64;
+                    return Ok(Some((piece, download)));
+                }
+                Err(failure) if failures + 1 == DOWNLOAD_ATTEMPTS_MAX => return Err(failure),
+                Err(_) => runtime::sleep(DOWNLOAD_PAUSE * failures).await,
+            }
+            failures += 1;
+        }
+        Ok(None)
+    }
+
+    async fn read_on(&self, download: &mut Download) -> Result<Bytes, BackupFailure> {
+        let mut body = match download.body.take() {
+            Some(body) => body,
+            None => {
+                let rest = GetOptions::default().with_range(Some(GetRange::Offset(download.read_bytes)));
+                self.step("read from", SHORT_TIMEOUT, self.client.get_opts(&download.path, rest))
+                    .await?
+                    .into_stream()
+            }
+        };
+        let piece = self.step("read from", SILENCE_MAX, body.try_next()).await?;
+        let piece = piece.ok_or_else(|| self.failure("read from", "the store has ended a download early"))?;
+        download.body = Some(body);
+        Ok(piece)
     }
 }
 
-/// The library's text has the endpoint, and the store's answer may repeat a credential. So only the status and the code are shown.
-fn cause(error: &object_store::Error) -> String {
-    let mut causes = std::iter::successors(Some(error as &dyn Error), |error| (*error).source());
-    if let Some(own) = causes.find_map(|cause| cause.downcast_ref::<HttpError>()?.source()) {
-        return format!("{own}; check AWS_ENDPOINT_URL, and that the store runs");
-    }
-    let text = error.to_string();
-    let word_after = |mark| text.split_once(mark)?.1.split(|it: char| !it.is_ascii_alphanumeric()).next();
-    let status = word_after("status code: ").unwrap_or("with a redirect, or not as S3 does");
-    let code = word_after("<Code>").map(|code| format!(" {code:.64}")).unwrap_or_default();
-    format!(
-        "the store answers {status}{code}; check the bucket, AWS_REGION, and the rights of the credentials"
-    )
+/// A file that is being read.
+struct Download {
+    path: Path,
+    /// `None` after the connection has broken or stalled.
+    body: Option<BoxStream<'static, object_store::Result<Bytes>>>,
+    read_bytes: u64,
+    file_bytes: u64,
 }
 
 /// Dropping it asks the store to delete the parts.
@@ -81,7 +129,7 @@ impl Drop for Unfinished {
     }
 }
 
-impl Shelf for Bucket {
+impl BackupStorage for Bucket {
     fn list(&self) -> Done<'_, Vec<(String, u64)>> {
         Box::pin(async move {
             let listed =
@@ -118,18 +166,21 @@ impl Shelf for Bucket {
 
     fn read<'a>(&'a self, name: &'a str) -> Done<'a, Pieces<'a>> {
         Box::pin(async move {
-            let body =
-                self.step("read from", SHORT_TIMEOUT, self.client.get(&self.path(name))).await?.into_stream();
-            let pieces = stream::try_unfold(body, move |mut body| async move {
-                Ok(self.step("read from", SHORT_TIMEOUT, body.try_next()).await?.map(|piece| (piece, body)))
-            });
-            Ok(pieces.boxed())
+            let path = self.path(name);
+            let begun = self.step("read from", SHORT_TIMEOUT, self.client.get(&path)).await?;
+            let file_bytes = begun.meta.size;
+            let download = Download { path, body: Some(begun.into_stream()), read_bytes: 0, file_bytes };
+            Ok(stream::try_unfold(download, move |download| self.next_piece(download)).boxed())
         })
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> Done<'a> {
-        Box::pin(async move {
-            self.step("delete from", SHORT_TIMEOUT, self.client.delete(&self.path(name))).await
-        })
+        let delete = async move {
+            match self.client.delete(&self.path(name)).await {
+                Err(object_store::Error::NotFound { .. }) => Ok(()),
+                deleted => deleted,
+            }
+        };
+        Box::pin(self.step("delete from", SHORT_TIMEOUT, delete))
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::BodyExt as _;
-use hyper::Uri;
 use hyper::header::{CONTENT_LENGTH, HOST};
+use hyper::{Method, Uri};
 use hyper_util::rt::TokioIo;
 use object_store::ClientOptions;
 use object_store::client::{
@@ -21,10 +21,17 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
+use super::cause::{Refusal, TlsFailure};
 use crate::base::executor::Executor;
 use crate::base::runtime;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A store that sends nothing for this long has stalled.
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(20);
+/// With this, a part of 16 MiB has two minutes.
+const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 163 << 10;
+/// A store may join the parts of an upload before it answers.
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(120);
 const BUNDLE_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Clone, Debug)]
@@ -58,6 +65,55 @@ impl HttpConnector for Connector {
 #[async_trait::async_trait]
 impl HttpService for Connector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let limit = answer_timeout(&request);
+        let is_write = !request.method().is_safe();
+        // The library repeats a request after this kind of error.
+        let response = runtime::within(limit, self.send(request)).await.ok_or_else(|| {
+            let why = format!("the store has not answered within {} s", limit.as_secs());
+            HttpError::new_boxed(HttpErrorKind::Timeout, why.into())
+        })??;
+
+        let status = response.status();
+        if status.is_redirection() || (is_write && status.is_success()) {
+            unless_refused(response).await
+        } else {
+            Ok(response)
+        }
+    }
+}
+
+fn answer_timeout(request: &HttpRequest) -> Duration {
+    let completes_upload = request.method() == Method::POST
+        && request.uri().query().is_some_and(|query| query.contains("uploadId"));
+    if completes_upload {
+        return COMPLETION_TIMEOUT;
+    }
+    SILENCE_MAX + Duration::from_secs(request.body().content_length() as u64 / UPLOAD_BYTES_PER_SECOND_MIN)
+}
+
+/// The library drops the cause of a redirect, and of an error that S3 sends with the status 200.
+async fn unless_refused(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (head, body) = response.into_parts();
+    let bytes = body.bytes().await?;
+    let body = String::from_utf8_lossy(&bytes).into_owned();
+
+    // The library repeats the request after these two.
+    let is_passing = body.contains("InternalError") || body.contains("SlowDown");
+    if head.status.is_success() && (is_passing || !body.contains("<Error>")) {
+        return Ok(HttpResponse::from_parts(head, bytes.into()));
+    }
+
+    let region = head.headers.get("x-amz-bucket-region").filter(|_| head.status.is_redirection());
+    let region = region.and_then(|region| Some(region.to_str().ok()?.to_owned()));
+    Err(HttpError::new(HttpErrorKind::Unknown, Refusal { status: head.status.as_u16(), region, body }))
+}
+
+fn tls_failed(error: &dyn std::error::Error) -> HttpError {
+    HttpError::new(HttpErrorKind::Connect, TlsFailure::of(error))
+}
+
+impl Connector {
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let has_tls = request.uri().scheme_str() != Some("http");
         let host = request.uri().host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let port = request.uri().port_u16().unwrap_or(if has_tls { 443 } else { 80 });
@@ -68,14 +124,10 @@ impl HttpService for Connector {
         if !has_tls {
             return exchange(stream, request).await;
         }
-        // The errors of TLS name the host.
-        let failed = || {
-            let why = "TLS has failed; the certificate must be for the endpoint, and from an authority of the system or in AWS_CA_BUNDLE";
-            HttpError::new_boxed(HttpErrorKind::Connect, why.into())
-        };
-        let name = ServerName::try_from(host).map_err(|_| failed())?;
+        let name = ServerName::try_from(host).map_err(|error| tls_failed(&error))?;
         let secured = TlsConnector::from(Arc::clone(&self.0)).connect(name, stream).await;
-        exchange(secured.map_err(|_| failed())?, request).await
+        let secured = secured.map_err(|error| tls_failed(&error))?;
+        exchange(secured, request).await
     }
 }
 

@@ -11,7 +11,8 @@ use object_store::aws::{AmazonS3, AmazonS3Builder};
 use super::connector::Connector;
 
 const RETRIES_MAX: usize = 5;
-const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
+/// A part of an upload that has stalled is still sent again.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(130);
 
 pub(super) type Variables = BTreeMap<String, String>;
 
@@ -40,7 +41,8 @@ pub(super) fn client(
     let allows_http = variables
         .get("AWS_ALLOW_HTTP")
         .is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
-    let mut builder = AmazonS3Builder::new();
+    // Files are deleted one by one, and some stores lack the request that deletes several.
+    let mut builder = AmazonS3Builder::new().with_disable_bulk_delete(true);
     for (name, value) in variables {
         let Ok(key) = name.to_ascii_lowercase().parse() else { continue };
         check(name, value, allows_http).map_err(|why| format!("{name} {why}"))?;

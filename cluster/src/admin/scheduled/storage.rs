@@ -10,7 +10,12 @@ pub(super) type Pieces<'a> = BoxStream<'a, Result<Bytes, BackupFailure>>;
 pub(super) type Done<'a, T = ()> = BoxFuture<'a, Result<T, BackupFailure>>;
 
 /// Files by their names.
-pub(super) trait Shelf: Send + Sync {
+pub(super) trait BackupStorage: Send + Sync {
+    /// False for a folder that the first write will create.
+    fn exists(&self) -> Done<'_, bool> {
+        Box::pin(async { Ok(true) })
+    }
+
     /// Each name, with the size of its file.
     fn list(&self) -> Done<'_, Vec<(String, u64)>>;
 
@@ -19,5 +24,6 @@ pub(super) trait Shelf: Send + Sync {
 
     fn read<'a>(&'a self, name: &'a str) -> Done<'a, Pieces<'a>>;
 
+    /// A file that is gone already is no failure.
     fn delete<'a>(&'a self, name: &'a str) -> Done<'a>;
 }

@@ -1,0 +1,260 @@
+//! Which verified backups of a cluster are kept. No rule asks what time it is, so a wrong clock deletes nothing.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::contents::BackupContents;
+use super::schedule::BackupSchedule;
+use super::stored::{StoredBackup, time_text};
+
+const DAY_MS: u64 = 86_400_000;
+/// 1970 began on a Thursday, and weeks begin on Monday.
+const DAYS_SINCE_MONDAY_IN_1970: u64 = 3;
+/// The status names a backup for this long after `keep` alone would have deleted the backup.
+const WARN_FOR_MS: u64 = 7 * DAY_MS;
+
+/// A backup with a marker. A history is a list of these, of one cluster, the oldest first.
+#[derive(Clone)]
+pub(super) struct HistoryEntry {
+    pub(super) backup: StoredBackup,
+    /// False if only the marker is left.
+    pub(super) is_present: bool,
+    pub(super) contents: Arc<BackupContents>,
+}
+
+/// A table that has become empty after a backup.
+#[derive(Clone, Copy)]
+pub(super) struct EmptiedTable<'h> {
+    table: &'h str,
+    records: u64,
+    /// The last backup with the records, and its place in the history.
+    backup: &'h StoredBackup,
+    place: usize,
+}
+
+impl<'h> EmptiedTable<'h> {
+    /// The latest first.
+    pub(super) fn all_in(history: &'h [HistoryEntry]) -> Vec<Self> {
+        let mut all = Vec::new();
+        for (place, pair) in history.windows(2).enumerate().rev() {
+            let [before, after] = pair else { continue };
+            for (table, contents) in &before.contents.tables {
+                if before.is_present && contents.is_emptied_in(after.contents.tables.get(table)) {
+                    all.push(Self { table, records: contents.records, backup: &before.backup, place });
+                }
+            }
+        }
+        all
+    }
+
+    /// The first entry of each table.
+    pub(super) fn once_each(emptied: &[Self]) -> Vec<Self> {
+        let mut seen = BTreeSet::new();
+        emptied.iter().filter(|it| seen.insert(it.table)).copied().collect()
+    }
+
+    /// `None` if the table was dropped, or has half as many records again at the end of the history.
+    pub(super) fn warning(&self, history: &[HistoryEntry]) -> Option<String> {
+        let now = history.last()?.contents.tables.get(self.table)?.records;
+        let Self { table, records, .. } = *self;
+        let time = time_text(self.backup.created_unix_ms);
+        (now < records.div_ceil(2)).then(|| {
+            format!(
+                "table {table} has become empty after the scheduled backup of {time}, which has {records} of its records; \
+                 `store-admin restore LOCATION --at {time} --table {table}` reads that backup"
+            )
+        })
+    }
+}
+
+/// What is kept of a history, by places in the history.
+pub(super) struct Retention {
+    pub(super) backups: BTreeSet<usize>,
+    /// Also the marker after each backup that is kept for an emptied table: only that marker shows the loss.
+    pub(super) markers: BTreeSet<usize>,
+    /// About the largest loss that is not made up yet.
+    pub(super) warning: Option<String>,
+}
+
+impl Retention {
+    pub(super) fn of(history: &[HistoryEntry], schedule: &BackupSchedule) -> Self {
+        let present = history.iter().enumerate().rev().filter(|(_, entry)| entry.is_present);
+        let newest_first: Vec<_> = present.map(|(place, entry)| (place, &entry.backup)).collect();
+        let keep = schedule.keep as usize;
+        let recent: BTreeSet<_> = newest_first.iter().take(keep).map(|(place, _)| *place).collect();
+
+        let mut backups = recent.clone();
+        // A cluster of ram tables is empty after a restart, and keeps its id.
+        let with_records = newest_first.iter().filter(|(_, backup)| backup.records > 0);
+        backups.extend(with_records.take(keep).map(|(place, _)| *place));
+        backups.extend(last_of_periods(&newest_first, 1, schedule.keep_daily));
+        backups.extend(last_of_periods(&newest_first, 7, schedule.keep_weekly));
+
+        let mut emptied = kept_for_emptied_tables(history, &recent, schedule.keep_emptied);
+        backups.extend(emptied.iter().map(|it| it.place));
+        let mut markers = backups.clone();
+        markers.extend(emptied.iter().map(|it| it.place + 1));
+
+        let oldest_recent = recent.first().and_then(|place| history.get(*place));
+        let recent_since_ms = oldest_recent.map_or(0, |entry| entry.backup.created_unix_ms);
+        emptied.retain(|it| recent_since_ms.saturating_sub(it.backup.created_unix_ms) <= WARN_FOR_MS);
+        emptied.sort_by_key(|it| Reverse(it.records));
+        Self { backups, markers, warning: emptied.iter().find_map(|it| it.warning(history)) }
+    }
+}
+
+/// The last backup of each day or week, for the latest `count` days or weeks that have a backup.
+fn last_of_periods(newest_first: &[(usize, &StoredBackup)], days: u64, count: u32) -> Vec<usize> {
+    let mut seen = BTreeSet::new();
+    let lasts = newest_first.iter().filter(|(_, backup)| {
+        seen.insert((backup.created_unix_ms / DAY_MS + DAYS_SINCE_MONDAY_IN_1970) / days)
+    });
+    lasts.take(count as usize).map(|(place, _)| *place).collect()
+}
+
+/// The losses for which backups beyond the recent backups are kept; they name at most `count` backups.
+///
+/// The largest and the latest losses take turns, and a table stands once in each of the two rows. So a queue that runs empty
+/// again and again displaces neither another table's backup nor its own fullest backup.
+fn kept_for_emptied_tables<'h>(
+    history: &'h [HistoryEntry],
+    recent: &BTreeSet<usize>,
+    count: u32,
+) -> Vec<EmptiedTable<'h>> {
+    let mut all = EmptiedTable::all_in(history);
+    let latest = EmptiedTable::once_each(&all);
+    all.sort_by_key(|it| Reverse(it.records));
+    let largest = EmptiedTable::once_each(&all);
+
+    let mut places = BTreeSet::new();
+    let mut kept = Vec::new();
+    for emptied in largest.into_iter().zip(latest).flat_map(|(large, late)| [large, late]) {
+        let has_room = places.len() < count as usize || places.contains(&emptied.place);
+        if has_room && !recent.contains(&emptied.place) {
+            places.insert(emptied.place);
+            kept.push(emptied);
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use tabularaft_store::BackupHeader;
+
+    use super::*;
+    use crate::admin::scheduled::contents::TableContents;
+
+    /// Applies the retention after each backup, as the job does.
+    struct Archive {
+        schedule: BackupSchedule,
+        history: Vec<HistoryEntry>,
+        taken: u64,
+    }
+
+    impl Archive {
+        fn new(keep: u32) -> Self {
+            Self {
+                schedule: BackupSchedule { keep, ..BackupSchedule::new("") },
+                history: Vec::new(),
+                taken: 0,
+            }
+        }
+
+        /// Takes a backup of the tables `t0`, `t1`, … with these numbers of records. Returns the warning.
+        fn take(&mut self, unix_ms: u64, records: &[u64]) -> Option<String> {
+            let mut backup = StoredBackup::new(&BackupHeader::default(), unix_ms, records.iter().sum());
+            backup.rank = Some(self.taken);
+            self.taken += 1;
+            let tables = records.iter().enumerate().map(|(number, records)| {
+                (format!("t{number}"), TableContents { records: *records, ..TableContents::default() })
+            });
+            let contents = Arc::new(BackupContents { tables: tables.collect() });
+            self.history.push(HistoryEntry { backup, is_present: true, contents });
+
+            let retention = Retention::of(&self.history, &self.schedule);
+            let kept = retention.markers.iter().map(|place| HistoryEntry {
+                is_present: retention.backups.contains(place),
+                ..self.history[*place].clone()
+            });
+            self.history = kept.collect();
+            retention.warning
+        }
+
+        /// The numbers of the backups that are there, from 0.
+        fn kept(&self) -> Vec<u64> {
+            self.history.iter().filter(|it| it.is_present).filter_map(|it| it.backup.rank).collect()
+        }
+    }
+
+    #[test]
+    fn the_backup_before_a_loss_outlasts_new_records_and_a_queue_that_runs_empty() {
+        let mut archive = Archive::new(2);
+        archive.take(0, &[1_000, 1, 0]);
+        assert_eq!(archive.take(1, &[0, 1, 0]), None);
+        assert!(archive.take(2, &[0, 1, 0]).unwrap().contains("table t0"));
+        for time in 3..100 {
+            archive.take(time, &[time % 2, 1, time % 3 * 5_000]);
+        }
+        for time in 100..104 {
+            assert_eq!(archive.take(time, &[2_000, 1, 20_000]), None);
+        }
+        assert_eq!(archive.kept(), [0, 97, 98, 102, 103]);
+    }
+
+    #[test]
+    fn the_warning_ends_after_a_week_and_the_backup_stays() {
+        let mut archive = Archive::new(1);
+        archive.take(0, &[5, 1]);
+        assert!(archive.take(7 * DAY_MS, &[0, 1]).is_some());
+        assert_eq!(archive.take(400 * DAY_MS, &[0, 1]), None);
+        assert_eq!(archive.kept(), [0, 2]);
+    }
+
+    #[test]
+    fn the_last_backups_of_days_and_weeks_are_kept_whatever_the_clock_says() {
+        let mut archive = Archive::new(1);
+        archive.schedule.keep_daily = 3;
+        archive.schedule.keep_weekly = 3;
+        // Two backups a day, up to a Wednesday. The days 10 and 17 are Sundays.
+        for half_day in 0..42 {
+            archive.take(half_day * DAY_MS / 2, &[1]);
+        }
+        assert_eq!(archive.kept(), [21, 35, 37, 39, 41]);
+
+        archive.take(400 * DAY_MS, &[1]);
+        assert_eq!(archive.kept(), [35, 39, 41, 42]);
+        for day in 21..50 {
+            archive.take(day * DAY_MS, &[1]);
+        }
+        assert!(!archive.kept().contains(&42));
+    }
+
+    proptest! {
+        #[test]
+        fn the_newest_backups_and_the_largest_loss_are_kept_within_the_bound(
+            taken in proptest::collection::vec(proptest::collection::vec(0..3_u64, 4), 1..40),
+            keep in 1..4_u32,
+            keep_emptied in 0..4_u32,
+        ) {
+            let mut archive = Archive::new(keep);
+            archive.schedule.keep_emptied = keep_emptied;
+            archive.take(0, &[1_000]);
+            archive.take(1, &[0]);
+            for records in &taken {
+                archive.take(archive.taken, records);
+                prop_assert!(archive.kept().len() as u32 <= 2 * keep + keep_emptied);
+                prop_assert!(archive.history.len() as u32 <= 2 * (keep + keep_emptied));
+            }
+
+            let kept = archive.kept();
+            prop_assert!((0..archive.taken).rev().take(keep as usize).all(|number| kept.contains(&number)));
+            let with_records = taken.iter().enumerate().rev().filter(|(_, records)| records.iter().sum::<u64>() > 0);
+            let is_kept = with_records.take(keep as usize).all(|(number, _)| kept.contains(&(number as u64 + 2)));
+            prop_assert!(is_kept);
+            prop_assert!(keep_emptied == 0 || kept.contains(&0));
+        }
+    }
+}

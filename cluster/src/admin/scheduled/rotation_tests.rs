@@ -1,0 +1,218 @@
+//! Storing, pruning and choosing together, in a folder whose reads and deletions can fail.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bytes::Bytes;
+use futures::{StreamExt as _, stream};
+use tabularaft_store::{BackupHeader, BackupWriter, LogIndex};
+
+use super::folder::Folder;
+use super::location::BackupLocation;
+use super::rotation::Rotation;
+use super::schedule::BackupSchedule;
+use super::storage::{BackupStorage, Done, Pieces};
+use super::stored::StoredBackup;
+use crate::admin::backup::BackupFailure;
+
+const YEAR_MS: u64 = 365 * 86_400_000;
+
+struct FaultyFolder {
+    folder: Folder,
+    refuses_reads: AtomicBool,
+    refuses_deletions: AtomicBool,
+}
+
+fn refusal<'a, T: 'a>() -> Done<'a, T> {
+    Box::pin(async { Err(BackupFailure::Location("refused".to_owned())) })
+}
+
+impl BackupStorage for FaultyFolder {
+    fn list(&self) -> Done<'_, Vec<(String, u64)>> {
+        self.folder.list()
+    }
+
+    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>) -> Done<'a> {
+        self.folder.write(name, pieces)
+    }
+
+    fn read<'a>(&'a self, name: &'a str) -> Done<'a, Pieces<'a>> {
+        if self.refuses_reads.load(Ordering::Relaxed) { refusal() } else { self.folder.read(name) }
+    }
+
+    fn delete<'a>(&'a self, name: &'a str) -> Done<'a> {
+        if self.refuses_deletions.load(Ordering::Relaxed) { refusal() } else { self.folder.delete(name) }
+    }
+}
+
+/// A location that keeps three backups.
+struct Site {
+    dir: tempfile::TempDir,
+    storage: Arc<FaultyFolder>,
+    rotation: Rotation,
+}
+
+fn header(log_index: u64) -> BackupHeader {
+    BackupHeader {
+        cluster_name: "shop".to_owned(),
+        cluster_id: 1,
+        log_index: LogIndex(log_index),
+        ..Default::default()
+    }
+}
+
+fn file(header: &BackupHeader, is_damaged: bool) -> Vec<u8> {
+    let (mut bytes, _) = BackupWriter::new("test", Vec::new(), header, Vec::new()).unwrap().finish().unwrap();
+    *bytes.last_mut().unwrap() ^= u8::from(is_damaged);
+    bytes
+}
+
+impl Site {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let storage = Arc::new(FaultyFolder {
+            folder: Folder(dir.path().to_owned()),
+            refuses_reads: AtomicBool::new(false),
+            refuses_deletions: AtomicBool::new(false),
+        });
+        let location = BackupLocation { text: "test".to_owned(), storage: storage.clone(), named: None };
+        Self { dir, storage, rotation: Rotation::new(location) }
+    }
+
+    async fn take(&self, log_index: u64, unix_ms: u64, is_damaged: bool) -> Result<(), BackupFailure> {
+        let header = header(log_index);
+        let before = self.rotation.location.listing().await?;
+        let pieces = stream::iter([Ok(Bytes::from(file(&header, is_damaged)))]).boxed();
+        let new =
+            self.rotation.store(&before, StoredBackup::new(&header, unix_ms, 1), &header, pieces).await?;
+        self.rotation.prune(&new, &BackupSchedule { keep: 3, ..BackupSchedule::new("") }).await.map(drop)
+    }
+
+    /// As release 0.1.2 has stored a backup. Returns its name.
+    fn put_unmarked(&self, header: &BackupHeader, unix_ms: u64, is_damaged: bool) -> String {
+        let name = StoredBackup::new(header, unix_ms, 1).name;
+        fs::write(self.dir.path().join(&name), file(header, is_damaged)).unwrap();
+        name
+    }
+
+    fn refuse(&self, reads: bool, deletions: bool) {
+        self.storage.refuses_reads.store(reads, Ordering::Relaxed);
+        self.storage.refuses_deletions.store(deletions, Ordering::Relaxed);
+    }
+
+    async fn times(&self) -> Vec<u64> {
+        self.rotation.location.list().await.unwrap().iter().map(|backup| backup.created_unix_ms).collect()
+    }
+
+    async fn chosen_time(&self, until_unix_ms: Option<u64>) -> u64 {
+        self.rotation.location.newest(None, until_unix_ms).await.unwrap().created_unix_ms
+    }
+}
+
+#[tokio::test]
+async fn uploads_that_were_not_verified_are_not_chosen_and_push_out_no_backup() {
+    let site = Site::new();
+    for time in 1..=3 {
+        site.take(time, time, false).await.unwrap();
+    }
+    site.take(4, 4, true).await.unwrap_err();
+    site.refuse(true, false);
+    site.take(5, 5, false).await.unwrap_err();
+    assert_eq!(site.times().await, [1, 2, 3]);
+
+    site.refuse(true, true);
+    for time in 6..=9 {
+        site.take(time, time, true).await.unwrap_err();
+    }
+    assert_eq!(site.chosen_time(None).await, 3);
+    site.refuse(false, false);
+    let chosen = site.rotation.location.choose(None, None).await.unwrap();
+    assert_eq!((chosen.backup.created_unix_ms, chosen.warnings.len()), (3, 4));
+
+    site.take(10, 10, false).await.unwrap();
+    assert_eq!(site.times().await, [2, 3, 10]);
+    assert_eq!(fs::read_dir(site.dir.path()).unwrap().count(), 6, "three backups and their markers");
+}
+
+#[tokio::test]
+async fn neither_a_clock_nor_a_log_that_goes_back_changes_the_order() {
+    let site = Site::new();
+    site.take(100, 1, false).await.unwrap();
+    site.take(200, YEAR_MS, false).await.unwrap();
+    site.take(300, 3, false).await.unwrap();
+    assert_eq!(site.times().await, [1, YEAR_MS, 3]);
+    assert_eq!(site.chosen_time(None).await, 3);
+    assert_eq!(site.chosen_time(Some(YEAR_MS)).await, YEAR_MS);
+
+    site.take(50, 4, false).await.unwrap();
+    site.take(60, 5, false).await.unwrap();
+    assert_eq!(site.times().await, [3, 4, 5]);
+    assert_eq!(site.chosen_time(None).await, 5);
+}
+
+#[tokio::test]
+async fn backups_without_markers_are_ordered_verified_and_then_counted() {
+    let site = Site::new();
+    for (log_index, unix_ms) in [(1, YEAR_MS), (2, 2), (3, 3)] {
+        site.put_unmarked(&header(log_index), unix_ms, false);
+    }
+    site.put_unmarked(&header(4), 4, true);
+    assert_eq!(site.times().await, [YEAR_MS, 2, 3, 4]);
+    assert_eq!(site.chosen_time(None).await, 3);
+
+    site.refuse(true, false);
+    site.rotation.location.choose(None, None).await.unwrap_err();
+    site.refuse(false, false);
+    site.take(5, 5, false).await.unwrap();
+    assert_eq!(site.times().await, [2, 3, 5]);
+    assert!(site.rotation.location.list().await.unwrap().iter().all(|backup| backup.verified));
+}
+
+#[tokio::test]
+async fn a_backup_that_was_cut_short_after_its_verification_is_passed_over() {
+    let site = Site::new();
+    site.take(1, 1, false).await.unwrap();
+    site.take(2, 2, false).await.unwrap();
+    let newest = site.rotation.location.newest(None, None).await.unwrap();
+    fs::write(site.dir.path().join(newest.name), b"").unwrap();
+    assert_eq!(site.chosen_time(None).await, 1);
+}
+
+#[tokio::test]
+async fn another_cluster_of_the_name_keeps_its_backups_and_counts_for_the_epoch() {
+    let site = Site::new();
+    site.put_unmarked(&BackupHeader { cluster_id: 2, recoveries: 4, ..header(1) }, 1, false);
+    site.put_unmarked(
+        &BackupHeader { cluster_name: "mail".into(), cluster_id: 3, recoveries: 9, ..header(1) },
+        2,
+        false,
+    );
+    for time in 3..=7 {
+        site.take(time, time, false).await.unwrap();
+    }
+    assert_eq!(site.times().await, [1, 2, 5, 6, 7]);
+
+    let location = &site.rotation.location;
+    assert!(location.choose(Some("shop"), None).await.unwrap_err().to_string().contains("--cluster"));
+    let chosen = location.choose(Some(&format!("{:032x}", 1)), Some(5)).await.unwrap();
+    assert_eq!((chosen.backup.created_unix_ms, chosen.highest_epoch), (5, 4));
+
+    let named = BackupLocation::open(&format!("{}/{}", site.dir.path().display(), chosen.backup.name), false)
+        .unwrap();
+    let by_name = named.choose(None, None).await.unwrap();
+    assert_eq!((by_name.backup.name, by_name.highest_epoch), (chosen.backup.name, 4));
+}
+
+#[tokio::test]
+async fn a_missing_folder_has_no_backups_and_one_that_cannot_be_listed_is_a_failure() {
+    let site = Site::new();
+    let name = site.put_unmarked(&header(1), 1, false);
+    assert!(site.rotation.location.has_backups_of("shop").await.unwrap());
+    assert!(!site.rotation.location.has_backups_of("mail").await.unwrap());
+
+    let missing = BackupLocation::open(&site.dir.path().join("missing").to_string_lossy(), false).unwrap();
+    assert!(!missing.has_backups_of("shop").await.unwrap());
+    fs::rename(site.dir.path().join(name), site.dir.path().join("missing")).unwrap();
+    missing.has_backups_of("shop").await.unwrap_err();
+}

@@ -1,0 +1,128 @@
+//! A bucket against a server on loopback that gives prepared answers.
+
+use bytes::Bytes;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
+
+use super::bucket::Bucket;
+use super::cause::TlsFailure;
+use crate::admin::scheduled::storage::BackupStorage as _;
+use crate::base::runtime;
+
+const KEY_ID: &str = "the-key-id";
+const KEY: &str = "the-secret";
+
+fn answer(status: u16, headers: &str, body: &str) -> String {
+    format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n{headers}\r\n{body}", body.len())
+}
+
+fn error(status: u16, code: &str, message: &str) -> String {
+    answer(status, "", &format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>"))
+}
+
+/// Gives one answer on each connection, and notes the head of each request.
+async fn serve(listener: TcpListener, answers: &[String], heads: &mut Vec<String>) {
+    for answer in answers {
+        let mut connection = BufReader::new(listener.accept().await.unwrap().0);
+        let mut head = String::new();
+        while connection.read_line(&mut head).await.unwrap() > 2 {}
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+        let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
+        connection.read_exact(&mut body).await.unwrap();
+        heads.push(head);
+        connection.write_all(answer.as_bytes()).await.unwrap();
+    }
+    drop(listener);
+    std::future::pending().await
+}
+
+/// The result of the work, and the heads of its requests.
+async fn against<T>(answers: &[String], work: impl AsyncFnOnce(&Bucket) -> T) -> (T, Vec<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let variables = [
+        ("AWS_ACCESS_KEY_ID".to_owned(), KEY_ID.to_owned()),
+        ("AWS_SECRET_ACCESS_KEY".to_owned(), KEY.to_owned()),
+        ("AWS_ENDPOINT_URL".to_owned(), format!("http://{}", listener.local_addr().unwrap())),
+    ];
+    let bucket = Bucket::with_variables("b", "p", &variables.into(), false).unwrap();
+    let mut heads = Vec::new();
+    let done = runtime::unless(serve(listener, answers, &mut heads), work(&bucket)).await;
+    (done.unwrap(), heads)
+}
+
+#[tokio::test]
+async fn a_download_continues_after_any_number_of_breaks() {
+    let text = "0123456789";
+    // Each answer ends after one byte.
+    let answers: Vec<_> = (0..text.len())
+        .map(|at| {
+            let status = if at == 0 { 200 } else { 206 };
+            let whole = answer(status, &format!("Content-Range: bytes {at}-9/10\r\n"), &text[at..]);
+            whole[..whole.len() - (9 - at)].to_owned()
+        })
+        .collect();
+    let (pieces, heads) =
+        against(&answers, async |bucket| bucket.read("f").await?.try_collect::<Vec<_>>().await).await;
+    assert_eq!(pieces.unwrap().concat(), text.as_bytes());
+    assert!(heads[9].contains("range: bytes=9-"), "{heads:?}");
+}
+
+#[tokio::test]
+async fn a_file_is_deleted_without_a_bulk_request_and_may_be_gone_already() {
+    let (deleted, heads) =
+        against(&[error(404, "NoSuchKey", "")], async |bucket| bucket.delete("f").await).await;
+    deleted.unwrap();
+    assert!(heads[0].starts_with("DELETE /b/p/f "), "{heads:?}");
+}
+
+#[tokio::test]
+async fn a_failure_has_its_cause_and_neither_a_credential_nor_the_endpoint() {
+    let leak = format!("Key {KEY_ID} with {KEY} and 'ASIAOFTHEMACHINE00001' at 127.0.0.1 is bad");
+    let foreign =
+        "<ListBucketResult><CommonPrefixes><Prefix>p//</Prefix></CommonPrefixes></ListBucketResult>";
+    for (answer, expected) in [
+        (
+            error(403, "SignatureDoesNotMatch", &leak),
+            "403 SignatureDoesNotMatch (Key *** with *** and '***' at *** is bad)",
+        ),
+        (answer(301, "x-amz-bucket-region: eu-west-1\r\n", ""), "region eu-west-1"),
+        (answer(307, "Location: http://127.0.0.1:1/\r\n", ""), "307; redirects are not followed"),
+        (answer(200, "", foreign), "p//"),
+    ] {
+        let (listed, _) = against(&[answer], async |bucket| bucket.list().await).await;
+        let why = listed.unwrap_err().to_string();
+        assert!(why.contains(expected), "{why}");
+        assert!(![KEY_ID, KEY, "127.0.0.1"].iter().any(|secret| why.contains(secret)), "{why}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_upload_names_its_cause_also_inside_a_success() {
+    let begun = answer(
+        200,
+        "",
+        "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>",
+    );
+    let locked = error(400, "InvalidRequest", "Content-MD5 is required with Object Lock parameters");
+    let denied = error(200, "AccessDenied", "Access Denied");
+    for (answers, expected) in [
+        (vec![begun.clone(), locked], "AWS_CHECKSUM_ALGORITHM=sha256"),
+        (vec![begun, answer(200, "ETag: x\r\n", ""), denied], "200 AccessDenied (Access Denied)"),
+    ] {
+        let pieces = stream::iter([Ok(Bytes::from_static(b"backup"))]).boxed();
+        let (written, _) = against(&answers, async |bucket| bucket.write("f", pieces).await).await;
+        let why = written.unwrap_err().to_string();
+        assert!(why.contains(expected), "{why}");
+    }
+}
+
+#[test]
+fn a_certificate_for_another_host_is_explained_without_the_host() {
+    use tokio_rustls::rustls::{CertificateError, Error};
+
+    let expected = "hidden.invalid".try_into().unwrap();
+    let error = Error::from(CertificateError::NotValidForNameContext { expected, presented: Vec::new() });
+    let why = TlsFailure::of(&error).to_string();
+    assert!(why.contains("subjectAltName") && !why.contains("hidden"), "{why}");
+}
