@@ -193,9 +193,11 @@ impl<'a> Applier<'a> {
         Ok(())
     }
 
-    /// A version for a local change, greater than every one before it on this node.
+    /// A version for a local change, greater than every one before it on this node. Local versions jump with the
+    /// cluster's at a founding, a recovery and a restore.
     pub fn next_local_version(&mut self) -> u64 {
-        self.state.local.next_version()
+        let versions_begin = self.state.cluster.system.versions_begin();
+        self.state.local.next_version_above(versions_begin)
     }
 
     fn check_local(&self, effect: &Effect) -> Result<(), StoreError> {
@@ -311,6 +313,8 @@ impl State {
                 let in_present_form = |old| in_present_form(&table.def, table.upgrade.as_deref(), old);
                 self.recorder.record(&table.def, &table.layout, effect, changed.old.map(in_present_form));
             }
+        } else {
+            self.recorder.skip(id, index);
         }
         self.note_changed(id);
         Ok(())
@@ -318,8 +322,8 @@ impl State {
 
     /// Deletes every record under a key of a bag; while the table is being loaded, the effect is buffered.
     fn delete_key(&mut self, index: u64, id: TableId, effect: Effect) -> Result<(), StoreError> {
-        let Some(table) = self.tables.get(&id).filter(|table| index >= table.from) else { return Ok(()) };
-        if table.loading.is_some() {
+        let Some(table) = self.tables.get(&id) else { return Ok(()) };
+        if table.loading.is_some() || index < table.from {
             return self.apply_record(index, id, effect, false);
         }
         on_records(table.records_under(&effect), effect, |deletion| {

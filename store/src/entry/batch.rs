@@ -12,6 +12,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{IndexDef, IndexOn, SchemaChange};
 
 use crate::entry::effect::Effect;
@@ -127,6 +128,7 @@ impl Effect {
     pub fn feature_level(&self) -> u8 {
         let is_over_paths = |index: &IndexDef| matches!(index.on, IndexOn::Fields(_));
         match self {
+            Effect::Layout(LayoutChange::Planned(..)) => feature_level::EPOCHS,
             Effect::Layout(change) if change.layout().has_details() => feature_level::DECLARATIONS,
             Effect::Layout(_) => feature_level::LAYOUTS,
             Effect::Schema(SchemaChange::CreateTable(def)) if def.indexes.iter().any(is_over_paths) => {
@@ -136,6 +138,7 @@ impl Effect {
                 feature_level::LAYOUTS
             }
             Effect::Member(MemberChange::RaiseLevel { level, .. }) => *level,
+            Effect::Member(MemberChange::RaiseEpoch { .. }) => feature_level::EPOCHS,
             _ => feature_level::FIRST,
         }
     }

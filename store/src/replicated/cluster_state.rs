@@ -11,7 +11,7 @@ use crate::entry::request::{Decided, RequestId, Seen};
 use crate::os::checksummed::{self, SealError};
 use crate::replicated::dedup_window::Windows;
 use crate::replicated::feature_level;
-use crate::replicated::membership::SystemState;
+use crate::replicated::membership::{Epochs, SystemState};
 use crate::replicated::version_clock::VersionClock;
 
 /// More versions than there are in one segment of the log, which has 64 MiB and is synced before the next one begins: an
@@ -90,13 +90,22 @@ impl ClusterState {
 
     /// The bytes of this state, sealed with its feature level as the format version.
     pub(crate) fn seal(&self) -> Vec<u8> {
-        checksummed::seal(self.system.feature_level(), self)
+        match self.system.feature_level() {
+            level @ feature_level::EPOCHS.. => checksummed::seal(level, &(self, &self.system.epochs)),
+            level => checksummed::seal(level, self),
+        }
     }
 
     pub(crate) fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
         let known = bytes.first().copied().filter(|level| feature_level::is_known(*level));
-        let mut state: Self = checksummed::unseal(known.unwrap_or(feature_level::NEWEST), bytes)?;
-        Arc::make_mut(&mut state.system).raised_to = known.filter(|level| *level > feature_level::FIRST);
+        let (mut state, epochs): (Self, Epochs) = match known.unwrap_or(feature_level::NEWEST) {
+            level @ feature_level::EPOCHS.. => checksummed::unseal(level, bytes)?,
+            level => (checksummed::unseal(level, bytes)?, Epochs::default()),
+        };
+
+        let system = Arc::make_mut(&mut state.system);
+        system.raised_to = known.filter(|level| *level > feature_level::FIRST);
+        system.epochs = epochs;
         Ok(state)
     }
 }
@@ -238,6 +247,6 @@ mod tests {
     fn a_state_of_a_newer_build_is_refused_by_name() {
         let sealed = checksummed::seal(7, &0u8);
         let refused = ClusterState::unseal(&sealed).unwrap_err();
-        assert_eq!(refused, SealError::NewerFormat { found: 7, newest: 3 });
+        assert_eq!(refused, SealError::NewerFormat { found: 7, newest: feature_level::NEWEST.into() });
     }
 }

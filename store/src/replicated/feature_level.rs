@@ -16,8 +16,13 @@ pub const LAYOUTS: u8 = 2;
 /// Release 0.1.2 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const DECLARATIONS: u8 = 3;
 
+/// The cluster has an epoch, and its versions begin at the time of its founding or recovery. A contraction or a
+/// transformation logs the resulting definition, and a table remembers the record versions that it has passed without a
+/// migration.
+pub const EPOCHS: u8 = 4;
+
 /// The newest level that this build understands. New clusters start at it.
-pub const NEWEST: u8 = DECLARATIONS;
+pub const NEWEST: u8 = EPOCHS;
 
 /// A level that no release has, with which tests raise the level of a cluster.
 #[cfg(feature = "test-hooks")]

@@ -104,13 +104,24 @@ pub enum MemberChange {
         /// member: another one may run an older release.
         understood_by: Vec<Incarnation>,
     },
+    /// The [epoch](crate::SystemState::epoch) rises, and versions jump, before the records of another cluster are
+    /// restored. Since feature level 4.
+    RaiseEpoch {
+        /// The epoch from now on, unless the cluster has a higher one.
+        at_least: u16,
+        /// The time from which versions count, in milliseconds since 1970, unless they count from a later one.
+        at_unix_ms: u64,
+    },
 }
 
 impl MemberChange {
     /// The one member that it changes; `None` if it is about the whole cluster.
     pub fn member(&self) -> Option<NodeId> {
         match self {
-            Self::Bootstrap { .. } | Self::Recover { .. } | Self::RaiseLevel { .. } => None,
+            Self::Bootstrap { .. }
+            | Self::Recover { .. }
+            | Self::RaiseLevel { .. }
+            | Self::RaiseEpoch { .. } => None,
             Self::Status { of, .. } | Self::Draining { of, .. } => Some(of.node),
             Self::Admit { node, .. }
             | Self::Started { node, .. }

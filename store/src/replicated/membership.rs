@@ -40,6 +40,18 @@ pub struct RemovedMember {
     pub reason: RemovalReason,
 }
 
+/// What feature level 4 stores about the [epoch](SystemState::epoch).
+///
+/// Persistent: the order of the fields is the format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Epochs {
+    /// Each epoch above the number of recoveries that the cluster has had under its present id, with the log index from
+    /// which the epoch holds. Both ascend.
+    pub(super) rises: Vec<(LogIndex, u16)>,
+    /// The time in the first version of the present history, in milliseconds since 1970. It never falls.
+    pub(super) began_unix_ms: u64,
+}
+
 /// The cluster and its members at one log index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Default)]
 pub struct SystemState {
@@ -56,6 +68,9 @@ pub struct SystemState {
     /// The feature level, if it has risen. It is stored as the format version of the state.
     #[serde(skip)]
     pub(super) raised_to: Option<u8>,
+    /// Stored behind the state, and only from feature level 4, so that the lower levels keep their bytes.
+    #[serde(skip)]
+    pub(super) epochs: Epochs,
 }
 
 /// Why a change of members does not apply. The state is unchanged then, on every node.
@@ -127,6 +142,20 @@ pub enum MemberError {
         /// Its name.
         name: NodeName,
     },
+    /// The change needs a higher feature level.
+    #[error(transparent)]
+    LevelTooLow(#[from] LevelTooLow),
+    /// The versions of an epoch would not fit into 64 bits.
+    #[error(
+        "epoch {epoch} at {unix_ms} ms since 1970 leaves too few of the 64-bit versions: use a lower epoch, and check \
+         the clock"
+    )]
+    NoVersionsLeft {
+        /// The epoch.
+        epoch: u16,
+        /// The time from which its versions would count, in milliseconds since 1970.
+        unix_ms: u64,
+    },
 }
 
 impl SystemState {
@@ -156,6 +185,9 @@ impl SystemState {
             MemberChange::MayVote { node, may_vote } => next.member_mut(*node)?.may_vote = *may_vote,
             MemberChange::Purged { node, .. } => next.member_mut(*node)?.purged_at = Some(at),
             MemberChange::RaiseLevel { level, understood_by } => next.raise_level(*level, understood_by)?,
+            MemberChange::RaiseEpoch { at_least, at_unix_ms } => {
+                next.raise_epoch(*at_least, *at_unix_ms, at)?
+            }
         }
         Ok(next)
     }
@@ -204,7 +236,7 @@ impl SystemState {
             Some(cluster) => Err(MemberError::AlreadyFounded { name: cluster.name.clone() }),
             None => {
                 self.cluster = Some(Cluster { id, name: name.to_owned(), formed_at_unix_ms });
-                Ok(())
+                self.begin_history(0, formed_at_unix_ms)
             }
         }
     }

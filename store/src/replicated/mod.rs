@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster_state;
 pub(crate) mod dedup_window;
+mod epoch;
 pub mod feature_level;
 pub(crate) mod member;
 pub(crate) mod member_change;

@@ -7,10 +7,6 @@ use super::member::RemovalReason;
 use crate::entry::position::LogIndex;
 use crate::replicated::membership::{Cluster, MemberError, SystemState};
 
-/// How many versions there are from one recovery to the next, as a power of two: at a million writes a second they last
-/// for nine years.
-const VERSIONS_PER_RECOVERY_BITS: u32 = 48;
-
 /// One recovery from the loss of a majority: the record that stays in the cluster's state.
 ///
 /// Persistent: the order of the fields is the format; never change it.
@@ -53,16 +49,12 @@ impl SystemState {
         for id in others {
             self.remove(id, RemovalReason::Recovery, at)?;
         }
+
+        // Before the recovery is recorded, which would count as an epoch too.
+        let epoch = self.epoch().saturating_add(1);
         self.cluster = Some(Cluster { id: cluster_id, ..former });
         self.recoveries.push(Recovery { former_id: former.id, cluster_id, at, at_unix_ms, by, without });
-        Ok(())
-    }
-
-    /// Every version that is given from now on is greater than this one, and every version that was given before
-    /// the last recovery is less, including those that lost members gave and that this node does not know. So
-    /// versions are ordered by the number of recoveries, and then by the writes since.
-    pub(crate) fn versions_begin(&self) -> u64 {
-        (self.recoveries.len() as u64).min(u64::from(u16::MAX)) << VERSIONS_PER_RECOVERY_BITS
+        self.begin_history(epoch, at_unix_ms)
     }
 
     /// Whether this cluster once had that id.

@@ -76,8 +76,8 @@ impl LocalTables {
         }
     }
 
-    pub(crate) fn next_version(&mut self) -> u64 {
-        self.version += 1;
+    pub(crate) fn next_version_above(&mut self, floor: u64) -> u64 {
+        self.version = self.version.max(floor) + 1;
         self.version
     }
 

@@ -14,9 +14,9 @@ const GROUP: u32 = crate::engine::rpc::message::GROUP;
 /// A position in the changes of one cluster: every change up to it has been returned. It means the same on every
 /// node.
 ///
-/// Positions are ordered by the number of times that the cluster was recovered from the loss of its majority, and
-/// then by log index. As text, and in JSON, a position is a token that names its cluster too, so that it is
-/// refused in another one; tokens are ordered as their positions are.
+/// Positions are ordered by the cluster's [epoch](crate::Node::epoch), and then by log index. As text, and in JSON, a
+/// position is a token that names its cluster too, so that it is refused in another one; tokens are ordered as their
+/// positions are.
 ///
 /// ```
 /// use tabularaft::ClusterPosition;
@@ -54,7 +54,7 @@ impl ClusterPosition {
     pub(crate) fn new(system: &SystemState, entry: Option<Position>) -> Self {
         let entry = entry.unwrap_or_default();
         Self {
-            recoveries: u16::try_from(system.recoveries.len()).unwrap_or(u16::MAX),
+            recoveries: system.epoch_at(entry.log_index()),
             index: entry.log_index(),
             term: entry.term,
             cluster_id: system.cluster.as_ref().map_or(0, |cluster| cluster.id),
@@ -70,18 +70,12 @@ impl ClusterPosition {
         Self { recoveries, index: entry.log_index(), term: entry.term, cluster_id }
     }
 
-    /// The same cluster, at another entry.
-    pub(super) fn at(self, entry: Option<Position>) -> Self {
-        let entry = entry.unwrap_or_default();
-        Self { index: entry.log_index(), term: entry.term, ..self }
-    }
-
     /// The log index up to which every change has been returned.
     pub fn index(&self) -> LogIndex {
         self.index
     }
 
-    /// How often the cluster had been recovered from the loss of its majority.
+    /// The [epoch](crate::Node::epoch) of the cluster at this position. Recoveries and restores raise it.
     pub fn recoveries(&self) -> u16 {
         self.recoveries
     }

@@ -15,7 +15,7 @@ use crate::engine::system::records::LockRecord;
 pub struct FencingToken {
     lock: Arc<str>,
     number: u64,
-    /// Another cluster has the same numbers, and other sessions.
+    /// Another cluster may have the same numbers, but has other sessions.
     session: u64,
 }
 
@@ -30,7 +30,7 @@ impl FencingToken {
     }
 
     /// The position of the grant among all writes of the cluster. It is greater than that of every earlier grant of any
-    /// lock, also after a recovery. A new cluster begins at a low number, even if a backup is restored into it.
+    /// lock, also after a recovery. From feature level 4, that includes a new cluster into which a backup is restored.
     pub fn number(&self) -> u64 {
         self.number
     }

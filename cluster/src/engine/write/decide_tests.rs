@@ -7,6 +7,7 @@ use bytes::Bytes;
 use tabularaft_schema::{FieldType, TableDef, TableId, TableKind};
 use tabularaft_store::{
     Batch, Effect, Incarnation, MemberChange, OpResult, Position, Store, StoreOptions, View, bag_storage_key,
+    feature_level,
 };
 
 use super::decide::Decider;
@@ -149,6 +150,20 @@ fn one_request_replaces_a_member_by_another_one_of_its_name() {
     let remove = Op::Member(MemberChange::Remove { node: 2, reason: tabularaft_store::RemovalReason::Left });
     let replaced = Request::transaction(Vec::new(), vec![admit(2), remove, admit(3)], None);
     assert!(leader.decide(&replaced).is_ok());
+}
+
+#[test]
+fn the_leader_jumps_with_the_epoch_and_not_with_a_rejected_request() {
+    let level = MemberChange::RaiseLevel { level: feature_level::EPOCHS, understood_by: Vec::new() };
+    let raise = |at_least| Op::Member(MemberChange::RaiseEpoch { at_least, at_unix_ms: 5 });
+    assert!(matches!(leader().decide(&Request::one(raise(2))), Err(Rejection::Member(_))), "below level 4");
+
+    let mut leader = leader_of(TableKind::Set, |_| vec![Effect::Member(level.clone())]);
+    leader.decide(&Request::transaction(Vec::new(), vec![raise(2), raise(u16::MAX)], None)).unwrap_err();
+    assert_eq!(leader.put(1, 1), 1);
+
+    leader.decide(&Request::one(raise(2))).unwrap();
+    assert_eq!(leader.put(1, 2), (2 << 48) + 5_001);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableId, TableKind};
 use tabularaft_store::{
     Batch, Decided, Effect, Incarnation, LabelOverride, Link, LogIndex, MemberChange, MemberStatus, OpResult,
-    RequestId, Seen,
+    RequestId, Seen, feature_level,
 };
 
 use super::harness::*;
@@ -141,4 +141,50 @@ fn every_released_format_is_read() {
     let mut builder = model.table_builder(TableId(2), of_model.def().clone(), CopyMode::Ram);
     assert!(builder.push(&read("chunk.bin")).unwrap().complete);
     builder.finish(of_model.digest().unwrap()).unwrap();
+}
+
+/// A founding at level 4, a recovery, and two restores.
+fn log_with_epochs() -> Log {
+    let changes = [
+        MemberChange::RaiseLevel { level: feature_level::EPOCHS, understood_by: Vec::new() },
+        MemberChange::Bootstrap { cluster_id: 7, cluster_name: "cluster".into(), formed_at_unix_ms: 5 },
+        MemberChange::Admit { node: 2, name: me(), address: "host:7100".into(), may_vote: true },
+        MemberChange::Recover { node: 2, cluster_id: 9, at_unix_ms: 6 },
+        MemberChange::RaiseEpoch { at_least: 3, at_unix_ms: 7 },
+        MemberChange::RaiseEpoch { at_least: 300, at_unix_ms: 1_800_000_000_000 },
+    ];
+    let mut log = Log::new();
+    for change in changes {
+        log.append(vec![Effect::Member(change)]);
+    }
+    log
+}
+
+#[test]
+fn the_epochs_of_level_4_are_read() {
+    let folder = dir().with_file_name("store-v4");
+    let log = log_with_epochs();
+    let model = diskless();
+    log.feed(&model);
+
+    let (_, batch) = log.entries.last().unwrap();
+    let snapshot_meta = model.view().snapshot_meta();
+    for (file, bytes) in [("batch.bin", batch), ("snapshot_meta.bin", &snapshot_meta)] {
+        if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(folder.join(file), bytes).unwrap();
+        }
+        assert_eq!(std::fs::read(folder.join(file)).unwrap(), bytes[..], "{file} has changed");
+        assert_eq!(bytes[0], feature_level::EPOCHS);
+    }
+
+    let data = tempfile::tempdir().unwrap();
+    let store = on_disk(data.path());
+    log.feed(&store);
+    store.close().unwrap();
+    drop(store);
+    let view = on_disk(data.path()).view();
+    assert_eq!(view.system(), model.view().system());
+    assert_eq!([3, 4, 5].map(|index| view.system().epoch_at(LogIndex(index))), [1, 3, 300]);
+    assert_eq!(view.last_version(), (300 << 48) + 1_800_000_000_000_000);
 }

@@ -1,0 +1,50 @@
+//! The epoch of a running cluster: reading it, and raising it above that of another history.
+
+use futures::future::BoxFuture;
+use tabularaft_store::{MemberChange, feature_level};
+
+use crate::base::runtime;
+use crate::base::simulation::{self, Mutation};
+use crate::engine::error::{ReadError, WriteError};
+use crate::engine::write::{Op, Rejection};
+use crate::node::handle::Node;
+use crate::node::shared::NodeShared;
+
+/// # Epochs
+impl Node {
+    /// The epoch of the cluster, as far as this node has applied the log. A local read.
+    ///
+    /// A new cluster has epoch 0. A [recovery](crate::recover) adds one, and the restore of another cluster's backup raises
+    /// the epoch above the backup's. Versions, fencing numbers and positions of a higher epoch are greater.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
+    pub fn epoch(&self) -> Result<u16, ReadError> {
+        Ok(self.inner.replica().ok_or(ReadError::Stopped)?.store.view().system().epoch())
+    }
+}
+
+/// Raises the epoch to `at_least`, unless it is higher, and returns it. Versions jump to the present time in any case, or
+/// to `not_before_unix_ms` if that is later. Rejected below feature level 4.
+pub(crate) fn raise(
+    node: &NodeShared,
+    at_least: u16,
+    not_before_unix_ms: u64,
+) -> BoxFuture<'_, Result<u16, WriteError>> {
+    Box::pin(async move {
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        // Checked here too, since a leader of an older release could not decode the request.
+        let allowed = replica.store.view().system().require_level(feature_level::EPOCHS, "raising the epoch");
+        allowed.map_err(|error| Rejection::Member(error.to_string()))?;
+
+        let at_unix_ms = clock_unix_ms().max(not_before_unix_ms);
+        node.write_op(Op::Member(MemberChange::RaiseEpoch { at_least, at_unix_ms })).await?;
+        Ok(replica.store.view().system().epoch())
+    })
+}
+
+/// The time at which a history begins. It separates the versions of histories that have the same epoch.
+pub(crate) fn clock_unix_ms() -> u64 {
+    if simulation::has(Mutation::VersionsRepeated) { 0 } else { runtime::unix_ms() }
+}
