@@ -172,7 +172,12 @@ impl Identity {
         Self::load_from(data_dir.path(), data_dir.files().as_ref())
     }
 
-    fn load_from(data_dir: &Path, files: &dyn FileSystem) -> Result<Option<Self>, IdentityError> {
+    /// The same, on any file system.
+    ///
+    /// # Errors
+    /// As [`load`](Self::load).
+    #[doc(hidden)]
+    pub fn load_from(data_dir: &Path, files: &dyn FileSystem) -> Result<Option<Self>, IdentityError> {
         let identity = FILE.read(&data_dir.join(IDENTITY), files)?;
         let failed = |source| SmallFileError::Io { path: data_dir.to_owned(), doing: "look into", source };
         if identity.is_none() && data_dir::holds_data(data_dir, files).map_err(failed)? {

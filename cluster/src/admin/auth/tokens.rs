@@ -6,7 +6,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use blake2::{Blake2s256, Digest as _};
 use futures::future::join_all;
-use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Record, TableName};
 use tabularaft_store::LogIndex;
 
@@ -25,6 +24,7 @@ use crate::engine::error::WriteError;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::system::op::SystemOp;
 use crate::engine::system::read;
+use crate::engine::system::token_record::TokenRecord;
 use crate::engine::write::{Guard, Op, Rejection, Request};
 use crate::node::shared::NodeShared;
 use crate::transport::Secret;
@@ -36,20 +36,6 @@ const TOKENS_MAX: usize = 1_000;
 const TOKEN_TABLES_MAX: usize = 256;
 /// How long a change waits until the other members have applied it.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// Persistent: the order of the fields is the format.
-#[derive(Record, Serialize, Deserialize)]
-#[record(table = "tabularaft_token", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
-struct TokenRecord {
-    #[key]
-    name: String,
-    /// The role, and for a narrower token a space and its [`TokenScope`] as JSON. A release that does not understand all of
-    /// this text takes the token for invalid, and so never for a wider one.
-    role: String,
-    /// A token is too random to be guessed, so its hash needs neither salt nor cost.
-    hash: String,
-    created_unix_ms: u64,
-}
 
 impl TokenRecord {
     /// `None`: its role or its scope is of a later release.

@@ -6,3 +6,4 @@ pub(crate) mod lock_token;
 pub(crate) mod op;
 pub(crate) mod read;
 pub(crate) mod records;
+pub(crate) mod token_record;

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use tabularaft_schema::NodeName;
-use tabularaft_store::{DataDirError, IdentityError};
+use tabularaft_store::{DataDirError, IdentityError, MemberError};
 
 use crate::base::text::joined;
-use crate::engine::error::StartError;
+use crate::engine::error::{ReadError, StartError};
 
 /// Why a recovery did not happen. The data is as it was unless the variant says otherwise.
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +55,8 @@ pub enum RecoverError {
     },
     /// The kept nodes have a majority, so the cluster needs no recovery.
     #[error(
-        "the {kept} kept of {voters} voters are a majority: start them, and remove the others with `store-admin cluster remove`"
+        "the {kept} kept of {voters} voters are a majority: start them, and remove the others with `store-admin cluster \
+         remove`. If all volumes were rolled back, name only this node, and rebuild the others from it"
     )]
     HasMajority {
         /// Voters that are kept.
@@ -63,6 +64,14 @@ pub enum RecoverError {
         /// All voters.
         voters: usize,
     },
+    /// The cluster's state does not allow a recovery.
+    #[error("the cluster cannot be recovered from this node: {0}")]
+    State(MemberError),
+    /// The access tokens of the node cannot be read, so the recovery could not report them.
+    #[error(
+        "the access tokens of this node cannot be read: {0}; recover another survivor, or restore a backup"
+    )]
+    Tokens(ReadError),
     /// The log could not be read, or written: what is written is durable, so the recovery may be tried again.
     #[error("the log of this node cannot be used: {0}")]
     Log(std::io::Error),

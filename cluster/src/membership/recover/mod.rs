@@ -1,11 +1,14 @@
-//! Recovery of a stopped node. Its public names are those of `tabularaft::recover`.
+//! Recovery of a stopped node, and the epoch that a recovery or a restore raises. The public names are those of `tabularaft::recover`.
 
+mod consequences;
 mod damaged;
+pub(crate) mod epoch;
 mod error;
 pub(crate) mod former_names;
 mod plan;
 mod survivor;
 
+pub use consequences::Consequences;
 pub use damaged::{DamagedNode, RetiredData};
 pub use error::RecoverError;
 pub use plan::{LostMember, Plan};

@@ -65,7 +65,10 @@ impl Plan {
         }
         let is_kept = |id: &NodeId| system.members.get(id).is_some_and(|member| keep.contains(&member.name));
         let (kept, voters) = (known.voters.iter().filter(|id| is_kept(id)).count(), known.voters.len());
-        if kept > voters / 2 {
+        // The only voter is a majority, but has no other way to declare that its volume was rolled back.
+        let is_sole_voter =
+            system.member_named(known.node).is_some_and(|(id, _)| known.voters.iter().eq([&id]));
+        if kept > voters / 2 && !is_sole_voter {
             return Err(RecoverError::HasMajority { kept, voters });
         }
         let lost = system.members.iter().filter(|(id, _)| !is_kept(id)).map(|(id, member)| LostMember {
@@ -121,6 +124,14 @@ impl fmt::Display for Plan {
         for table in &self.ram_tables {
             writeln!(f, "  - the content of ram table {table}, which starts empty")?;
         }
+        writeln!(f, "what may happen again, if writes are lost:")?;
+        writeln!(
+            f,
+            "  - sequences hand out the same ids: raise their counters in table tabularaft.sequence before the \
+             application starts"
+        )?;
+        writeln!(f, "  - periodic jobs repeat their runs, and messages are delivered again")?;
+        writeln!(f, "  - deleted records and revoked access tokens return")?;
         writeln!(f, "if another surviving node has a later last index, run this there instead")
     }
 }
@@ -151,7 +162,12 @@ mod tests {
     }
 
     fn plan(keep: &[&str]) -> Result<Plan, RecoverError> {
-        let (system, voters) = (three(), BTreeSet::from([1, 2, 3]));
+        plan_with_voters(&[1, 2, 3], keep)
+    }
+
+    fn plan_with_voters(voters: &[NodeId], keep: &[&str]) -> Result<Plan, RecoverError> {
+        let system = three();
+        let voters = voters.iter().copied().collect();
         let known = Known {
             node: &name("a@h"),
             system: &system,
@@ -171,6 +187,17 @@ mod tests {
             assert!(said.contains(part), "{part:?} in {said}");
         }
         assert!(said.contains("crashed") && said.contains("route"), "{said}");
+        assert!(said.contains("the same ids") && said.contains("jobs repeat"), "{said}");
+    }
+
+    #[test]
+    fn the_only_voter_may_be_recovered_but_not_from_the_data_of_its_learner() {
+        let plan = plan_with_voters(&[1], &["a@h", "b@h"]).unwrap();
+        assert_eq!(plan.rebuild, [name("b@h")]);
+        assert_eq!(plan.lost, [LostMember { name: name("c@h"), id: 3, voter: false }]);
+
+        let refused = plan_with_voters(&[2], &["a@h", "b@h"]).unwrap_err();
+        assert!(matches!(refused, RecoverError::HasMajority { kept: 1, voters: 1 }));
     }
 
     #[test]

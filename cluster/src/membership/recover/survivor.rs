@@ -1,15 +1,15 @@
-//! A stopped node that is left when the majority is permanently lost.
+//! A stopped node that is left when the majority is permanently lost, or whose volume was rolled back.
 
 use std::collections::BTreeSet;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
-use tabularaft_store::os::system::private_file;
+use tabularaft_store::os::files::{FileSystem, Opening};
 use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
 
 use super::plan::Known;
-use super::{Plan, RecoverError};
+use super::{Consequences, Plan, RecoverError, epoch};
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
@@ -21,6 +21,7 @@ use crate::node::storage::{NodeStorage, StorageSeams};
 /// A stopped node's data, opened to recover the cluster from it.
 pub struct Survivor {
     path: PathBuf,
+    disk: Arc<dyn FileSystem>,
     storage: NodeStorage,
     identity: Identity,
     opened: Opened,
@@ -36,14 +37,33 @@ impl Survivor {
     /// # Errors
     /// [`RecoverError`] if the node runs, was removed, or its data cannot be used.
     pub fn open(data_dir: &Path) -> Result<Self, RecoverError> {
+        Self::open_with(data_dir, StorageSeams::default())
+    }
+
+    /// As [`open`](Self::open), on a simulated machine.
+    #[cfg(feature = "test-hooks")]
+    #[doc(hidden)]
+    pub fn open_on(
+        data_dir: &Path,
+        disk: Arc<dyn FileSystem>,
+        threads: Arc<dyn tabularaft_store::os::threads::Threads>,
+        boot_id: String,
+    ) -> Result<Self, RecoverError> {
+        Self::open_with(
+            data_dir,
+            StorageSeams { disk, threads, boot_id: Some(boot_id), ..StorageSeams::default() },
+        )
+    }
+
+    fn open_with(data_dir: &Path, seams: StorageSeams) -> Result<Self, RecoverError> {
+        let disk = Arc::clone(&seams.disk);
         let no_node = || RecoverError::NoNode { path: data_dir.to_owned() };
-        let identity = Identity::load(data_dir)?.ok_or_else(no_node)?;
+        let identity = Identity::load_from(data_dir, disk.as_ref())?.ok_or_else(no_node)?;
         if let Some(removal) = &identity.removed {
             return Err(RecoverError::Removed { reason: removal.reason.clone() });
         }
         let config = NodeConfig { cluster_name: identity.cluster.clone(), ..NodeConfig::default() };
-        let storage =
-            NodeStorage::open(identity.node.clone(), config, Some(data_dir), StorageSeams::default())?;
+        let storage = NodeStorage::open(identity.node.clone(), config, Some(data_dir), seams)?;
         let opened = storage.begin_incarnation()?;
         let remembered = raft::replay(&opened.store, &opened.log).map_err(RecoverError::Log)?;
         // The start has not read the disc-only tables, and the other members are about to be given up for them.
@@ -51,13 +71,14 @@ impl Survivor {
             table.digest().map_err(StartError::Store)?;
         }
         let voters = remembered.voters.into_keys().collect();
-        Ok(Self { path: data_dir.to_owned(), storage, identity, opened, voters })
+        Ok(Self { path: data_dir.to_owned(), disk, storage, identity, opened, voters })
     }
 
     /// What a recovery from this node's data would do. Changes nothing.
     ///
     /// # Errors
-    /// [`RecoverError`] if the recovery makes no sense, for example because the kept nodes are a majority.
+    /// [`RecoverError`] if the recovery makes no sense, for example because the kept nodes are a majority. A sole voter
+    /// is accepted, since its volume may have been rolled back.
     pub fn plan(&self, keep: &[NodeName]) -> Result<Plan, RecoverError> {
         let view = self.opened.store.view();
         let ram = view.tables().filter(|table| table.mode() == CopyMode::Ram);
@@ -73,36 +94,61 @@ impl Survivor {
         Plan::new(known, keep)
     }
 
+    /// What would hold after a recovery, by the entries that this node knows to be committed. Changes nothing.
+    ///
+    /// # Errors
+    /// [`RecoverError`] if the cluster has no versions left, or its access tokens cannot be read.
+    pub fn consequences(&self) -> Result<Consequences, RecoverError> {
+        let view = self.opened.store.view();
+        let change = self.change(runtime::random_u128());
+        let recovered = view.system().apply(&change, view.applied_index()).map_err(RecoverError::State)?;
+        Consequences::of(&view, recovered.epoch()).map_err(RecoverError::Tokens)
+    }
+
     /// Makes this node the only member of a cluster with a new id, and leaves a record of the recovery in the data
     /// directory and in the cluster's state. Start the node as usual afterwards.
     ///
     /// # Errors
     /// [`RecoverError::Log`] if it was not completed: open the data and try again. [`RecoverError::AfterTheFact`]
-    /// if it was completed but its last step failed.
+    /// if it was completed but its last step failed. Otherwise as [`consequences`](Self::consequences).
     pub fn recover(self, plan: &Plan) -> Result<Recovery, RecoverError> {
+        self.recover_and_report(plan).map(|(record, _)| record)
+    }
+
+    /// As [`recover`](Self::recover), and returns what holds now. That includes the entries which only the recovery has
+    /// committed, so it may differ from [`consequences`](Self::consequences).
+    ///
+    /// # Errors
+    /// As [`recover`](Self::recover).
+    pub fn recover_and_report(self, plan: &Plan) -> Result<(Recovery, Consequences), RecoverError> {
+        // Before the log is written: an entry that does not apply would leave one voter under the former id.
+        self.consequences()?;
+
         let (log, store) = (&self.opened.log, &self.opened.store);
-        let (node, cluster_id) = (self.identity.node_id, runtime::random_u128());
+        let cluster_id = runtime::random_u128();
         let peer = Peer { name: self.identity.node.clone(), address: self.address() };
-        let recover = MemberChange::Recover { node, cluster_id, at_unix_ms: runtime::unix_ms() };
         let others = plan.lost.iter().map(|lost| &lost.name).chain(&plan.rebuild);
         let forgotten = others.map(|name| Effect::Schema(SchemaChange::ForgetNode(name.clone())));
-        let effects = std::iter::once(Effect::Member(recover)).chain(forgotten).collect();
-        raft::force(log, node, peer, effects).map_err(RecoverError::Log)?;
+        let effects = std::iter::once(Effect::Member(self.change(cluster_id))).chain(forgotten).collect();
+        raft::force(log, self.identity.node_id, peer, effects).map_err(RecoverError::Log)?;
         raft::replay(store, log).map_err(RecoverError::Log)?;
 
         let view = store.view();
         let record =
             view.system().recoveries.last().filter(|record| record.cluster_id == cluster_id).cloned();
+        let consequences = Consequences::of(&view, view.system().epoch());
         drop(view);
-        let after =
-            |what, why: &dyn std::fmt::Display| RecoverError::AfterTheFact { what, why: why.to_string() };
-        let record = record.ok_or_else(|| after("applying it", &"the log was not applied completely"))?;
-        write_record(&self.path, &record, plan).map_err(|error| after("writing the record", &error))?;
-        store.close().map_err(|error| after("the checkpoint", &error))?;
-        log.close().map_err(|error| after("closing the log", &error))?;
-        self.storage.recovered(cluster_id).map_err(|error| after("writing the identity", &error))?;
+        let record =
+            record.ok_or_else(|| after_the_fact("applying it", "the log was not applied completely"))?;
+        let consequences = consequences.map_err(|error| after_the_fact("reading its tokens", error))?;
+
+        self.write_record(&record, plan, &consequences)
+            .map_err(|error| after_the_fact("writing the record", error))?;
+        store.close().map_err(|error| after_the_fact("the checkpoint", error))?;
+        log.close().map_err(|error| after_the_fact("closing the log", error))?;
+        self.storage.recovered(cluster_id).map_err(|error| after_the_fact("writing the identity", error))?;
         self.storage.close();
-        Ok(record)
+        Ok((record, consequences))
     }
 
     /// Closes the data without any change.
@@ -118,19 +164,34 @@ impl Survivor {
         let member = view.system().members.get(&self.identity.node_id);
         member.map(|member| member.address.clone()).unwrap_or_default()
     }
+
+    fn change(&self, cluster_id: u128) -> MemberChange {
+        MemberChange::Recover { node: self.identity.node_id, cluster_id, at_unix_ms: epoch::clock_unix_ms() }
+    }
+
+    /// Writes a record for operators into the data directory: what was done, when, and which members were given up.
+    fn write_record(
+        &self,
+        record: &Recovery,
+        plan: &Plan,
+        consequences: &Consequences,
+    ) -> std::io::Result<()> {
+        let path = self.path.join(format!("recovery-{}.json", record.at_unix_ms));
+        let text = serde_json::json!({
+            "at_unix_ms": record.at_unix_ms,
+            "at_log_index": record.at.0,
+            "former_cluster_id": format!("{:032x}", record.former_id),
+            "cluster_id": format!("{:032x}", record.cluster_id),
+            "plan": plan,
+            "consequences": consequences,
+        });
+
+        let file = self.disk.open(&path, Opening::Emptied)?;
+        file.write_all_at(format!("{text:#}\n").as_bytes(), 0)?;
+        file.sync_all()
+    }
 }
 
-/// Writes a record for operators into the data directory: what was done, when, and which members were given up.
-fn write_record(dir: &Path, record: &Recovery, plan: &Plan) -> std::io::Result<()> {
-    let path = dir.join(format!("recovery-{}.json", record.at_unix_ms));
-    let text = serde_json::json!({
-        "at_unix_ms": record.at_unix_ms,
-        "at_log_index": record.at.0,
-        "former_cluster_id": format!("{:032x}", record.former_id),
-        "cluster_id": format!("{:032x}", record.cluster_id),
-        "plan": plan,
-    });
-    let mut file = private_file().create(true).truncate(true).open(path)?;
-    file.write_all(format!("{text:#}\n").as_bytes())?;
-    file.sync_all()
+fn after_the_fact(what: &'static str, why: impl std::fmt::Display) -> RecoverError {
+    RecoverError::AfterTheFact { what, why: why.to_string() }
 }

@@ -16,7 +16,7 @@ pub(crate) struct RecoverArgs {
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
     /// Continue with this node's data after the majority is permanently lost; list every surviving member,
-    /// including this node. Without --yes, only shows what may be lost
+    /// including this node. After all volumes were rolled back, list only this node. Without --yes, only shows what may be lost
     #[arg(long, value_name = "NAME@HOST", num_args = 1..)]
     pub(crate) keep: Vec<NodeName>,
     /// Make the change, instead of only showing it

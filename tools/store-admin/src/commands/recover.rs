@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tabularaft::recover::{DamagedNode, Plan, Survivor};
+use serde::Serialize;
+use tabularaft::recover::{Consequences, DamagedNode, Plan, Survivor};
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig};
 
 use crate::args::{GlobalArgs, RecoverArgs};
@@ -28,8 +29,9 @@ pub(super) async fn run(global: &GlobalArgs, args: RecoverArgs) -> Outcome {
 /// Recovers without the majority, or without `--yes` shows the consequences.
 fn keep(args: &RecoverArgs) -> Outcome {
     let survivor = Survivor::open(&args.data_dir).map_err(|error| Failure::of(&error))?;
-    let plan = match survivor.plan(&args.keep) {
-        Ok(plan) => plan,
+    let planned = survivor.plan(&args.keep).and_then(|plan| Ok((plan, survivor.consequences()?)));
+    let (plan, expected) = match planned {
+        Ok(planned) => planned,
         Err(error) => {
             survivor.leave();
             return Err(Failure::of(&error));
@@ -37,11 +39,12 @@ fn keep(args: &RecoverArgs) -> Outcome {
     };
     if !args.yes {
         survivor.leave();
-        show(args, &plan)?;
+        show(args, &plan, &expected)?;
         return Err(Failure::new("nothing was changed: give --yes to do it"));
     }
-    let record = survivor.recover(&plan).map_err(|error| Failure::of(&error))?;
-    show(args, &plan)?;
+
+    let (record, consequences) = survivor.recover_and_report(&plan).map_err(|error| Failure::of(&error))?;
+    show(args, &plan, &consequences)?;
     if args.output.json {
         return Ok(());
     }
@@ -51,8 +54,28 @@ fn keep(args: &RecoverArgs) -> Outcome {
     ))
 }
 
-fn show(args: &RecoverArgs, plan: &Plan) -> Outcome {
-    if args.output.json { output::print_json(plan) } else { output::print(&plan.to_string()) }
+/// The JSON document of `recover --keep`.
+#[derive(Serialize)]
+struct RecoveryReport<'a> {
+    #[serde(flatten)]
+    plan: &'a Plan,
+    #[serde(flatten)]
+    consequences: &'a Consequences,
+}
+
+fn show(args: &RecoverArgs, plan: &Plan, consequences: &Consequences) -> Outcome {
+    if args.output.json {
+        return output::print_json(&RecoveryReport { plan, consequences });
+    }
+
+    output::print(&format!("{plan}{consequences}"))?;
+    if !args.yes && plan.last > plan.committed {
+        output::print(&format!(
+            "  - the entries after log index {} may add or revoke tokens: with --yes, the list is final\n",
+            plan.committed
+        ))?;
+    }
+    Ok(())
 }
 
 /// Moves the node's data away and lets it join its cluster as a new node of the same name.

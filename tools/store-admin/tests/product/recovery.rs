@@ -84,6 +84,27 @@ fn a_cluster_continues_with_one_of_three_and_the_lost_nodes_are_refused_when_the
 }
 
 #[test]
+fn a_recovery_names_the_tokens_that_are_valid_from_then_on() {
+    let mut node = NodeProcess::launch(&name(0), &[]);
+    node.done("token create contractor --role write");
+    node.done("token create dismissed --role write");
+    node.done("token revoke dismissed");
+    node.kill();
+
+    let done = recover(&node.data_dir, &["--keep", &name(0), "--yes", "--json"]);
+    assert!(done.status.success(), "{done:?}");
+    let report: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
+    assert_eq!(report["tokens"], serde_json::json!(["contractor"]));
+    assert_eq!(report["epoch"], 1);
+    assert_eq!(report["with"], name(0));
+
+    let shown = said(&recover(&node.data_dir, &["--keep", &name(0)]));
+    for part in ["the epoch is 2", "contractor", "token revoke", "the same ids", "nothing was changed"] {
+        assert!(shown.contains(part), "{part:?} in {shown}");
+    }
+}
+
+#[test]
 fn a_leader_that_a_recovery_has_left_behind_is_notified_and_can_join_again() {
     let mut first = NodeProcess::launch(&name(0), &[]);
     let second = NodeProcess::launch(&name(1), &["--join", &first.address]);

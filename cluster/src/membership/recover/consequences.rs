@@ -1,0 +1,69 @@
+//! What holds in a recovered cluster, beside its records.
+
+use std::fmt;
+
+use serde::Serialize;
+use tabularaft_store::{View, feature_level};
+
+use crate::base::text::joined;
+use crate::engine::error::ReadError;
+use crate::engine::system::read;
+use crate::engine::system::token_record::TokenRecord;
+
+/// What holds in a recovered cluster, beside its records. An operator reads it, printed, after the
+/// [`Plan`](crate::recover::Plan).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Consequences {
+    /// The [epoch](crate::Node::epoch) of the recovered cluster.
+    pub epoch: u16,
+    /// Its feature level. Below level 4, a recovery of another survivor would assign the same versions.
+    pub feature_level: u32,
+    /// The names of its access tokens. They include those whose revocation the survivor has missed.
+    pub tokens: Vec<String>,
+}
+
+impl Consequences {
+    /// Those of continuing from this view, in this epoch.
+    pub(super) fn of(view: &View, epoch: u16) -> Result<Self, ReadError> {
+        let tokens = match read::all::<TokenRecord>(view) {
+            // The tokens that only the lost members had are lost too.
+            Err(ReadError::NoCopy(_) | ReadError::Loading(_)) => Vec::new(),
+            tokens => tokens?,
+        };
+        Ok(Self {
+            epoch,
+            feature_level: view.system().feature_level().into(),
+            tokens: tokens.into_iter().map(|row| row.record.name).collect(),
+        })
+    }
+}
+
+impl fmt::Display for Consequences {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "after the recovery:")?;
+        writeln!(
+            f,
+            "  - the epoch is {}: versions and fencing numbers jump, and subscribers have to resync",
+            self.epoch
+        )?;
+        if self.feature_level < feature_level::EPOCHS.into() {
+            writeln!(
+                f,
+                "  - at feature level {}, recovering another survivor or the same snapshot again would repeat these \
+                 versions and fencing numbers; `store-admin cluster upgrade` prevents that for later data",
+                self.feature_level
+            )?;
+        }
+
+        if self.tokens.is_empty() {
+            return writeln!(f, "  - there is no access token");
+        }
+        writeln!(
+            f,
+            "  - these access tokens are valid until they expire, even if lost writes have revoked them: {}; \
+             `store-admin token revoke NAME` revokes a token again",
+            joined(&self.tokens, ", ")
+        )
+    }
+}
