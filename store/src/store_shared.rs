@@ -53,7 +53,7 @@ impl Shared {
         failure: Arc<StoreFailure>,
     ) -> Self {
         let file = state.file.clone();
-        let history = History::new(options.history_bytes, state.cluster.applied);
+        let history = History::open(&options, &state.cluster);
         Self {
             view: ArcSwap::from_pointee(View::default()),
             period: Arc::clone(&state.period),

@@ -8,9 +8,8 @@ impl State {
     /// Makes the present state visible to readers, at once and as a whole.
     pub(crate) fn publish(&mut self, shared: &Shared) {
         let view = self.view();
-        let before = shared.view.swap(view);
-        // After the view, so that a subscriber notified of a change finds it in the view.
-        shared.history.append(self.recorder.take_staged(), self.cluster.next_index());
+        let staged = self.recorder.take_staged();
+        let before = shared.history.append_with(staged, self.cluster.next_index(), || shared.view.swap(view));
         shared.barriers.extend(self.barriers.drain(..));
         if std::mem::take(&mut self.drop_view) || !self.garbage.is_empty() {
             self.garbage.drain(..).for_each(|garbage| shared.drop_thread.take(garbage));

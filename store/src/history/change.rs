@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, TableDef, TableId};
 
 use crate::data_dir::incarnation::Incarnation;
@@ -85,7 +86,8 @@ pub struct ChangedMember {
 }
 
 /// What happened to a table as a whole.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+// Persistent: add, never change or reuse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TableEvent {
     /// It was created, without records.

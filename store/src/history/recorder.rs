@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
 use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
+use super::names::NameChange;
 use crate::entry::effect::Effect;
 use crate::entry::position::Position;
 use crate::replicated::member::{Member, MemberStatus};
@@ -21,6 +22,8 @@ pub(crate) struct Recorder {
     bytes_max: usize,
     /// The term of the last applied entry, if one was applied since this was made.
     term: Option<u64>,
+    /// The log index of the entry that is being applied.
+    index: u64,
     /// Changes of the entry that is being applied.
     entry: Vec<Change>,
     /// What its changes of records take.
@@ -40,6 +43,8 @@ pub(crate) struct Staged {
     pub(super) terms: Vec<Position>,
     /// Tables whose changes are recorded from this log index on, and not before.
     pub(super) begins: Vec<(TableId, u64)>,
+    /// Tables that were created, renamed or dropped.
+    pub(super) names: Vec<NameChange>,
 }
 
 impl Recorder {
@@ -87,7 +92,8 @@ impl Recorder {
 
     /// The members have changed from those of `before` to those of `after`.
     pub(crate) fn member(&mut self, change: &MemberChange, before: &SystemState, after: &SystemState) {
-        if !self.on || before == after || matches!(change, MemberChange::RaiseLevel { .. }) {
+        let is_internal = matches!(change, MemberChange::RaiseLevel { .. } | MemberChange::RaiseEpoch { .. });
+        if !self.on || before == after || is_internal {
             return;
         }
         let member_in = |system: &SystemState| system.members.get(&change.member()?).cloned();
@@ -112,6 +118,12 @@ impl Recorder {
         if is_given_up {
             self.loaded.remove(&id);
         }
+
+        let from = before.table_by_id(id).map(|table| table.def.name.clone());
+        let to = after.table_by_id(id).map(|table| table.def.name.clone());
+        if from != to {
+            self.staged.names.push(NameChange { index: self.index, table: id, from, to });
+        }
     }
 
     fn table(&mut self, table: TableId, def: &Arc<TableDef>, event: TableEvent) {
@@ -133,8 +145,17 @@ impl Recorder {
         }
     }
 
+    /// A change of the table in the entry at `index` is not recorded: the records have it already, or have yet to arrive.
+    pub(crate) fn skip(&mut self, table: TableId, index: u64) {
+        let begin = (table, index + 1);
+        if self.on && self.staged.begins.last() != Some(&begin) {
+            self.staged.begins.push(begin);
+        }
+    }
+
     /// The entry at `position` is being applied, whatever it changes.
     pub(crate) fn begin_entry(&mut self, position: Position) {
+        self.index = position.index;
         if self.on && self.term.replace(position.term) != Some(position.term) {
             self.staged.terms.push(position);
         }

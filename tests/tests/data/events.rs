@@ -1,6 +1,8 @@
 //! Following tables: what subscribers see while others write, nodes die, and they themselves are slow or
 //! disconnected.
 
+mod resuming;
+
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};

@@ -12,7 +12,8 @@ impl AdminClient {
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::admin::AdminErrorKind::Refused) when the changes are no longer kept.
+    /// [`Refused`](crate::admin::AdminErrorKind::Refused) when the changes are no longer kept, or the table has got its
+    /// name after the cursor.
     ///
     /// # Cancel safety
     ///

@@ -47,7 +47,7 @@ impl Form {
 
 /// Why this node has no page.
 pub(super) enum NoPage {
-    /// Its history begins after the cursor. That of another member may not.
+    /// Its history begins after the cursor, or will when its copy is loaded. That of another member may not.
     Compacted(AdminError),
     Failed(AdminError),
 }
@@ -176,8 +176,21 @@ async fn gather(
         (Feed::new(&replica, selector(&replica.store.view(), scope)), Arc::clone(&replica.store))
     };
     feed.resume(cursor.position, deadline).await?;
+    let mut fill_until = deadline;
+    if let WatchScope::Table { table, .. } = scope {
+        feed.check_same_table(&table.name)?;
+
+        // Without a complete copy no changes are recorded, and a feed that waited for the copy would pass over them.
+        let view = store.view();
+        if view.table(table.id).is_some() {
+            check_there(&view, scope).map_err(NoPage::Compacted)?;
+        } else if view.schema().table_by_id(table.id).is_some() {
+            fill_until = runtime::now();
+        }
+    }
+
     let mut gathered = Gathered::after(cursor);
-    match runtime::until(deadline, gathered.fill(&mut feed, form.bytes)).await {
+    match runtime::until(fill_until, gathered.fill(&mut feed, form.bytes)).await {
         // After a stop the client needs the last position, since the next history begins there.
         None | Some(Err(SubscribeError::Read(ReadError::Stopped))) => {
             // If the table was dropped before the cursor, no change after the cursor reports that.

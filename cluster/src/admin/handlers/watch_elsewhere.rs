@@ -1,5 +1,5 @@
-//! The history of a node begins with its start, and that of a table with its copy. For a watch that resumes from before that,
-//! the node asks other members until the watch has reached its own history.
+//! The history of a node begins again after a crash, and that of a table with its copy. For a watch that resumes from before
+//! that, the node asks other members until the watch has reached its own history.
 
 use tabularaft_schema::__private::Integers;
 

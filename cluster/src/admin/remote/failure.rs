@@ -21,6 +21,7 @@ pub(super) enum Failure {
     Definition(TableName, Vec<Difference>),
     Index(IndexReadError),
     Query(String),
+    /// The cursor of a page, or the position of a subscription, belongs to another table.
     Cursor,
     Rejected(Rejection),
     /// Only after this one may a write have happened.
@@ -116,6 +117,7 @@ impl From<SubscribeError> for Failure {
             SubscribeError::Read(error) => error.into(),
             SubscribeError::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
             SubscribeError::Lost(position) | SubscribeError::Ahead { position, .. } => Self::Lost(position),
+            SubscribeError::OtherTable { .. } => Self::Cursor,
             SubscribeError::Off => Self::Remote(RemoteError::Refused(error.to_string())),
             other => Self::invalid(other),
         }

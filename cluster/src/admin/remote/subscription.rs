@@ -187,7 +187,10 @@ impl<R: Record> RemoteSubscription<R> {
             });
         }
         self = Self::new(&self.source, &self.source.opened(), self.keys, position);
-        let fetched = self.fetch(false).await?;
+        let fetched = self.fetch(false).await.map_err(|failure| match failure {
+            Failure::Cursor => SubscribeError::OtherTable { table: self.source.name.clone(), position },
+            other => other.into(),
+        })?;
         self.take(fetched);
         Ok(self)
     }

@@ -10,11 +10,12 @@ use crate::engine::error::ReadError;
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SubscribeError {
-    /// Some of the wanted changes are no longer kept: the subscriber was too slow or away for too long, or the
-    /// node got its copy only later. Take a new view with [`Subscription::resync`](super::Subscription::resync).
+    /// Some of the wanted changes are no longer kept: the subscriber was too slow or away for too long, the node was
+    /// killed, or the node got its copy only later. Take a new view with [`Subscription::resync`](super::Subscription::resync).
     #[error(
         "the changes after log index {wanted} are no longer kept, and the history now begins after log \
-         index {oldest}: take a new view (resync), or raise history_bytes"
+         index {oldest}: take a new view (resync). The history is limited by history_bytes, and begins again \
+         when the node was killed or has copied the table"
     )]
     Compacted {
         /// The index after which changes were wanted.
@@ -58,6 +59,18 @@ pub enum SubscribeError {
     /// subscribe again when it has started.
     #[error(transparent)]
     Read(#[from] ReadError),
+    /// The position may belong to another table, since the name has changed hands: by a restore, by a rename, or by a drop and a create. Subscribe
+    /// again, and read its records.
+    #[error(
+        "table {table} was replaced or renamed, so position {position} may belong to another table: \
+         take a new view (resync)"
+    )]
+    OtherTable {
+        /// The name of the table.
+        table: TableName,
+        /// The position.
+        position: ClusterPosition,
+    },
 }
 
 impl SubscribeError {

@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
-use tabularaft_store::{Change, HistoryEntry, LogIndex, Position, Store};
+use tabularaft_schema::TableName;
+use tabularaft_store::{Change, HistoryEntry, LogIndex, Position, Store, SystemState};
 use tokio::sync::watch;
 
 use super::error::SubscribeError;
@@ -13,6 +14,7 @@ use super::selector::Selector;
 use crate::engine::error::ReadError;
 use crate::engine::replica::Replica;
 use crate::engine::replica::read_index::ReadIndex;
+use crate::engine::replica::readable::ready;
 
 /// How many entries a subscriber takes from the history at once. They stay in memory until it has used them, at most
 /// a megabyte each.
@@ -26,8 +28,8 @@ pub(crate) struct Feed {
     /// Finds the cluster's newest committed index; `None`: the node did not participate in Raft yet.
     read_index: Option<ReadIndex>,
     selector: Selector,
-    /// Any position in the cluster whose changes these are.
-    cluster: ClusterPosition,
+    /// The cluster whose changes these are, as of `read_upto` or later.
+    system: Arc<SystemState>,
     /// Every change up to here has been returned; `None`: none has, and the first one may be in the log's first
     /// entry.
     after: Option<Position>,
@@ -67,7 +69,7 @@ impl Feed {
             applied: replica.applied.clone(),
             read_index: replica.read_index().cloned(),
             selector,
-            cluster: ClusterPosition::new(replica.store.view().system(), None),
+            system: Arc::clone(replica.store.view().system()),
             after: None,
             read_upto: None,
             read: VecDeque::new(),
@@ -84,15 +86,13 @@ impl Feed {
         position: ClusterPosition,
         deadline: Instant,
     ) -> Result<(), SubscribeError> {
-        let view = self.store()?.view();
-        self.cluster = ClusterPosition::new(view.system(), self.after);
-        if position.cluster_id() != self.cluster.cluster_id() {
-            return Err(match view.system().was(position.cluster_id()) {
+        self.system = Arc::clone(self.store()?.view().system());
+        if position.cluster_id() != self.position().cluster_id() {
+            return Err(match self.system.was(position.cluster_id()) {
                 true => SubscribeError::BeforeRecovery(position),
                 false => SubscribeError::OtherCluster(position),
             });
         }
-        drop(view);
         if position.index().0 > *self.applied.borrow() {
             let read_index = self.read_index.as_ref().ok_or(ReadError::NoLeader)?;
             let newest = read_index.index(deadline).await?;
@@ -104,12 +104,35 @@ impl Feed {
         self.reposition(Some(position.entry()))
     }
 
+    /// Fails unless the selected table, which the subscriber has opened as `name`, is the table that it had at the feed's
+    /// position. A position does not name its table, so whoever resumes from a stored position must call this.
+    pub(crate) fn check_same_table(&self, name: &TableName) -> Result<(), SubscribeError> {
+        let Some((table, after)) = self.selector.table().zip(self.after) else { return Ok(()) };
+        // If the history has moved past the position meanwhile, the next read fails.
+        if self.store()?.history().is_name_taken_over(after, table, name) {
+            return Err(SubscribeError::OtherTable { table: name.clone(), position: self.position() });
+        }
+        Ok(())
+    }
+
+    /// Fails unless this node still holds the selected table under `name`. A feed that has moved ahead, as on a node that
+    /// lagged, may have passed the end of its table, and would then wait for ever.
+    pub(super) fn check_still_held(&self, name: &TableName) -> Result<(), SubscribeError> {
+        let view = self.store()?.view();
+        let present = view.schema().table(name.as_str()).map(|table| table.id);
+        let Some(table) = present.filter(|table| Some(*table) == self.selector.table()) else {
+            return Err(SubscribeError::OtherTable { table: name.clone(), position: self.position() });
+        };
+        ready(view.table(table), name)?;
+        Ok(())
+    }
+
     /// Moves to another entry that this node has applied.
     pub(crate) fn reposition(&mut self, after: Option<Position>) -> Result<(), SubscribeError> {
         let store = self.store()?;
-        self.cluster = ClusterPosition::new(store.view().system(), after);
+        self.system = Arc::clone(store.view().system());
         let page = store.history().read(after, self.selector.table(), 0);
-        page.map_err(|error| SubscribeError::of(error, self.cluster))?;
+        page.map_err(|error| SubscribeError::of(error, ClusterPosition::new(&self.system, after)))?;
         (self.after, self.read_upto, self.ended) = (after, after, false);
         self.read.clear();
         self.selected.clear();
@@ -118,7 +141,7 @@ impl Feed {
 
     /// The position up to which every selected change has been returned.
     pub(crate) fn position(&self) -> ClusterPosition {
-        self.cluster.at(self.after)
+        ClusterPosition::new(&self.system, self.after)
     }
 
     pub(crate) fn selector(&self) -> &Selector {
@@ -211,9 +234,9 @@ impl Feed {
     /// Reads more of the history. False if there is nothing more at the moment.
     fn read_on(&mut self) -> Result<bool, SubscribeError> {
         let store = self.store()?;
-        // A subscription may be older than the cluster.
-        self.cluster = ClusterPosition::new(store.view().system(), self.after);
         let page = store.history().read(self.read_upto, self.selector.table(), ENTRIES_AT_ONCE);
+        // After the page, which may hold the founding of the cluster or the beginning of an epoch.
+        self.system = Arc::clone(store.read().system());
         let page = page.map_err(|error| SubscribeError::of(error, self.position()))?;
         let progress = page.upto != self.read_upto;
         self.read_upto = page.upto;

@@ -6,6 +6,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::Stream;
+use tabularaft_schema::TableName;
 use tabularaft_store::View;
 
 use super::change::{Change, Reading};
@@ -37,6 +38,8 @@ pub struct Subscription<R> {
     reading: Reading<R>,
     /// Keeps the table from being contracted under the subscriber.
     pub(super) in_use: Option<InUse>,
+    /// The name under which the table was opened; `None` in a subscription to all tables.
+    pub(super) table: Option<TableName>,
     /// What the stream waits for.
     more: Option<Pin<Box<dyn Future<Output = bool> + Send + Sync>>>,
     /// The stream has returned an error that would repeat.
@@ -45,7 +48,7 @@ pub struct Subscription<R> {
 
 impl<R> Subscription<R> {
     pub(super) fn new(feed: Feed, reading: Reading<R>) -> Self {
-        Self { feed, reading, in_use: None, more: None, has_failed: false }
+        Self { feed, reading, in_use: None, table: None, more: None, has_failed: false }
     }
 
     /// The next change, as soon as there is one. `None` once the table was dropped, or this node has deleted its
@@ -87,14 +90,22 @@ impl<R> Subscription<R> {
     ///
     /// # Errors
     ///
-    /// If some of the changes are no longer kept, or the position is not one of this cluster: see
-    /// [`SubscribeError`].
+    /// If some of the changes are no longer kept, the position is not one of this cluster, or another table had the
+    /// name then: see [`SubscribeError`].
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future drops the subscription.
     pub async fn after(mut self, position: ClusterPosition) -> Result<Self, SubscribeError> {
+        let moves_ahead = position.index() > self.position().index();
         self.feed.resume(position, runtime::now() + RESUME_TIMEOUT).await?;
+
+        if let Some(name) = &self.table {
+            self.feed.check_same_table(name)?;
+            if moves_ahead {
+                self.feed.check_still_held(name)?;
+            }
+        }
         self.has_failed = false;
         Ok(self)
     }

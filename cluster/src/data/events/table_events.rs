@@ -135,6 +135,7 @@ impl<R: Record> Table<R> {
         let feed = Feed::begin(&replica, selector, view.applied())?;
         let mut subscription = Subscription::new(feed, as_type::<R>);
         subscription.in_use = Some(Arc::clone(&self.own));
+        subscription.table = Some(self.name().clone());
         Ok((records, subscription))
     }
 }

@@ -396,7 +396,7 @@ impl Replica {
         self.pause().await;
         let (store, log) = (Arc::clone(&self.store), self.log.clone());
         let closed = runtime::blocking(move || {
-            if let Err(error) = store.close() {
+            if let Err(error) = store.close().map(|()| store.history().save(&store.view())) {
                 tracing::error!(%error, "the last checkpoint failed; the log has what it lacks");
             }
             log.close().inspect_err(|error| tracing::error!(%error, "the log was not closed cleanly")).is_ok()

@@ -45,6 +45,10 @@ pub(super) async fn watch(
         return Err(Failure::unavailable("the node holds no copy of the table"));
     }
     check_followed(&view, table.id)?;
+    // A subscription resumes with a request that does not wait. Its later requests follow the table through a rename.
+    if let Some(present) = view.schema().table_by_id(table.id).filter(|_| !waits) {
+        feed.check_same_table(&present.def.name)?;
+    }
     drop(view);
 
     let mut gathered = Gathered::after(after);

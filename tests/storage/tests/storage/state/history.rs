@@ -1,3 +1,5 @@
+mod restarts;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -192,7 +194,7 @@ fn a_page_ends_where_it_is_full_and_the_next_one_begins_there() {
 }
 
 #[test]
-fn a_restart_begins_the_history_at_the_checkpoint() {
+fn a_restart_after_a_kill_begins_the_history_at_the_checkpoint() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = Log::new();
     let disk = log.create("disc", TableKind::OrderedSet, CopyMode::Disc);
