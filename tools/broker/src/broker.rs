@@ -28,6 +28,7 @@ use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::Status;
 use crate::store::messages::{self, Write};
 use crate::store::routes::Routes;
+use crate::store::session_tables::SessionTables;
 use crate::store::sessions::Sessions;
 use crate::store::tables::{Channel, FilterRoute, InFlight, Queued, Route, Session, Subscription};
 use crate::trace::Tracer;
@@ -95,10 +96,15 @@ impl Broker {
     }
 
     /// Commits in order, and in one transaction if that holds them.
-    pub(crate) async fn commit(&self, holder: Option<&Channel>, writes: &[Write]) -> Result<(), Reason> {
+    pub(crate) async fn commit(
+        &self,
+        holder: Option<&Channel>,
+        tables: Option<SessionTables>,
+        writes: &[Write],
+    ) -> Result<(), Reason> {
         for chunk in transactions(writes) {
             // Boxed, since each idle connection would otherwise carry the room for it.
-            Box::pin(self.status.unless_lost(messages::commit(&self.node, holder, chunk))).await?;
+            Box::pin(self.status.unless_lost(messages::commit(&self.node, holder, tables, chunk))).await?;
         }
         Ok(())
     }

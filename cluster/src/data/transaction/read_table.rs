@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
-use tabularaft_schema::{IndexHandle, KeyFor, Record, TableKind};
+use tabularaft_schema::{IndexHandle, KeyFor, Record, TableId, TableKind};
 
 use super::reading::Reading;
 use super::scan::Scan;
@@ -26,6 +26,11 @@ impl_debug!(ReadTable<'t, R>);
 impl<'t, R: Record> ReadTable<'t, R> {
     pub(super) fn new(reading: Reading<'t>) -> Self {
         Self { reading, record: PhantomData }
+    }
+
+    /// The table's id. A table that has taken over the name, as in a restore, has another id.
+    pub fn id(&self) -> TableId {
+        self.reading.copy.id()
     }
 
     pub(super) fn is_bag(&self) -> bool {

@@ -10,6 +10,7 @@ use tabularaft_store::{LogIndex, TableView, View};
 
 use super::error::TxError;
 use super::state::TxState;
+use super::view::logical_time;
 use super::write_table::TxTable;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
@@ -107,6 +108,12 @@ impl Tx {
     /// The log index of the view that is read.
     pub fn log_index(&self) -> LogIndex {
         self.view.applied_index()
+    }
+
+    /// The [logical time](crate::ReadView::logical_time) of the view that is read. Each view that has the writes of this
+    /// transaction has a greater one.
+    pub fn logical_time(&self) -> u64 {
+        logical_time(&self.view)
     }
 
     /// The former name of [`log_index`](Self::log_index).

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, NodeName, Record};
-use tabularaft_store::{LogIndex, View};
+use tabularaft_store::{LogIndex, View, feature_level};
 
 use super::read_table::ReadTable;
 use super::reading::Reading;
@@ -60,9 +60,25 @@ impl ReadView {
         self.view.applied_index()
     }
 
+    /// A number that rises with each write, and is the same on all nodes at one log index. From feature level 4 it also
+    /// rises across a recovery and a restore into another cluster, where log indexes begin again. So records that have it
+    /// in their keys stay in order, as those of a queue must. Below level 4 it is the log index.
+    pub fn logical_time(&self) -> u64 {
+        logical_time(&self.view)
+    }
+
     /// The former name of [`log_index`](Self::log_index).
     #[deprecated(since = "0.1.2", note = "use `log_index`")]
     pub fn index(&self) -> LogIndex {
         self.log_index()
+    }
+}
+
+/// It never falls below the log index, so it does not go back when the feature level rises.
+pub(super) fn logical_time(view: &View) -> u64 {
+    let index = view.applied_index().0;
+    match view.system().feature_level() >= feature_level::EPOCHS {
+        true => index.max(view.last_version()),
+        false => index,
     }
 }

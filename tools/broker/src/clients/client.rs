@@ -1,13 +1,14 @@
 //! One connected client.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tokio::sync::SetOnce;
 
 use super::mailbox::Mailbox;
 use crate::metrics::Party;
 use crate::mqtt::packet::Version;
+use crate::store::session_tables::SessionTables;
 
 pub(crate) struct Client {
     pub(crate) id: Arc<str>,
@@ -18,6 +19,8 @@ pub(crate) struct Client {
     pub(crate) version: Version,
     pub(crate) connected_at_ms: u64,
     pub(crate) mailbox: Mailbox,
+    /// The tables that have got its session. It stays unset if the session needs no record.
+    pub(crate) session_tables: OnceLock<SessionTables>,
     /// Set when the connection has released its client id, or has failed to.
     pub(crate) ended: SetOnce<()>,
 }

@@ -23,7 +23,7 @@ pub(crate) struct Mailbox {
 /// A message in a mailbox.
 pub(crate) struct Letter {
     pub(crate) delivery: Delivery,
-    /// For a durable session: it follows the queued messages below this log index, and precedes the others.
+    /// For a durable session: it follows the queued messages below this logical time, and precedes the others.
     pub(crate) after: u64,
     pub(crate) loan: Option<Loan>,
 }

@@ -14,6 +14,7 @@ use crate::mqtt::reason::Reason;
 use crate::publish::wills::{Updated, update_session};
 use crate::routing::service::{Peer, SERVICE};
 use crate::store::messages::Write;
+use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Channel, Session};
 
 /// How long a take-over waits for the connection before it. That one is fenced by the claim in any case.
@@ -201,15 +202,36 @@ impl<'a> Attachment<'a> {
             slot.take_if(|old| old.id == self.session.id || clean_start.is_none());
             session_rules::open(slot, &self.session, clean_start.unwrap_or(true), clock::unix_ms())
         };
+        // Read before the update, so that a restore in between is noticed.
+        let tables = SessionTables::of(&broker.node.view()?)?;
         let updated = broker.status.unless_lost(update_session(broker, self.holder(), false, open)).await?;
+        if updated.session.is_some() {
+            self.remember(tables);
+        }
         let resumed = updated.session.filter(|id| *id != self.session.id);
         (self.session.id, self.is_stored) = (resumed.unwrap_or(self.session.id), true);
         Ok((resumed.is_some(), Some(updated)))
     }
 
-    /// Commits this connection's writes; those of a durable session only while it has its client id.
+    /// From now on the monitor closes the connection when a restore replaces these tables. An earlier restore is found here.
+    fn remember(&self, tables: SessionTables) {
+        if self.client.session_tables.get_or_init(|| tables).are_replaced(&self.broker.node) {
+            self.client.mailbox.close(Reason::Restored);
+        }
+    }
+
+    /// Commits this connection's writes; those of a durable session only while it has its client id, and until a restore.
     pub(super) async fn commit(&self, writes: &mut Vec<Write>) -> Result<(), Reason> {
-        self.broker.commit(self.durable.and(Some(&self.channel)), &std::mem::take(writes)).await
+        let holder = self.durable.and(Some(&self.channel));
+        let tables = self.durable.and(self.client.session_tables.get().copied());
+        let committed = self.broker.commit(holder, tables, &std::mem::take(writes)).await;
+
+        match committed {
+            Err(_) if tables.is_some_and(|tables| tables.are_replaced(&self.broker.node)) => {
+                Err(Reason::Restored)
+            }
+            other => other,
+        }
     }
 
     /// Fails if the client id is lost: a message that has waited on a hung node must not follow those of a newer

@@ -21,7 +21,7 @@ const STEPS_MAX: usize = 256;
 /// A replay looks at this many queued messages for earlier values of its topics.
 const LOOK_AHEAD_MAX: usize = 1_024;
 
-/// Messages by topic, each with the log index that orders it.
+/// Messages by topic, each with the logical time that orders it.
 type Coming = HashMap<String, (u64, Arc<Message>)>;
 
 pub(super) struct Sources {
@@ -34,12 +34,12 @@ pub(super) struct Sources {
 /// The front of a queue, as one round has read it.
 struct Front {
     rows: VecDeque<Queued>,
-    /// Set if nothing is queued below this log index.
+    /// Set if nothing is queued below this logical time.
     empty_below: Option<u64>,
 }
 
 impl Front {
-    /// All queued messages below this log index are sent.
+    /// All queued messages below this logical time are sent.
     fn sent_below(&self) -> u64 {
         self.rows.front().map(|row| row.index).or(self.empty_below).unwrap_or(0)
     }
@@ -125,7 +125,7 @@ impl Sources {
         let view = of.broker.node.view()?;
         let rows = messages::queued(&view, session, limit, BACKLOG_BYTES as u64)?;
         self.has_queued = !rows.is_empty();
-        Ok(Front { empty_below: rows.is_empty().then(|| view.log_index().0), rows: rows.into() })
+        Ok(Front { empty_below: rows.is_empty().then(|| view.logical_time()), rows: rows.into() })
     }
 }
 

@@ -29,7 +29,7 @@ pub(super) struct Subscriptions {
 pub(super) struct Mark {
     /// The number of its letters.
     pub(super) letters: u64,
-    /// Its queued messages are below this log index.
+    /// Its queued messages are below this logical time.
     pub(super) index: u64,
 }
 
@@ -202,7 +202,9 @@ impl Subscriptions {
 
 impl Replay {
     fn new(of: &Attachment<'_>, filter: Filter, options: Options, from: String) -> Self {
-        let mark = Mark { letters: of.client.mailbox.arrivals(), index: of.broker.node.applied().0 };
+        let letters = of.client.mailbox.arrivals();
+        let index = of.broker.node.view().map_or(0, |view| view.logical_time());
+        let mark = Mark { letters, index };
         Self { to: topic::span(&filter.pattern).1, filter, options, mark, from, stored_from: None }
     }
 

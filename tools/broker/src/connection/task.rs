@@ -71,7 +71,7 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
 }
 
 fn log_end(broker: &Broker, party: &Party<'_>, reason: Reason, is_accepted: bool) {
-    use Reason::{ConnectionLost, KeepAlive, Kicked, Moved, Normal, ShuttingDown, TakenOver};
+    use Reason::{ConnectionLost, KeepAlive, Kicked, Moved, Normal, Restored, ShuttingDown, TakenOver};
     let address = party.address.map(tracing::field::display);
     tracing::debug!(
         client = party.client,
@@ -80,7 +80,10 @@ fn log_end(broker: &Broker, party: &Party<'_>, reason: Reason, is_accepted: bool
         is_accepted,
         "a connection has ended"
     );
-    if !matches!(reason, Normal | ConnectionLost | KeepAlive | TakenOver | Kicked | Moved | ShuttingDown) {
+    if !matches!(
+        reason,
+        Normal | ConnectionLost | KeepAlive | TakenOver | Kicked | Moved | Restored | ShuttingDown
+    ) {
         let incident = if is_accepted { Incident::Disconnected } else { Incident::ConnectRefused };
         broker.incidents.log(incident, reason, party);
     }
@@ -117,7 +120,7 @@ async fn admit<'a>(
     }
     let id =
         if connect.client.is_empty() { format!("auto{connection:016x}") } else { connect.client.clone() };
-    let (mailbox, ended) = Default::default();
+    let (mailbox, session_tables, ended) = Default::default();
     let user = certified_user.clone().or_else(|| connect.user.clone());
     let mut client = Client {
         id: id.as_str().into(),
@@ -127,6 +130,7 @@ async fn admit<'a>(
         version: wire.encoder.version,
         connected_at_ms: clock::unix_ms(),
         mailbox,
+        session_tables,
         ended,
     };
     // This comes first, so that a banned client costs no hash.

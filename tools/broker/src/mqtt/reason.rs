@@ -62,6 +62,7 @@ reasons! {
     StoreFull              "store_full"               0x97 "a table has reached its bytes_max",
     SlowConsumer           "slow_consumer"            0x97 "the client does not read its messages",
     Kicked                 "kicked"                   0x98 "an operator has disconnected the client",
+    Restored               "restored"                 0x98 "the sessions were restored from a backup; connect again",
     PayloadFormat          "payload_format"           0x99 "the payload is marked as UTF-8, and is not",
     Moved                  "moved"                    0x9D "this node takes no clients; use another node",
     ConnectionRate         "connection_rate"          0x9F "the listener is over its connects_per_second_max",

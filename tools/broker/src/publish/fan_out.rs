@@ -52,7 +52,7 @@ pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
         let routed = fan_out(broker, &mut batch, true).await;
         let count = routed.unwrap_or(batch.len());
         let writes: Vec<_> = batch.drain(..count).flat_map(|publication| publication.writes).collect();
-        if let Err(reason) = routed.and(broker.commit(None, &writes).await) {
+        if let Err(reason) = routed.and(broker.commit(None, None, &writes).await) {
             broker.counters.messages_dropped.add(reason, count);
         }
     }
@@ -181,7 +181,7 @@ impl FanOut<'_> {
         }
         for (node, (sessions, has_queued)) in connected {
             // The view has all that this publisher has queued before.
-            let after = if has_queued { view.log_index().0 } else { 0 };
+            let after = if has_queued { view.logical_time() } else { 0 };
             let parcel =
                 Parcel { after, ..Parcel::new(&publication.message, Recipients::Sessions(sessions)) };
             publication.is_sent = true;

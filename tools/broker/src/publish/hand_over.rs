@@ -10,6 +10,7 @@ use crate::clients::jobs::Job;
 use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
+use crate::store::session_tables::SessionTables;
 
 /// The jobs that one durable session has in the store.
 pub(crate) struct StoredJobs {
@@ -31,9 +32,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// A job leaves one queue and enters another in the same transaction.
+/// A job leaves one queue and enters another in the same transaction. `tables` are those in which the jobs were found.
 pub(crate) async fn move_stored(
     broker: &Broker,
+    tables: Option<SessionTables>,
     StoredJobs { absent, jobs }: StoredJobs,
 ) -> Result<(), Reason> {
     let scope = if absent.is_some() { Scope::SpareJob } else { Scope::Job };
@@ -50,7 +52,8 @@ pub(crate) async fn move_stored(
             }
         }
         for chunk in transactions(&writes) {
-            broker.status.unless_lost(messages::commit_moves(&broker.node, absent.as_deref(), chunk)).await?;
+            let moved = messages::commit_moves(&broker.node, absent.as_deref(), tables, chunk);
+            broker.status.unless_lost(moved).await?;
         }
     }
     Ok(())

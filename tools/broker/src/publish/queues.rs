@@ -146,7 +146,7 @@ async fn delete_expired(broker: &Broker, session: u64) -> Result<bool, Reason> {
     })?;
     let mut count = 0;
     for chunk in expired.chunks(CHUNK_RECORDS) {
-        match broker.status.unless_lost(messages::commit_moves(&broker.node, None, chunk)).await {
+        match broker.status.unless_lost(messages::commit_moves(&broker.node, None, None, chunk)).await {
             Ok(()) => count += chunk.len(),
             // Another broker or the client has taken some of them, so there may be room.
             Err(Reason::TakenOver) => return Ok(true),

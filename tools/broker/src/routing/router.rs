@@ -29,10 +29,19 @@ pub struct Router {
 impl Router {
     /// Opens the tables.
     pub fn open(node: &Node) -> Result<Self, ReadError> {
-        let (id, connection, user, connected_at_ms, mailbox, ended) = Default::default();
+        let (id, connection, user, connected_at_ms, mailbox, session_tables, ended) = Default::default();
         let (address, version) = ((Ipv4Addr::LOCALHOST, 0).into(), Version::V5);
-        let client =
-            Arc::new(Client { id, connection, user, address, version, connected_at_ms, mailbox, ended });
+        let client = Arc::new(Client {
+            id,
+            connection,
+            user,
+            address,
+            version,
+            connected_at_ms,
+            mailbox,
+            session_tables,
+            ended,
+        });
         Ok(Self { node: node.clone(), routes: Routes::open(node)?, writer: RouteWriter::default(), client })
     }
 

@@ -41,7 +41,7 @@ pub(crate) struct Shipment {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Parcel {
     pub(crate) envelope: Envelope,
-    /// It follows the queued messages of its sessions below this log index.
+    /// It follows the queued messages of its sessions below this logical time.
     pub(crate) after: u64,
     /// The shared subscription of a job.
     pub(crate) share: Option<Arc<Filter>>,

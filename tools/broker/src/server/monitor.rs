@@ -15,6 +15,7 @@ use crate::mqtt::reason::Reason;
 use crate::publish::{Publication, publish_own};
 use crate::routing::service::SERVICE;
 use crate::status::{OBSERVATION_LIFETIME, Quorum};
+use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Ban, Queued};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -105,6 +106,24 @@ pub(super) async fn follow_queues(broker: Arc<Broker>) {
         let ended = follow().await;
         tracing::debug!(?ended, "the queues are followed again");
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Disconnects the clients whose sessions a restore has replaced, so that they resume the restored ones or subscribe again.
+pub(super) async fn follow_restores(broker: Arc<Broker>) {
+    let mut known = None;
+    loop {
+        if let Ok(present) = broker.node.view().and_then(|view| SessionTables::of(&view))
+            && known.replace(present) != Some(present)
+        {
+            for client in broker.clients.all() {
+                if client.session_tables.get().is_some_and(|tables| tables.are_replaced(&broker.node)) {
+                    client.mailbox.close(Reason::Restored);
+                }
+                tokio::task::coop::consume_budget().await;
+            }
+        }
+        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 

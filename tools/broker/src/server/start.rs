@@ -21,6 +21,7 @@ use crate::listener::{self, Listener};
 use crate::publish::hand_over;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
+use crate::store::session_tables::SessionTables;
 use crate::store::tables::User;
 use tabularaft_http::Server;
 
@@ -56,15 +57,15 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
     urls.extend(store_http.as_ref().map(|server| format!("console={}/console/", server.url())));
     let store_hangups = signal(SignalKind::hangup())?;
     let node = hooks::attach(node_builder(&config)?, &status, &running).start().await?;
-    if let Some(schedule) = config.backup.clone() {
-        node.schedule_backups(schedule)?;
-    }
+    SessionTables::protect(&node);
     let server = store_http.clone();
     let (store, secret_file) = (node.clone(), config.node.secret_file.clone());
     tasks.spawn(async move {
         match attend(&store, server.as_deref(), secret_file.as_deref(), store_hangups).await {}
     });
     let serve = async {
+        // If the cluster is founded from a backup, this waits for the end of the restore. No client and no sweeper may
+        // see the tables before.
         wait_for_tables(&node).await?;
         let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);
         let listeners = ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
@@ -117,6 +118,9 @@ fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Erro
     builder = builder.worker_threads(0);
     // The probes are answered while indexes are built. The listeners wait for the tables in any case.
     builder = builder.wait_for_indexes(false);
+    if let Some(schedule) = config.backup.clone() {
+        builder = builder.backups(schedule);
+    }
     if let Some(address) = advertise {
         builder = builder.advertise(address);
     }
@@ -158,6 +162,7 @@ pub(crate) async fn open(
     tasks.spawn(monitor::follow_quorum(shared()));
     tasks.spawn(monitor::follow_obstacles(shared()));
     tasks.spawn(monitor::follow_queues(shared()));
+    tasks.spawn(monitor::follow_restores(shared()));
     tasks.spawn(monitor::follow_lifecycle(shared()));
     tasks.spawn(monitor::audit_clients(shared()));
     tasks.spawn(monitor::publish_sys_topics(shared()));

@@ -23,6 +23,7 @@ use crate::routing::service::SERVICE;
 use crate::status::Quorum;
 use crate::store::messages::Write;
 use crate::store::retained;
+use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Ban, Channel, InFlight, Queued, Retained, Session, Subscription};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -33,9 +34,11 @@ const PAUSE_FACTOR: u32 = 20;
 
 #[derive(Default)]
 struct Findings {
+    /// The tables that were scanned.
+    tables: Option<SessionTables>,
     /// The client ids of sessions that have to change.
     due: Vec<String>,
-    /// Their keys are never used again, so these need no condition.
+    /// Only a restore uses their keys again, so these need no condition but `tables`.
     deletions: Vec<Write>,
     /// How many of the deletions are of messages that have expired, and of jobs that were sent with QoS 2.
     expired: usize,
@@ -74,6 +77,7 @@ fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
         }
     })?;
     let mut findings = Findings {
+        tables: Some(SessionTables::of(view)?),
         due,
         retained: retained::obsolete(view, now_ms, CHUNK_RECORDS)?,
         bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now_ms))?,
@@ -173,13 +177,13 @@ async fn sweep(broker: &Broker, findings: Findings) -> Result<(), Reason> {
         futures::future::join_all(clients.iter().map(|client| attend(broker, client))).await;
     }
     for chunk in findings.deletions.chunks(2 * SESSION_WRITES_MAX) {
-        broker.commit(None, chunk).await?;
+        broker.commit(None, findings.tables, chunk).await?;
     }
     broker.counters.messages_dropped.add(Reason::Expired, findings.expired);
     broker.counters.messages_dropped.add(Reason::MemberGone, findings.jobs_lost);
     for jobs in findings.jobs.by_session.into_values() {
         // Its member may have come back. That is no reason to stop.
-        let _ = move_stored(broker, jobs).await;
+        let _ = move_stored(broker, findings.tables, jobs).await;
     }
     delete(broker, &findings.bans).await?;
     delete(broker, &findings.retained).await

@@ -2,6 +2,7 @@
 
 use tabularaft::{Node, ReadError, ReadView, TransactionError, Tx, TxError};
 
+use super::session_tables::SessionTables;
 use super::tables::{Channel, InFlight, Queued, Subscription};
 use crate::mqtt::message::Delivery;
 
@@ -15,27 +16,31 @@ pub(crate) enum Write {
     Untrack((u64, bool, u16)),
 }
 
-/// Commits all writes or none; with a `holder`, only while that has its client id.
+/// Commits all writes or none; with a `holder`, only while that has its client id, and with `tables`, only to those.
 pub(crate) async fn commit(
     node: &Node,
     holder: Option<&Channel>,
+    tables: Option<SessionTables>,
     writes: &[Write],
 ) -> Result<(), TransactionError> {
     node.transaction(|tx| {
+        tables.map_or(Ok(()), |tables| tables.fence(tx))?;
         holder.map_or(Ok(()), |holder| fence(tx, &holder.client, Some(holder.connection)))?;
         writes.iter().try_for_each(|write| apply(tx, write))
     })
     .await
 }
 
-/// Commits writes that move messages out of a session: only if these are still there, and the `absent` client has no
-/// connection.
+/// Commits writes that move messages out of a session: only if these are still there, in these `tables`, and the `absent`
+/// client has no connection.
 pub(crate) async fn commit_moves(
     node: &Node,
     absent: Option<&str>,
+    tables: Option<SessionTables>,
     writes: &[Write],
 ) -> Result<(), TransactionError> {
     node.transaction(|tx| {
+        tables.map_or(Ok(()), |tables| tables.fence(tx))?;
         absent.map_or(Ok(()), |client| fence(tx, client, None))?;
         writes.iter().try_for_each(|write| {
             let is_there = match write {
@@ -59,10 +64,11 @@ pub(super) fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
     match write {
         Write::Subscribe(subscription) => tx.table()?.insert(subscription),
         Write::Unsubscribe(key) => tx.table::<Subscription>()?.delete(key),
-        // The key needs no counter in the table, so publishers never conflict.
+        // The key needs no counter in the table, so publishers never conflict. A log index would begin again in a
+        // restored cluster, and new messages would overtake the restored ones.
         &Write::Enqueue { session, serial, ref delivery } => tx.table()?.insert(&Queued {
             session,
-            index: tx.log_index().0,
+            index: tx.logical_time(),
             serial,
             delivery: delivery.to_field(),
         }),

@@ -4,5 +4,6 @@ pub(crate) mod access;
 pub(crate) mod messages;
 pub(crate) mod retained;
 pub(crate) mod routes;
+pub(crate) mod session_tables;
 pub(crate) mod sessions;
 pub(crate) mod tables;

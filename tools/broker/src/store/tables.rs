@@ -68,7 +68,7 @@ pub(crate) struct Subscription {
     pub(crate) replay_from: Option<String>,
 }
 
-/// A message that waits for a durable session, in the order of its publisher's log `index` and `serial` number.
+/// A message that waits for a durable session, in the order of its publisher's logical time (`index`) and `serial` number.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "queue", kind = "ordered-set", copy = "disc", bytes_max = 1073741824)]
 pub(crate) struct Queued {

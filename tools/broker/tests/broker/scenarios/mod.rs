@@ -13,6 +13,7 @@
 //! | the order of the messages of a topic | `order` |
 //! | a broker that has left, was removed, or lacks a table | `readiness` |
 //! | a CONNECT while a broker lags behind the log | `lagging` |
+//! | restores, and the loss of all disks | `restores` |
 
 mod chaos;
 mod crowds;
@@ -25,6 +26,7 @@ mod order;
 mod other_clients;
 mod partitions;
 mod readiness;
+mod restores;
 mod routing;
 pub(crate) mod scale;
 mod sessions;
