@@ -10,12 +10,20 @@ use clap::Parser;
 use tabularaft::simulation::Mutation;
 
 use super::discovering::service_trials;
-use super::discovering::trials::{TRIALS, Trial};
+use super::discovering::trials::{Figures, TRIALS, Trial};
 use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
-use super::shards;
-use super::{durability, log_output};
+use super::{durability, log_output, restores, shards};
+
+type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
+
+/// The trials that have bugs of their own to find.
+const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 3] = [
+    (&durability::BUGS, durability::run_with),
+    (&shards::BUGS, shards::run_with),
+    (&restores::BUGS, restores::run_with),
+];
 
 /// Runs simulated clusters with faults.
 #[derive(Debug, Parser)]
@@ -34,7 +42,7 @@ struct Wish {
     /// from the first of --seeds
     #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no such bug"))]
     mutations: Option<Vec<Mutation>>,
-    /// Runs the seeds as this trial of durability, of nodes with a discovery, or of services
+    /// Runs the seeds as this trial of durability, of restores, of nodes with a discovery, or of services
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
     trial: Option<String>,
     /// Runs busy clients and all kinds of faults, without the random operator
@@ -108,10 +116,12 @@ pub fn command() -> ExitCode {
 fn find_mutations(bugs: &[Mutation], first_seed: u64) -> Result<String, String> {
     let mut missed = Vec::new();
     for &bug in bugs {
-        if durability::BUGS.contains(&bug) || shards::BUGS.contains(&bug) {
-            let run_with = if shards::BUGS.contains(&bug) { shards::run_with } else { durability::run_with };
+        if let Some((_, run_with)) = TRIALS_WITH_BUGS.iter().find(|(bugs, _)| bugs.contains(&bug)) {
             let mut seeds = first_seed..first_seed + SEEDS_MAX;
-            match seeds.find_map(|seed| run_with(seed, Some(bug)).err()) {
+            // A seed that fails without the bug shows nothing about the bug.
+            match seeds
+                .find_map(|seed| run_with(seed, Some(bug)).err().filter(|_| run_with(seed, None).is_ok()))
+            {
                 Some(failure) => println!("{bug:?}: found: {failure}"),
                 None => missed.push(format!("{bug:?}")),
             }

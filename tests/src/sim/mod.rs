@@ -14,6 +14,7 @@
 //! | `mutations.rs` | bugs put back on purpose |
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
 //! | `durability.rs` | what synced and written transactions survive |
+//! | `restores/` | deployments, restores and recoveries, against a ledger outside the clusters |
 //! | `scenarios/` | tests of chosen sequences of faults |
 //! | `discovering/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
 //! | `command.rs`, `history.rs` | the command line, and the histories that it writes |
@@ -41,6 +42,7 @@ mod panics;
 mod plan;
 mod ram_copies;
 mod remote;
+mod restores;
 mod run;
 #[cfg(test)]
 mod scenarios;

@@ -42,7 +42,7 @@ pub(super) const OPERATOR_MUTATIONS: [Mutation; 6] = [
     Mutation::StalledLeaderStays,
 ];
 
-/// Those bugs, and the ones that the trials of durability, of shards and of services find.
+/// Those bugs, and the ones that the trials of durability, of shards, of restores and of services find.
 pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
     MUTATIONS
         .into_iter()
@@ -50,6 +50,7 @@ pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
         .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
         .chain(super::shards::BUGS)
+        .chain(super::restores::BUGS)
         .chain(WEAKENED.map(|(bug, ..)| bug))
 }
 

@@ -96,3 +96,20 @@ fn a_job_that_a_wrong_clock_has_postponed_runs_again_after_a_reset() {
     fleet.pass(1_100);
     assert!(runs.lock().unwrap().last().unwrap().abs_diff(fleet.world.unix_ms()) <= 1_100);
 }
+
+#[test]
+fn scheduled_backups_go_on_by_themselves_after_a_clock_was_ahead() {
+    let (mut fleet, _) = Fleet::formed(2, |_| {});
+    let dir = tempfile::tempdir().unwrap();
+    let mut schedule = tabularaft::BackupSchedule::new(dir.path().to_string_lossy());
+    schedule.every = Duration::from_secs(1);
+    fleet.node(0).schedule_backups(schedule).unwrap();
+    for skew_ms in [YEAR_MS, 0] {
+        fleet.world.skews_ms.insert(0, skew_ms);
+        fleet.pass(8_000);
+    }
+
+    let metrics = fleet.run(0, async move |node: Node| node.metrics());
+    assert!(metrics.last_backup_unix_ms.unwrap().abs_diff(fleet.world.unix_ms()) <= 2_000);
+    assert!(!metrics.backup_failing);
+}

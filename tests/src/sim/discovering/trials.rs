@@ -15,9 +15,10 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 11] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 12] = [
     ("shards", crate::sim::shards::run),
     ("durability", crate::sim::durability::run),
+    ("restores", crate::sim::restores::run),
     ("formation", formation),
     ("membership", membership),
     ("upkeep", upkeep_trial::run),

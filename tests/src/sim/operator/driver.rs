@@ -311,6 +311,13 @@ impl Operator {
         stage.world.skews_ms.extend(wrong_clock.map(|host| (host, deployments::SKEW_MS as i64)));
         // Two voters may be one at any moment, whose clock is the majority.
         notes.passes.note_time(stage.world.unix_ms(), wrong_clock.is_some() && stage.known.voters.len() < 3);
+        for table in &stage.known.tables {
+            if let Some((family, ttl_ms)) =
+                records::family_of(table.def.name.as_str()).zip(table.def.options.ttl_ms)
+            {
+                notes.models.entry(family).or_default().note_ttl(ttl_ms, now_ms);
+            }
+        }
         for table in self.exposure.look(stage) {
             let table = table.def.name.as_str();
             // A table that is being restored has its name behind a prefix.

@@ -12,7 +12,7 @@ use tabularaft::{
     BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions, TableDef, TableName, WriteError,
 };
 
-use super::model::Promise;
+use super::model::{Doomed, Promise};
 use super::session::{Session, is_refusal};
 use crate::sim::random::Random;
 
@@ -160,8 +160,16 @@ impl Session {
 
     /// The encoded key of a record that this session is about to delete.
     pub(super) fn doomed_key(&self, family: Family, id: u64) -> Bytes {
-        self.model(family, |model| model.begin_removal(self.number, Some(id)));
+        self.model(family, |model| model.begin_removal(self.number, Doomed::Key(id)));
         Bytes::copy_from_slice(Item { id, value: 0, former: None }.key().as_bytes())
+    }
+
+    pub(super) async fn delete(&self, family: Family, table: TableRef, id: u64) -> Attempt {
+        let request = AdminRequest::Delete { table, key: self.doomed_key(family, id) };
+        if let AdminReply::Written { records: 1.., .. } = self.send(&request).await? {
+            self.model(family, |model| model.note_deleted(id, self.clock.now_ms()));
+        }
+        Ok(())
     }
 
     pub(super) async fn back_up(&self, family: Family) -> Attempt {
@@ -172,7 +180,9 @@ impl Session {
         }
         self.save(tables.iter().map(|table| table.name.clone()).collect(), ReadMode::Linearizable).await?;
         self.require_same(family, &tables).await?;
-        let keys = self.model(family, |model| model.expected(began_ms).map(|promise| promise.key).collect());
+        let keys = self.model(family, |model| {
+            model.expected(began_ms, self.clock.now_ms()).map(|promise| promise.key).collect()
+        });
         self.notes.lock().backups.insert(family, (self.file.clone(), keys));
         Ok(())
     }
@@ -186,9 +196,11 @@ impl Session {
         let backup = self.notes.lock().backups.get(family).cloned();
         let Some((file, keys)) = backup else { return self.back_up(family).await };
         let sent_ms = self.clock.now_ms();
+        let number = self.model(family, |model| model.begin_restore(sent_ms));
         self.client()
             .restore(&file, &RestoreOptions { on_existing, ..RestoreOptions::default() }, |_| {})
             .await?;
+        self.model(family, |model| model.end_restore(number, self.clock.now_ms()));
         let log_index = self.node.view()?.log_index().0;
         for key in keys {
             self.promise(family, key, sent_ms, log_index);
@@ -216,7 +228,7 @@ impl Session {
             }
         }
         self.require_same(family, &tables).await?;
-        match self.model(family, |model| model.check(began_ms, &found)) {
+        match self.model(family, |model| model.check(began_ms, self.clock.now_ms(), &found)) {
             Ok(checked) => self.count("checked: record that had to be there", checked as u64),
             Err(why) => self.violate(&format!("{tables:?}: {why}")),
         }

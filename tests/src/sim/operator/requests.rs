@@ -202,7 +202,7 @@ pub(super) async fn about_table(session: Session, kind: TableKind, mut any: Argu
         TableKind::Contract => Ask::Layouts(LayoutRequest::Contract(table)),
         TableKind::Put => return session.put(family, &found, false).await,
         TableKind::PutVersioned => return session.put(family, &found, true).await,
-        TableKind::Delete => Ask::Delete { table: found, key: session.doomed_key(family, earlier) },
+        TableKind::Delete => return session.delete(family, found, earlier).await,
         TableKind::DeleteMany => {
             let keys = [earlier, earlier, earlier / 2].map(|id| session.doomed_key(family, id)).into();
             Ask::Layouts(LayoutRequest::Delete { table: found, keys })

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft::admin::gateway::Link;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, Outcome};
+use tabularaft::admin::protocol::{AdminReply, AdminRequest, Outcome, RestoreRequest};
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 use tabularaft::schema::TableOption;
 use tabularaft::{Node, TableName};
@@ -16,7 +16,7 @@ use tabularaft::{Node, TableName};
 use super::departures::Departures;
 use super::deployments::Passes;
 use super::kind::classify;
-use super::model::Model;
+use super::model::{Doomed, Model};
 use super::records::{Family, family_of};
 use crate::sim::clock::Clock;
 
@@ -78,9 +78,9 @@ impl Session {
 
     /// Sends a request, and waits for the end of the operation that it may start.
     pub(in crate::sim) async fn send(&self, request: &AdminRequest) -> Result<AdminReply, AdminError> {
-        let removal = emptied(request).filter(|_| !self.is_advised).and_then(|(table, lasts)| {
+        let removal = emptied(request).filter(|_| !self.is_advised).and_then(|(table, doomed)| {
             let family = family_of(table.as_str())?;
-            Some((family, self.model(family, |model| model.begin_removal(self.number, None)), lasts))
+            Some((family, self.model(family, |model| model.begin_removal(self.number, doomed))))
         });
 
         let kind = classify(request).ok();
@@ -90,11 +90,9 @@ impl Session {
         self.notes.lock().departures.begin(self.number, self.node.name(), request);
         let answer = self.in_cluster(request).await;
         self.notes.lock().departures.end(self.number, request, answer.as_ref().err());
-        if let Some((family, number, lasts)) = removal {
+        if let Some((family, number)) = removal {
             match &answer {
-                Ok(_) if !lasts => {
-                    self.model(family, |model| model.end_removal(number, Some(self.clock.now_ms())))
-                }
+                Ok(_) => self.model(family, |model| model.end_removal(number, Some(self.clock.now_ms()))),
                 Err(error) if is_refusal(error) => {
                     self.model(family, |model| model.end_removal(number, None))
                 }
@@ -152,17 +150,18 @@ pub(super) fn is_refusal(error: &AdminError) -> bool {
     !matches!(error.kind, AdminErrorKind::Unknown | AdminErrorKind::Internal)
 }
 
-/// The table of which the request says that it may remove all records, and whether it also removes later ones.
-fn emptied(request: &AdminRequest) -> Option<(&TableName, bool)> {
+/// The table of which the request says that it may remove records, and which records.
+fn emptied(request: &AdminRequest) -> Option<(&TableName, Doomed)> {
     match request {
-        AdminRequest::TableDrop { table } | AdminRequest::TableClear { table } => Some((table, false)),
-        AdminRequest::TableSet { table, options } => options
-            .iter()
-            .any(|option| matches!(option, TableOption::TtlMs(Some(_))))
-            .then_some((table, true)),
-        AdminRequest::SwapTables { swaps, empty } => {
+        AdminRequest::TableDrop { table } | AdminRequest::TableClear { table } => Some((table, Doomed::All)),
+        AdminRequest::TableSet { table, options } => options.iter().find_map(|option| match option {
+            TableOption::TtlMs(Some(ttl_ms)) => Some((table, Doomed::OlderThan(*ttl_ms))),
+            _ => None,
+        }),
+        AdminRequest::SwapTables { swaps, empty }
+        | AdminRequest::Restore(RestoreRequest::Swap { swaps, empty, .. }) => {
             let replacing = swaps.iter().find(|swap| swap.replaces.is_some_and(|id| !empty.contains(&id)));
-            replacing.map(|swap| (&swap.takes, false))
+            replacing.map(|swap| (&swap.takes, Doomed::All))
         }
         _ => None,
     }

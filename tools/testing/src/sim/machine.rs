@@ -123,12 +123,17 @@ impl Machine {
             .disk(Arc::new(self.disk.mount(Arc::clone(alive))))
             .threads(Arc::new(threads.clone()))
             .network(Arc::new(Socket { network: self.network.clone(), host: self.number }))
-            .boot_id(format!("boot {} of {}", self.boots, self.name));
+            .boot_id(self.boot_id());
         let builder = if self.is_diskless { builder.diskless() } else { builder };
         match self.misadvertised {
             Some(wrong) => builder.advertise(wrong.to_string()),
             None => builder,
         }
+    }
+
+    /// What the kernel would report. It changes with each loss of power.
+    pub fn boot_id(&self) -> String {
+        format!("boot {} of {}", self.boots, self.name)
     }
 
     /// The name under which its own node runs.

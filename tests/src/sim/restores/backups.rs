@@ -1,0 +1,171 @@
+//! The events that take a backup, and restore it into the running cluster or into a new one.
+
+use std::path::PathBuf;
+
+use tabularaft::{BackupFailure, BackupOptions, Node, OnExisting, RestoreOptions, RestoreSettings};
+
+use super::builds::Build;
+use super::clients::Activity;
+use super::history::History;
+use super::operator::{Backup, LEVEL_WITH_EPOCHS, Operator};
+use super::program::table_name;
+use super::site::admin_client;
+use crate::sim::network::Host;
+
+impl Operator {
+    /// Takes a backup between two audits, and keeps the backup if both have found the same records.
+    pub(super) fn back_up(&mut self) -> Result<(), String> {
+        let number = self.backups.len();
+        let file = self.backup_dir.path().join(self.site.world.now_ms().to_string());
+        let before = self.seen.clone();
+        let target = file.clone();
+        let outcome = self
+            .site
+            .run(0, |node| async move { node.backup(&target, &BackupOptions::default()).await.map(drop) })?;
+        if !matches!(outcome, Some(Ok(()))) {
+            return Err(format!("a sound cluster gives no backup: {outcome:?}"));
+        }
+
+        self.audit_at(0)?;
+        if before.stamps == self.seen.stamps && before.rules == self.seen.rules {
+            self.site.note(format!("backup {number} is taken"));
+            let ids = self.site.outside.lock().ledger.history.ids.clone();
+            self.backups.push(Backup { number, file, seen: self.seen.clone(), ids });
+        }
+        Ok(())
+    }
+
+    pub(super) fn restore_in_place(&mut self, on_existing: OnExisting) -> Result<(), String> {
+        let Some(backup) = self.site.random.pick(&self.backups).cloned() else { return Ok(()) };
+        let settings = self.settings(on_existing);
+        let host = self.site.any_host();
+        let is_done = self.restore(host, &backup, settings)?;
+        if !is_done || on_existing != OnExisting::Replace {
+            return Ok(());
+        }
+
+        // The running builds must use the restored table without a restart.
+        self.site.await_cluster()?;
+        for host in self.site.hosts() {
+            let build = self.site.build(host);
+            if backup.suits(build) && self.site.builds().iter().all(|other| other.name == build.name) {
+                self.require_usable(host)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn require_usable(&mut self, host: Host) -> Result<(), String> {
+        if self.can_use_table(host)? {
+            return Ok(());
+        }
+        Err(format!("{:?} cannot use the table of a backup that is no newer", self.site.build(host)))
+    }
+
+    /// Loses all machines, and restores a backup before any client writes to the new cluster.
+    pub(super) fn restore_into_new_cluster(&mut self) -> Result<(), String> {
+        let Some(backup) = self.site.random.pick(&self.backups).cloned() else { return Ok(()) };
+        let has_epochs = self.site.understood_level >= LEVEL_WITH_EPOCHS;
+        self.site.note("all machines are lost");
+        self.site.lose_everything();
+        self.leave_history(has_epochs);
+        self.site.outside.lock().ledger.history = History::default();
+        self.authorize(backup.seen.rules);
+
+        let build = self.site.build(0);
+        self.site.runs_application = backup.suits(build) && self.site.random.once_in(2);
+        if self.site.runs_application {
+            self.authorize(build.rules);
+        }
+        self.site.start_first(0)?;
+        self.site.wait("the table is created", |site| {
+            !site.runs_application || site.activity(0) == Activity::Idle
+        })?;
+
+        let mut settings = self.settings(OnExisting::Replace);
+        // The backup knows nothing of later epochs, so the operator has to name them.
+        if has_epochs && self.highest_epoch > backup.seen.epoch + 1 {
+            settings.epoch = Some(self.highest_epoch);
+        }
+        if !backup.ids.is_empty() && self.site.random.once_in(2) {
+            let mut outside = self.site.outside.lock();
+            settings.skip_ids = outside.ledger.ids.last().copied().unwrap_or(0);
+            outside.ledger.history.ids = outside.ledger.ids.clone();
+        }
+        if !self.restore(0, &backup, settings)? {
+            return Err("a new cluster refuses a backup".to_owned());
+        }
+
+        self.count("new clusters");
+        self.seen = backup.seen;
+        self.site.runs_application = true;
+        self.site.join_others(0)
+    }
+
+    /// The counters must be raised also if only the orders are restored.
+    fn settings(&mut self, on_existing: OnExisting) -> RestoreSettings {
+        let tables = Vec::from_iter(self.site.random.once_in(3).then(table_name));
+        RestoreSettings::from(RestoreOptions { tables, on_existing, ..RestoreOptions::default() })
+    }
+
+    /// Returns whether the restore has succeeded.
+    fn restore(&mut self, host: Host, backup: &Backup, settings: RestoreSettings) -> Result<bool, String> {
+        let on_existing = settings.options.on_existing;
+        let request = self.announce_restore(backup, on_existing);
+        for build in self.site.builds() {
+            self.authorize_start(build, backup.seen.record_version);
+        }
+
+        let is_remote = self.site.random.once_in(2);
+        let what = format!(
+            "restore backup {} (record version {}, {:?}) at machine {host}, by the admin client: {is_remote}, {settings:?}",
+            backup.number, backup.seen.record_version, backup.seen.rules
+        );
+        let outcome =
+            self.site.run(host, |node| restore_at(node, backup.file.clone(), settings, is_remote))?;
+        let is_done = matches!(outcome, Some(Ok(())));
+        if is_done {
+            let history = &mut self.site.outside.lock().ledger.history;
+            history.acknowledge(request, self.site.world.now_ms());
+            history.ids.extend(&backup.ids);
+        }
+
+        let kind =
+            if on_existing == OnExisting::Merge { "restores that merged" } else { "restores that replaced" };
+        self.note_outcome(kind, what, outcome);
+        Ok(is_done)
+    }
+
+    fn announce_restore(&self, backup: &Backup, on_existing: OnExisting) -> u64 {
+        let now_ms = self.site.world.now_ms();
+        let ledger = &mut self.site.outside.lock().ledger;
+        let request = ledger.next_request();
+        for (key, stamp) in &backup.seen.stamps {
+            ledger.history.send(request, *key, Some(*stamp), now_ms);
+        }
+        if on_existing == OnExisting::Replace {
+            ledger.history.send_replacement(request, now_ms);
+        }
+        request
+    }
+}
+
+impl Backup {
+    /// Whether the build can expand or migrate the backup's table for itself.
+    fn suits(&self, build: Build) -> bool {
+        self.seen.record_version <= build.version && !self.seen.lacks_migration
+    }
+}
+
+async fn restore_at(
+    node: Node,
+    file: PathBuf,
+    settings: RestoreSettings,
+    is_remote: bool,
+) -> Result<(), BackupFailure> {
+    if is_remote {
+        admin_client(node).restore_with(&file, &settings, |_| {}).await.map(drop)
+    } else {
+        node.restore_with(&file, &settings).await.map(drop)
+    }
+}

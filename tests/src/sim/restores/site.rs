@@ -1,0 +1,275 @@
+//! The machines of one cluster, the build that each runs, and their crashes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tabularaft::admin::gateway::Link;
+use tabularaft::admin::protocol::{AdminReply, AdminRequest};
+use tabularaft::admin::{AdminClient, AdminError};
+use tabularaft::{LocalData, Node, NodeConfig};
+
+use super::builds::Build;
+use super::clients::{Activity, Application, Outside};
+use crate::sim::machine::Machine;
+use crate::sim::network::Host;
+use crate::sim::random::Random;
+use crate::sim::world::World;
+
+const PATIENCE_MS: u64 = 40_000;
+
+/// The application of one machine.
+struct Seat {
+    build: Build,
+    /// `None` until the application runs in the machine's present process.
+    activity: Option<Arc<Mutex<Activity>>>,
+}
+
+pub(super) struct Site {
+    pub(super) world: World,
+    pub(super) random: Random,
+    pub(super) outside: Arc<Mutex<Outside>>,
+    /// The newest feature level that nodes understand from their next start on.
+    pub(super) understood_level: u8,
+    /// Whether the application starts beside each node. Otherwise the nodes run alone, as under `node run`.
+    pub(super) runs_application: bool,
+    seats: Vec<Seat>,
+    /// When the next crash happens.
+    crash_ms: Option<u64>,
+    pub(super) trace: Vec<String>,
+}
+
+fn config() -> NodeConfig {
+    NodeConfig {
+        heartbeat_ms: 75,
+        election_ms: 300,
+        write_timeout_ms: 3_000,
+        checkpoint_bytes: 64 * 1024,
+        log_keep_bytes: 1 << 20,
+        ram_grace_ms: 300,
+        lock_lease_ms: Some(1_200),
+        ..NodeConfig::default()
+    }
+}
+
+impl Site {
+    pub(super) fn new(seed: u64, machines: usize, understood_level: u8, build: Build) -> Self {
+        Self {
+            world: World::new(seed, machines, config()),
+            random: Random::new(seed, "site"),
+            outside: Arc::default(),
+            understood_level,
+            runs_application: true,
+            seats: (0..machines).map(|_| Seat { build, activity: None }).collect(),
+            crash_ms: None,
+            trace: Vec::new(),
+        }
+    }
+
+    pub(super) fn hosts(&self) -> std::ops::Range<Host> {
+        0..self.seats.len()
+    }
+
+    pub(super) fn any_host(&mut self) -> Host {
+        self.random.below(self.seats.len() as u64) as Host
+    }
+
+    pub(super) fn build(&self, host: Host) -> Build {
+        self.seats.get(host).expect("each machine has a seat").build
+    }
+
+    pub(super) fn builds(&self) -> Vec<Build> {
+        self.seats.iter().map(|seat| seat.build).collect()
+    }
+
+    pub(super) fn activity(&self, host: Host) -> Activity {
+        let activity = self.seats.get(host).and_then(|seat| seat.activity.as_ref());
+        activity.map_or(Activity::Starting, |activity| activity.lock().clone())
+    }
+
+    pub(super) fn note(&mut self, what: impl std::fmt::Display) {
+        let line = format!("{:>7} ms  {what}", self.world.now_ms());
+        tracing::info!(target: "tabularaft::operator", "{what}");
+        self.trace.push(line);
+    }
+
+    /// Starts a node on its machine's disk. On an empty disk the node joins `peer`, or founds a cluster.
+    pub(super) fn start(&mut self, host: Host, peer: Option<Host>) {
+        let level = self.understood_level;
+        let peer = peer.map(|peer| self.world.machine(peer).address.to_string());
+        self.world.machine(host).start(u64::MAX, |builder| {
+            let builder = builder.config(config()).understands_level(level);
+            match peer {
+                Some(peer) => builder.join(peer).on_local_data(LocalData::Discard),
+                None => builder,
+            }
+        });
+    }
+
+    pub(super) fn kill(&mut self, host: Host) {
+        self.world.machine(host).kill();
+        self.seat(host).activity = None;
+    }
+
+    pub(super) fn restart_with(&mut self, host: Host, build: Build) {
+        self.kill(host);
+        self.seat(host).build = build;
+        self.start(host, None);
+    }
+
+    fn seat(&mut self, host: Host) -> &mut Seat {
+        self.seats.get_mut(host).expect("each machine has a seat")
+    }
+
+    /// Ends all processes, and empties all disks.
+    pub(super) fn lose_everything(&mut self) {
+        for host in self.hosts() {
+            self.kill(host);
+            self.world.machine(host).disk.wipe();
+        }
+    }
+
+    /// Starts the first node of a cluster, and waits until the node is ready.
+    pub(super) fn start_first(&mut self, host: Host) -> Result<(), String> {
+        self.start(host, None);
+        self.wait("the first node is ready", |site| site.look(host, Node::is_ready) == Some(true))
+    }
+
+    /// Lets all other machines join the first node, each with an empty disk.
+    pub(super) fn join_others(&mut self, first: Host) -> Result<(), String> {
+        for host in self.hosts().filter(|host| *host != first) {
+            self.start(host, Some(first));
+            self.wait("a node joins", |site| site.look(host, |_| ()).is_some())?;
+        }
+        self.await_cluster()
+    }
+
+    /// Waits until every node is a ready voter.
+    pub(super) fn await_cluster(&mut self) -> Result<(), String> {
+        let size = self.seats.len();
+        let is_sound = |node: &Node| node.is_ready() && node.voters().len() == size;
+        self.wait("all nodes are ready voters", |site| {
+            site.crash_ms.is_none() && site.hosts().all(|host| site.look(host, is_sound) == Some(true))
+        })
+    }
+
+    pub(super) fn look<T>(&self, host: Host, look: impl FnOnce(&Node) -> T) -> Option<T> {
+        self.world.machines().get(host)?.with_node(look)
+    }
+
+    pub(super) fn plan_crash(&mut self) {
+        let within_ms = if self.random.once_in(2) { 15 } else { 80 };
+        self.crash_ms = Some(self.world.now_ms() + self.random.between(1, within_ms));
+    }
+
+    fn crash(&mut self) {
+        let victims: Vec<Host> =
+            if self.random.once_in(4) { self.hosts().collect() } else { vec![self.any_host()] };
+        let loses_power = self.random.once_in(4);
+        self.note(format!("crash of the machines {victims:?}, with a loss of power: {loses_power}"));
+        self.outside.lock().count("crashes", 1);
+        for &host in &victims {
+            if loses_power {
+                self.world.machine(host).lose_power();
+                self.world.machine(host).power_up();
+            }
+            self.kill(host);
+        }
+        for host in victims {
+            self.start(host, None);
+        }
+    }
+
+    fn tick(&mut self) -> Result<(), String> {
+        self.world.tick();
+        self.outside.lock().unix_ms = self.world.unix_ms();
+        if self.crash_ms.take_if(|at_ms| *at_ms <= self.world.now_ms()).is_some() {
+            self.crash();
+        }
+        for host in self.hosts() {
+            if let Some(error) = self.world.machine(host).start_error() {
+                return Err(format!("the node of machine {host} does not start: {error}"));
+            }
+            self.start_application(host);
+        }
+        self.outside.lock().ledger.violation.take().map_or(Ok(()), Err)
+    }
+
+    fn start_application(&mut self, host: Host) {
+        let has_node = self.world.machine(host).node().is_some();
+        if !self.runs_application || !has_node || self.seat(host).activity.is_some() {
+            return;
+        }
+
+        let application = Application {
+            build: self.build(host),
+            activity: Arc::new(Mutex::new(Activity::Starting)),
+            outside: Arc::clone(&self.outside),
+            clock: self.world.clock(),
+            random: Random::new(self.random.below(u64::MAX), "application"),
+        };
+        self.seat(host).activity = Some(Arc::clone(&application.activity));
+        drop(self.world.machine(host).spawn(|node| application.run(node)));
+    }
+
+    pub(super) fn pass(&mut self, ms: u64) -> Result<(), String> {
+        (0..ms).try_for_each(|_| self.tick())
+    }
+
+    pub(super) fn pass_up_to(&mut self, ms_max: u64) -> Result<(), String> {
+        let ms = self.random.between(1, ms_max);
+        self.pass(ms)
+    }
+
+    pub(super) fn wait(&mut self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<(), String> {
+        let deadline_ms = self.world.now_ms() + PATIENCE_MS;
+        while !is_so(self) {
+            if self.world.now_ms() > deadline_ms {
+                let states: Vec<String> = self.world.machines().iter().map(|it| self.describe(it)).collect();
+                return Err(format!("waited in vain until {what}:\n{}", states.join("\n")));
+            }
+            self.tick()?;
+        }
+        Ok(())
+    }
+
+    fn describe(&self, machine: &Machine) -> String {
+        let state = machine.with_node(|node| (node.voters(), node.health()));
+        let host = machine.number;
+        format!(
+            "machine {host}, {:?}, {:?}: voters and health {state:?}",
+            self.build(host),
+            self.activity(host)
+        )
+    }
+
+    /// Runs a command at a node, and lets time pass until the command ends. `None` if the process has died meanwhile.
+    pub(super) fn run<T, F>(
+        &mut self,
+        host: Host,
+        command: impl FnOnce(Node) -> F,
+    ) -> Result<Option<T>, String>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let Some(task) = self.world.machine(host).spawn(command) else { return Ok(None) };
+        self.wait("a command ends", |_| task.is_finished())?;
+        Ok(task.now_or_never().and_then(Result::ok))
+    }
+}
+
+/// The way of `store-admin` to a node, without a connection.
+pub(super) fn admin_client(node: Node) -> AdminClient {
+    AdminClient::over(AdminLink(node), "simulated", Duration::from_secs(10))
+}
+
+struct AdminLink(Node);
+
+impl Link for AdminLink {
+    fn ask<'a>(&'a self, request: &'a AdminRequest) -> BoxFuture<'a, Result<AdminReply, AdminError>> {
+        Box::pin(self.0.administer(request))
+    }
+}

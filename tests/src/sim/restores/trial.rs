@@ -1,0 +1,197 @@
+//! One run: a few random events, each under writes, and each followed by an audit.
+
+use tabularaft::OnExisting;
+use tabularaft::simulation::{self, Mutation};
+
+use super::builds::{ENDING, FIRST, FIRST_BRIEF, LAST_IN_EUROS};
+use super::operator::{LEVEL_WITH_EPOCHS, Operator};
+use super::program::Declare;
+use super::site::Site;
+use crate::sim::discovering::trials::Figures;
+use crate::sim::random::Random;
+
+/// The bugs that this trial finds.
+pub(in crate::sim) const BUGS: [Mutation; 4] = [
+    Mutation::WithdrawnTtlApplied,
+    Mutation::MigrationSkipped,
+    Mutation::SequenceRewound,
+    Mutation::VersionsRepeated,
+];
+
+const EVENTS_PER_RUN: usize = 6;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Event {
+    Deploy,
+    CorrectMistake,
+    ForgetMigration,
+    Contract,
+    Transform,
+    ContractToRunning,
+    SetTtl,
+    Upgrade,
+    Replace,
+    Merge,
+    NewCluster,
+    Recover,
+    RecoverFromSpare,
+}
+
+impl Event {
+    const ALL: [Self; 13] = [
+        Self::Deploy,
+        Self::CorrectMistake,
+        Self::ForgetMigration,
+        Self::Contract,
+        Self::Transform,
+        Self::ContractToRunning,
+        Self::SetTtl,
+        Self::Upgrade,
+        Self::Replace,
+        Self::Merge,
+        Self::NewCluster,
+        Self::Recover,
+        Self::RecoverFromSpare,
+    ];
+
+    /// The events that act on what this event leaves behind. They follow it more often than the others.
+    fn partners(self) -> &'static [Self] {
+        match self {
+            Self::Deploy => {
+                &[Self::Deploy, Self::Contract, Self::ContractToRunning, Self::Replace, Self::Merge]
+            }
+            Self::CorrectMistake => &[Self::Contract, Self::Transform, Self::ContractToRunning],
+            Self::ForgetMigration => &[Self::Deploy],
+            Self::Contract | Self::Transform | Self::ContractToRunning => &[Self::Deploy, Self::Replace],
+            Self::SetTtl => &[Self::SetTtl, Self::Replace, Self::ContractToRunning],
+            Self::Upgrade | Self::Replace | Self::Merge => &[Self::Deploy, Self::Replace, Self::NewCluster],
+            Self::NewCluster => &[Self::NewCluster, Self::Recover, Self::Merge],
+            Self::Recover | Self::RecoverFromSpare => {
+                &[Self::RecoverFromSpare, Self::NewCluster, Self::Replace]
+            }
+        }
+    }
+
+    /// Whether the event loses machines by itself, so that no crash is added.
+    fn loses_machines(self) -> bool {
+        matches!(self, Self::NewCluster | Self::Recover | Self::RecoverFromSpare)
+    }
+}
+
+pub(in crate::sim) fn run(seed: u64) -> Result<Figures, String> {
+    run_with(seed, None)
+}
+
+pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
+    let mut random = Random::new(seed, "events");
+    let machines = if random.once_in(2) { 1 } else { 3 };
+    let level = if random.once_in(3) { LEVEL_WITH_EPOCHS - 1 } else { LEVEL_WITH_EPOCHS };
+    let build = *random.pick(&[FIRST, FIRST, FIRST_BRIEF, ENDING, LAST_IN_EUROS]).expect("there are builds");
+    let mut operator = Operator::new(Site::new(seed, machines, level, build));
+    simulation::mutate(bug);
+
+    operator.site.note(format!("{machines} machines at level {level} start with {build:?}"));
+    operator.authorize(build.rules);
+    let outcome = operator.run_events(&mut random);
+
+    let site = &operator.site;
+    let now_ms = site.world.now_ms();
+    outcome.map_err(|why| format!("at {now_ms} ms of seed {seed}: {why}\n{}", site.trace.join("\n")))?;
+    let mut figures = site.outside.lock().counts.clone();
+    figures.insert("simulated ms", now_ms);
+    Ok(figures)
+}
+
+impl Operator {
+    fn run_events(&mut self, random: &mut Random) -> Result<(), String> {
+        self.site.start_first(0)?;
+        self.site.join_others(0)?;
+        self.write_and_audit()?;
+
+        let mut partners: &[Event] = &Event::ALL;
+        for _ in 0..EVENTS_PER_RUN {
+            if self.backups.is_empty() || random.once_in(2) {
+                self.back_up()?;
+            }
+            let choices = if random.once_in(2) { partners } else { &Event::ALL };
+            let event = *random.pick(choices).expect("each event has partners");
+            partners = event.partners();
+
+            self.set_writing(true);
+            // First, so that every disk has all that the last audit has seen.
+            self.site.pass(30)?;
+            self.site.pass_up_to(170)?;
+            if !event.loses_machines() && random.once_in(3) {
+                self.site.plan_crash();
+            }
+            self.carry_out(event)?;
+            self.site.pass_up_to(if random.once_in(4) { 700 } else { 100 })?;
+            self.audit()?;
+            self.note_table();
+        }
+
+        // Only later writes show the numbers that the last event has left.
+        self.write_and_audit()
+    }
+
+    fn carry_out(&mut self, event: Event) -> Result<(), String> {
+        self.site.note(format!("== {event:?}"));
+        match event {
+            Event::Deploy => self.deploy_any(),
+            Event::CorrectMistake => self.correct_mistake(),
+            Event::ForgetMigration => self.forget_migration(),
+            Event::Contract => self.reshape(Declare::Contract),
+            Event::Transform => self.reshape(Declare::Transform),
+            Event::ContractToRunning => self.contract_to_running(),
+            Event::SetTtl => self.set_ttl(),
+            Event::Upgrade if self.seen.level < LEVEL_WITH_EPOCHS => self.upgrade(),
+            Event::Upgrade => self.deploy_any(),
+            Event::Replace => self.restore_in_place(OnExisting::Replace),
+            Event::Merge => self.restore_in_place(OnExisting::Merge),
+            Event::NewCluster => self.restore_into_new_cluster(),
+            Event::Recover => self.recover(),
+            Event::RecoverFromSpare => self.recover_from_spare(),
+        }
+    }
+
+    fn write_and_audit(&mut self) -> Result<(), String> {
+        self.set_writing(true);
+        self.site.pass(300)?;
+        self.audit()
+    }
+
+    fn note_table(&mut self) {
+        let seen = &self.seen;
+        self.site.note(format!(
+            "audited: {} records of version {}, {:?}, level {}, epoch {}",
+            seen.stamps.len(),
+            seen.record_version,
+            seen.rules,
+            seen.level,
+            seen.epoch
+        ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn restores_recoveries_and_rollbacks_keep_the_ledger_true() {
+        for seed in 0..4 {
+            if let Err(why) = run(seed) {
+                panic!("{why}");
+            }
+        }
+    }
+
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn the_trial_of_restores_finds_its_bugs() {
+        for bug in BUGS {
+            let finds = |seed: u64| run_with(seed, Some(bug)).is_err() && run(seed).is_ok();
+            assert!((0..300).any(finds), "{bug:?}");
+        }
+    }
+}
