@@ -2,10 +2,17 @@
 
 use std::sync::Arc;
 
-use crate::admin::protocol::{AdminReply, AdminRequest};
+use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus};
 use crate::admin::{self, AdminClient, AdminError};
 use crate::base::budget::Part;
+use crate::base::runtime;
 use crate::node::shared::NodeShared;
+
+/// How often the progress of an operation is asked for.
+const POLL_MS: u64 = 25;
+
+/// Receives the progress.
+pub(super) type OnProgress<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
 
 /// The node that answers the requests.
 #[derive(Clone, Copy)]
@@ -23,6 +30,28 @@ impl Endpoint<'_> {
                 admin::answer(node, request, &mut node.transport.budget.share(Part::Documents)).await
             }
             Endpoint::Remote(client) => client.ask(&request).await,
+        }
+    }
+
+    /// Starts an operation, and waits for its end.
+    pub(super) async fn operate(
+        &self,
+        request: AdminRequest,
+        on_progress: OnProgress<'_>,
+    ) -> Result<(), AdminError> {
+        let operation = match self.ask(request).await? {
+            AdminReply::Started(operation) => operation,
+            other => return Err(unexpected(&other)),
+        };
+        loop {
+            runtime::sleep(runtime::ms(POLL_MS)).await;
+            match self.ask(AdminRequest::Progress { operation }).await? {
+                AdminReply::Progress(OperationStatus { finished: Some(outcome), .. }) => {
+                    return outcome.map(drop);
+                }
+                AdminReply::Progress(status) => on_progress(&status),
+                other => return Err(unexpected(&other)),
+            }
         }
     }
 

@@ -6,7 +6,7 @@ use tabularaft_store::BackupError;
 use crate::admin::AdminError;
 use crate::base::text::joined;
 
-/// Why a backup, restore or import failed. A failed restore has changed no table, unless
+/// Why a backup, restore or import failed. A failed restore has changed no table except for raising sequences, unless
 /// [`RestoreOptions`](super::RestoreOptions) asked for a merge.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -89,4 +89,15 @@ pub enum BackupFailure {
     /// The folder or the bucket cannot be reached, or refuses.
     #[error("{0}")]
     Location(String),
+    /// A merge has stopped after it had written records, which stay.
+    #[error(
+        "{cause}; the merge stopped part-way, and has written {written}, which stay; no other table was restored; \
+         remove the cause and merge again, or restore beside the table with --into T=NEW"
+    )]
+    PartlyMerged {
+        /// What went wrong.
+        cause: Box<BackupFailure>,
+        /// How many records went into which table.
+        written: String,
+    },
 }

@@ -1,14 +1,18 @@
 //! Loading records through the log, in bounded batches of which several are under way.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use tabularaft_schema::TableName;
 use tabularaft_store::BackupRecord;
 
 use super::endpoint::Endpoint;
-use crate::admin::protocol::{AdminRequest, TableRef};
-use crate::admin::{AdminError, AdminErrorKind};
+use crate::admin::protocol::error::reshaped;
+use crate::admin::protocol::{AdminRequest, LayoutRequest, TableRef};
+use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
 use crate::base::runtime;
 
 /// Batches that are under way at once: enough to keep the log busy, few enough that others' writes fit between.
@@ -19,21 +23,41 @@ const BATCH_BYTES: usize = 256 * 1024;
 const GIVE_UP_MS: u64 = 60_000;
 const RETRY_MS: u64 = 100;
 
+/// A table into which records are loaded.
+#[derive(Clone)]
+pub(super) struct LoadTarget {
+    pub(super) table: TableRef,
+    /// The version of the shape for which the records are encoded. A table that is migrated meanwhile refuses them.
+    pub(super) stored_version: u32,
+}
+
+/// How many records a table has received.
+#[derive(Default)]
+pub(super) struct Received {
+    pub(super) records: u64,
+    /// A further batch may have been written.
+    pub(super) is_uncertain: bool,
+}
+
+/// The table of a batch, the number of its records, and its outcome.
+type Answered = (TableName, u64, Result<(), AdminError>);
+
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
     endpoint: Endpoint<'a>,
-    under_way: FuturesUnordered<BoxFuture<'a, Result<(), AdminError>>>,
+    under_way: FuturesUnordered<BoxFuture<'a, Answered>>,
+    received: BTreeMap<TableName, Received>,
 }
 
 impl<'a> Loader<'a> {
     pub(super) fn new(endpoint: Endpoint<'a>) -> Self {
-        Self { endpoint, under_way: FuturesUnordered::new() }
+        Self { endpoint, under_way: FuturesUnordered::new(), received: BTreeMap::new() }
     }
 
     /// Takes records to write; waits while too many are under way.
     pub(super) async fn push(
         &mut self,
-        table: &TableRef,
+        target: &LoadTarget,
         records: Vec<BackupRecord>,
     ) -> Result<(), AdminError> {
         let mut batch = Vec::new();
@@ -42,39 +66,84 @@ impl<'a> Loader<'a> {
             // A large record goes alone: with others it might not fit into a request.
             if batch.len() >= BATCH_RECORDS || (bytes + record.len() > BATCH_BYTES && !batch.is_empty()) {
                 bytes = 0;
-                self.begin(table, std::mem::take(&mut batch)).await?;
+                self.begin(target, std::mem::take(&mut batch)).await?;
             }
             bytes += record.len();
             batch.push(Bytes::from(record));
         }
-        if batch.is_empty() { Ok(()) } else { self.begin(table, batch).await }
+        if batch.is_empty() { Ok(()) } else { self.begin(target, batch).await }
     }
 
     /// Waits until everything is written.
     pub(super) async fn finish(&mut self) -> Result<(), AdminError> {
-        while let Some(written) = self.under_way.next().await {
-            written?;
+        while !self.under_way.is_empty() {
+            self.await_batch().await?;
         }
         Ok(())
     }
 
-    async fn begin(&mut self, table: &TableRef, records: Vec<Bytes>) -> Result<(), AdminError> {
+    /// What each table has received. It waits for the batches under way, since they may still be written after a failure.
+    pub(super) async fn into_received(mut self) -> BTreeMap<TableName, Received> {
+        while self.finish().await.is_err() {}
+        self.received
+    }
+
+    async fn begin(&mut self, target: &LoadTarget, records: Vec<Bytes>) -> Result<(), AdminError> {
         while self.under_way.len() >= UNDER_WAY_MAX {
-            if let Some(written) = self.under_way.next().await {
-                written?;
-            }
+            self.await_batch().await?;
         }
-        self.under_way.push(Box::pin(write(self.endpoint, table.clone(), records)));
+        let endpoint = self.endpoint;
+        let target = target.clone();
+        self.under_way.push(Box::pin(async move {
+            let written = write(endpoint, &target, &records).await;
+            (target.table.name, records.len() as u64, written)
+        }));
         Ok(())
+    }
+
+    async fn await_batch(&mut self) -> Result<(), AdminError> {
+        let Some((table, records, written)) = self.under_way.next().await else { return Ok(()) };
+        let received = self.received.entry(table).or_default();
+        match &written {
+            Ok(()) => received.records += records,
+            Err(error) => received.is_uncertain |= may_repeat(error),
+        }
+        written
     }
 }
 
 /// Writes one batch, with retries. No other client writes to a hidden table, so writing a record twice is harmless
 /// there; a merge may overwrite concurrent writes in any case.
-async fn write(endpoint: Endpoint<'_>, table: TableRef, records: Vec<Bytes>) -> Result<(), AdminError> {
+async fn write(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> Result<(), AdminError> {
+    let LoadTarget { table, stored_version } = target;
+    let put = LayoutRequest::Put {
+        table: table.clone(),
+        stored_version: *stored_version,
+        records: records.to_vec(),
+    };
+    match ask_patiently(endpoint, AdminRequest::Layouts(put), Some(&reshaped(&table.name))).await {
+        Err(error) if is_unknown_request(&error) => {
+            let put = AdminRequest::PutMany { table: table.clone(), records: records.to_vec() };
+            ask_patiently(endpoint, put, None).await
+        }
+        outcome => outcome,
+    }
+}
+
+/// Sends a request that may be carried out twice, until it has a final answer. An error with the message `refusal` is final.
+pub(super) async fn ask_patiently(
+    endpoint: Endpoint<'_>,
+    request: AdminRequest,
+    refusal: Option<&str>,
+) -> Result<(), AdminError> {
     let give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
-    let put = || endpoint.ask(AdminRequest::PutMany { table: table.clone(), records: records.clone() });
-    runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, put).await.map(drop)
+    let ask = || async {
+        match endpoint.ask(request.clone()).await {
+            Err(error) if Some(error.message.as_str()) == refusal => Err(AdminError::refused(error)),
+            answer => answer.map(drop),
+        }
+    };
+    runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, ask).await
 }
 
 fn may_repeat(error: &AdminError) -> bool {

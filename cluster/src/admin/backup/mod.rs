@@ -1,24 +1,33 @@
 //! Backup, restore and import of the tables of a cluster.
 //!
 //! A node sends a backup part by part from a held view, so that it needs memory for one part only and blocks no
-//! writers. A restore fills tables of hidden names through the log, compares their content with the backup, and
-//! gives them their names in one step at one log index. Both use administrative requests, whether they run in the
-//! node's process or in an operator's tool.
+//! writers. A restore fills tables of hidden names through the log, compares their content with the backup, has the
+//! running programs migrate them, and gives them their names in one step at one log index. Both use administrative requests,
+//! whether they run in the node's process or in an operator's tool.
 
 mod api;
+mod counters;
+mod destination;
 mod endpoint;
+mod epoch;
 mod error;
+mod expiry_rules;
 pub(super) mod feed;
+mod hidden_table;
 mod load;
+mod new_table;
 mod options;
 mod plan;
 mod report;
 mod restore;
+mod restore_api;
 mod take;
+mod warnings;
 
 pub use error::BackupFailure;
-pub use options::{BackupOptions, OnExisting, RestoreOptions};
-pub use report::{BackupReport, BackupTableReport, RestoreReport, Restored, RestoredTable};
+pub use options::{BackupOptions, OnExisting, RestoreOptions, RestoreSettings};
+pub use report::{BackupReport, BackupTableReport, RestoreOutcome, RestoreReport, Restored, RestoredTable};
+pub(crate) use restore_api::restore_file;
 
 /// The prefix of the names of tables that a restore is filling.
 pub(crate) use tabularaft_store::RESTORING_PREFIX;

@@ -27,6 +27,40 @@ pub struct RestoreOptions {
     pub on_existing: OnExisting,
 }
 
+/// [`RestoreOptions`], and how a restore treats definitions, ids and record versions.
+///
+/// ```
+/// use tabularaft::{OnExisting, RestoreOptions, RestoreSettings};
+///
+/// let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+/// let mut settings = RestoreSettings::from(options);
+/// settings.skip_ids = 10_000;
+/// ```
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RestoreSettings {
+    /// Which tables are restored, and what becomes of those that exist.
+    pub options: RestoreOptions,
+    /// Changes nothing, and reports what the restore would do. Default false.
+    pub dry_run: bool,
+    /// Takes the backup's `ttl` and `#[expires]` even if they delete records that the cluster's table keeps, and restores a table
+    /// whose records a running program cannot migrate. Default false.
+    pub exact_definition: bool,
+    /// How many ids each sequence of the backup skips, to cover those that were handed out after the backup. Default 0.
+    pub skip_ids: u64,
+    /// The lowest epoch that the cluster has afterwards. It needs feature level 4. Default `None`: a backup of another
+    /// cluster raises the epoch above its own.
+    pub epoch: Option<u16>,
+    /// The highest epoch among other backups of the backup's cluster. It counts as the backup's own. Default 0.
+    pub highest_backup_epoch: u16,
+}
+
+impl From<RestoreOptions> for RestoreSettings {
+    fn from(options: RestoreOptions) -> Self {
+        Self { options, ..Self::default() }
+    }
+}
+
 /// What a restore does with a table that exists in the cluster.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -35,7 +69,8 @@ pub enum OnExisting {
     /// it holds records by the time the restored table would replace it. (Mnesia: no counterpart.)
     #[default]
     Refuse,
-    /// Puts the backup's table, with its definition, in its place. (Mnesia: `recreate_tables`, and `clear_tables`.)
+    /// Puts the backup's table, with its definition, in its place. No expiry rule that has been removed or relaxed returns,
+    /// and a rule that a running program declares stays. (Mnesia: `recreate_tables`, and `clear_tables`.)
     Replace,
     /// Adds the backup's records to it; those under the same key are overwritten, others stay. Unlike the other
     /// choices, this is visible while it runs, and an interrupted merge has written some of the records. (Mnesia:

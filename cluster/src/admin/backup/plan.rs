@@ -7,9 +7,14 @@ use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
 
+use super::counters::Counters;
 use super::error::BackupFailure;
 use super::options::{OnExisting, RestoreOptions};
 use crate::admin::AdminError;
+use crate::base::text::joined;
+
+/// The tables in which sharding records who owns each slot.
+const SHARD_TABLES: [&str; 4] = ["shards.catalog", "shards.holding", "shards.import", "shards.report"];
 
 /// A table of the cluster.
 #[derive(Debug, Clone)]
@@ -29,9 +34,10 @@ pub(super) struct Planned {
     pub(super) position: usize,
     /// Its definition under its new name.
     pub(super) def: TableDef,
+    pub(super) layout: Arc<Layout>,
     pub(super) how: How,
-    /// The layouts of the backup and of the table, if the records that are merged have to be converted.
-    conversion: Option<(Arc<Layout>, Arc<Layout>)>,
+    /// The layout of the cluster's table, if the records that are merged have to be converted.
+    conversion: Option<Arc<Layout>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,6 +50,10 @@ pub(super) enum How {
     Merge { to: TableId, record_bytes_max: u32 },
     /// Created empty, unless it exists.
     DefinitionOnly { exists: bool },
+    /// It holds the counters of sequences, which only rise.
+    Raise { exists: bool },
+    /// The cluster's table says who owns each slot now, and stays.
+    KeepOwnership,
 }
 
 impl Planned {
@@ -52,8 +62,8 @@ impl Planned {
         let How::Merge { record_bytes_max: limit, .. } = self.how else { return Ok(()) };
         for BackupRecord { record, .. } in records {
             let key_bytes = self.def.key_of_record(record).map_or(0, |key| key.as_bytes().len());
-            if let Some((saved, present)) = &self.conversion {
-                *record = present.written(record, saved, None).map_err(AdminError::refused)?;
+            if let Some(present) = &self.conversion {
+                *record = present.written(record, &self.layout, None).map_err(AdminError::refused)?;
             }
             let bytes = record.len() + key_bytes;
             if bytes > limit as usize {
@@ -84,7 +94,7 @@ impl How {
         match self {
             How::Load { replaces } => replaces,
             How::LoadIfEmpty { replaces } => Some(replaces),
-            How::Merge { .. } | How::DefinitionOnly { .. } => None,
+            How::Merge { .. } | How::DefinitionOnly { .. } | How::Raise { .. } | How::KeepOwnership => None,
         }
     }
 }
@@ -114,13 +124,58 @@ pub(super) fn plan(
         let def = TableDef { name, ..TableDef::clone(&table.def) };
         let layout =
             layouts.get(&position).map_or_else(|| Arc::new(Layout::of_shape(&def.shape)), Arc::clone);
-        let existing = existing.get(&def.name);
-        let how = how(table, &def, &layout, existing, options.on_existing)?;
-        let differing = existing.filter(|existing| !existing.layout.encodes_as(&layout));
-        let conversion = differing.map(|existing| (layout, Arc::clone(&existing.layout)));
-        planned.push(Planned { position, def, how, conversion });
+        let live = existing.get(&def.name);
+        let how = match control_table(table, &def, existing)? {
+            Some(how) => how,
+            None => how(table, &def, &layout, live, options.on_existing)?,
+        };
+        let differing = live.filter(|live| !live.layout.encodes_as(&layout));
+        let conversion = differing.map(|live| Arc::clone(&live.layout));
+        planned.push(Planned { position, def, layout, how, conversion });
     }
     Ok(planned)
+}
+
+/// Refuses to merge into the tables of a group, and to replace only some of them.
+pub(super) fn check_group(planned: &[Planned], group: &BTreeSet<TableName>) -> Result<(), BackupFailure> {
+    let members: Vec<&Planned> = planned.iter().filter(|planned| group.contains(&planned.def.name)).collect();
+    let merged = members.iter().find(|planned| matches!(planned.how, How::Merge { .. }));
+    let lacking = group.iter().find(|name| members.iter().all(|planned| planned.def.name != **name));
+    let problem = match (merged, lacking) {
+        (Some(merged), _) => format!("a merge into table {} is not possible", merged.def.name),
+        (None, Some(lacking)) if !members.is_empty() => format!("this restore leaves out table {lacking}"),
+        (None, _) => return Ok(()),
+    };
+    Err(AdminError::refused(format!(
+        "{problem}: a running program lets the tables {} be restored only together; replace all of them with --replace, \
+         choose other tables with --table, or restore beside them with --into T=NEW",
+        joined(group, ", ")
+    ))
+    .into())
+}
+
+/// What is done with a table that hands out ids or slots, whatever the options say. `def` has the new name.
+fn control_table(
+    table: &BackupTable,
+    def: &TableDef,
+    existing: &BTreeMap<TableName, Existing>,
+) -> Result<Option<How>, BackupFailure> {
+    let live = existing.get(&def.name);
+    if Counters::is_table(&table.def) && def.name == table.def.name {
+        return Ok(Some(How::Raise { exists: live.is_some() }));
+    }
+    if Counters::is_table(def) || live.is_some_and(|live| Counters::is_table(&live.def)) {
+        return Err(AdminError::refused(format!(
+            "table {} holds the counters of sequences, which a restore only raises; give table {} of the backup another \
+             name with --into",
+            def.name, table.def.name
+        ))
+        .into());
+    }
+    let is_in_use =
+        SHARD_TABLES.iter().filter_map(|name| existing.get(*name)).any(|live| live.records != Some(0));
+    let is_kept = is_in_use && live.is_some() && SHARD_TABLES.contains(&def.name.as_str());
+    Ok(is_kept.then_some(How::KeepOwnership))
 }
 
 fn how(
@@ -267,6 +322,15 @@ mod tests {
         let refused =
             plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert!(matches!(refused, BackupFailure::SameName { table } if table == name("b")));
+    }
+
+    #[test]
+    fn the_shard_tables_are_kept_once_one_of_them_has_records() {
+        let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+        let tables = backed_up(&["shards.holding"]);
+        let how = |records| plan(&tables, &BTreeMap::new(), &holding("shards.holding", records), &options);
+        assert_eq!(how(1).unwrap()[0].how, How::KeepOwnership);
+        assert_eq!(how(0).unwrap()[0].how, How::Load { replaces: Some(TableId(3)) });
     }
 
     #[test]

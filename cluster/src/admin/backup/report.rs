@@ -51,6 +51,28 @@ pub struct RestoreReport {
     pub tables: Vec<RestoredTable>,
 }
 
+/// What a restore or an import did, and its consequences.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RestoreOutcome {
+    /// What became of each table. In JSON its fields stand beside `warnings`.
+    #[serde(flatten)]
+    pub report: RestoreReport,
+    /// What the operator should know, such as a lost unique index, with the command that undoes it.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+}
+
+impl RestoreOutcome {
+    /// For callers that cannot receive the warnings: those go to the log.
+    pub(super) fn into_report(self) -> RestoreReport {
+        for warning in &self.warnings {
+            tracing::warn!(warning, dry_run = self.report.dry_run, "a restore has a consequence");
+        }
+        self.report
+    }
+}
+
 /// What became of a table of the backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoredTable {
@@ -62,7 +84,7 @@ pub struct RestoredTable {
     pub outcome: Restored,
     /// Records that were loaded.
     pub records: u64,
-    /// Digest of what the table holds, equal to the backup's; absent where records were merged or none were loaded.
+    /// Digest of the loaded records before any migration, equal to the backup's; absent where records were merged or none were loaded.
     pub content: Option<String>,
 }
 
@@ -79,8 +101,11 @@ pub enum Restored {
     Merged,
     /// It is new and empty: its records belong to single nodes or incarnations.
     DefinitionOnly,
-    /// A table of this name existed and was left unchanged: its records belong to single nodes or incarnations.
+    /// A table of this name existed and was left unchanged: its records belong to single nodes or incarnations, or say
+    /// which shard owns a slot.
     Kept,
+    /// It holds the counters of sequences. Those that were below the backup's have risen, and none has fallen.
+    Raised,
 }
 
 impl BackupReport {

@@ -1,90 +1,110 @@
-//! Restoring: hidden tables are filled, compared with the backup, and given their names in one step.
+//! Restoring: hidden tables are filled, compared with the backup, migrated, and given their names in one step.
 //!
 //! The unsafe order is to drop or clear the old table first: a restore that is interrupted then leaves neither the old
 //! records nor all of the new ones. The safe order: everything is loaded and compared under hidden names while the old
 //! tables serve; one entry of the log drops the old tables and names the new ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tabularaft_schema::{Layout, TableDef, TableId, TableName, TableOption, TableOptions};
+use tabularaft_schema::{Layout, TableId, TableName};
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, ContentDigest, TableSummary};
 
-use super::RESTORING_PREFIX;
-use super::endpoint::{Endpoint, unexpected};
+use super::counters::Counters;
+use super::destination::Destination;
+use super::endpoint::{Endpoint, OnProgress};
+use super::epoch::EpochStep;
 use super::error::BackupFailure;
+use super::expiry_rules::{ExpiryRules, FullDefinition};
 use super::feed::Items;
-use super::load::Loader;
-use super::options::RestoreOptions;
-use super::plan::{Existing, How, Planned, plan};
-use super::report::{RestoreReport, Restored, RestoredTable};
-use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableRef, TableSwap};
-use crate::admin::{AdminError, AdminErrorKind, ask_layout, is_unknown_request};
+use super::load::{LoadTarget, Loader, Received, ask_patiently};
+use super::new_table::NewTable;
+use super::options::RestoreSettings;
+use super::plan::{How, Planned, check_group, plan};
+use super::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
+use super::{hidden_table, warnings};
+use crate::admin::AdminError;
+use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
 use crate::base::progress::Progress;
 use crate::data::ddl::renewal::renew;
 
-/// Receives the progress.
-pub(super) type OnProgress<'a> = &'a mut (dyn FnMut(&OperationStatus) + Send);
+/// Where a restore goes, and how.
+#[derive(Clone, Copy)]
+pub(super) struct RestoreTask<'a> {
+    pub(super) endpoint: Endpoint<'a>,
+    pub(super) settings: &'a RestoreSettings,
+}
 
-/// A restore that is under way.
+/// What must be known of a backup before its first record is loaded.
+pub(super) struct Overview {
+    pub(super) records: u64,
+    pub(super) counters: Option<Counters>,
+}
+
+/// A restore that is under way. Its maps go by the places of the tables in the backup.
 struct Restore<'a> {
-    endpoint: Endpoint<'a>,
+    task: RestoreTask<'a>,
+    overview: &'a Overview,
+    header: BackupHeader,
+    saved: Vec<BackupTable>,
+    destination: Destination,
+    epoch: EpochStep,
     planned: Vec<Planned>,
-    /// The layouts of the tables that have one, by their places in the backup.
-    layouts: BTreeMap<usize, Arc<Layout>>,
-    /// Where the records of each planned table go, by its place in the backup.
-    targets: BTreeMap<usize, TableRef>,
+    new_tables: BTreeMap<usize, NewTable>,
+    /// Where the records of each planned table go.
+    targets: BTreeMap<usize, LoadTarget>,
     summaries: BTreeMap<usize, TableSummary>,
 }
 
 /// Restores the tables in `items`; a dry run only reports what that would do.
 pub(super) async fn restore(
-    endpoint: Endpoint<'_>,
+    task: RestoreTask<'_>,
     mut items: Items,
-    options: &RestoreOptions,
-    dry_run: bool,
-    records_total: u64,
+    overview: &Overview,
     on_progress: OnProgress<'_>,
-) -> Result<RestoreReport, BackupFailure> {
-    let Definitions { header, tables, layouts, first } = definitions(&mut items).await?;
-    let planned = plan(&tables, &layouts, &existing(endpoint, &tables, options).await?, options)?;
-    let mut restore =
-        Restore { endpoint, planned, layouts, targets: BTreeMap::new(), summaries: BTreeMap::new() };
+) -> Result<RestoreOutcome, BackupFailure> {
+    let (definitions, first) = definitions(&mut items).await?;
+    let mut restore = Restore::plan(task, overview, definitions).await?;
+    let mut loader = Loader::new(task.endpoint);
 
-    if dry_run {
+    if task.settings.dry_run {
         // Without targets, loading only collects the summaries.
-        restore.load(first, &mut items, records_total, on_progress).await?;
-        return Ok(restore.report(&header, &tables, true));
+        restore.load(&mut loader, first, &mut items, on_progress).await?;
+        return Ok(restore.outcome());
     }
     let done = async {
+        // Numbers rise first: merged records are visible at once, and loaded records get the new versions.
+        restore.raise_numbers().await?;
         restore.create().await?;
-        restore.load(first, &mut items, records_total, on_progress).await?;
+        restore.load(&mut loader, first, &mut items, on_progress).await?;
+        // The digests are those of the backup's records, so they are compared before any migration.
         restore.compare().await?;
+        restore.prepare(on_progress).await?;
         restore.put_into_use().await
     };
-    match done.await {
-        Ok(()) => {
-            // A task does the same on every node, but this caller's next step may need it.
-            if let Endpoint::Local(node) = endpoint {
-                renew(node).await;
-            }
-            Ok(restore.report(&header, &tables, false))
-        }
-        Err(failure) => Err(restore.undo(failure).await),
+    if let Err(failure) = done.await {
+        let failure = restore.with_merged(failure, &loader.into_received().await);
+        return Err(restore.undo(failure).await);
     }
+    // A task does the same on every node, but this caller's next step may need it.
+    if let Endpoint::Local(node) = task.endpoint {
+        renew(node).await;
+    }
+    Ok(restore.outcome())
 }
 
-/// The beginning of a backup, and the item that follows it.
+/// The beginning of a backup.
 struct Definitions {
     header: BackupHeader,
     tables: Vec<BackupTable>,
     layouts: BTreeMap<usize, Arc<Layout>>,
-    first: Option<BackupItem>,
 }
 
-async fn definitions(items: &mut Items) -> Result<Definitions, BackupFailure> {
+/// Also returns the item that follows the definitions.
+async fn definitions(items: &mut Items) -> Result<(Definitions, Option<BackupItem>), BackupFailure> {
     let mut tables = Vec::new();
-    let (mut header, mut layouts) = (None, BTreeMap::new());
+    let mut layouts = BTreeMap::new();
+    let mut header = None;
     loop {
         match items.recv().await.transpose()? {
             Some(BackupItem::Header(found)) => header = Some(found),
@@ -92,130 +112,109 @@ async fn definitions(items: &mut Items) -> Result<Definitions, BackupFailure> {
             Some(BackupItem::Layout(layout)) => drop(layouts.insert(tables.len().saturating_sub(1), layout)),
             first => {
                 let header = header.ok_or(BackupFailure::Panicked)?;
-                return Ok(Definitions { header, tables, layouts, first });
+                return Ok((Definitions { header, tables, layouts }, first));
             }
         }
     }
 }
 
-/// The tables of the cluster that have a name which the restore may use.
-async fn existing(
-    endpoint: Endpoint<'_>,
-    tables: &[BackupTable],
-    options: &RestoreOptions,
-) -> Result<BTreeMap<TableName, Existing>, BackupFailure> {
-    let names: BTreeSet<&TableName> =
-        tables.iter().map(|table| &table.def.name).chain(options.into.values()).collect();
-    let AdminReply::Tables(summaries) = endpoint.ask(AdminRequest::TableList).await? else {
-        return Err(BackupFailure::Panicked);
-    };
-    let mut existing = BTreeMap::new();
-    for summary in summaries {
-        if !names.contains(&summary.name) {
-            continue;
-        }
-        match endpoint.ask(AdminRequest::TableInfo { table: summary.name.clone() }).await {
-            Ok(AdminReply::Table(info)) => {
-                let found = Existing {
-                    id: info.id,
-                    layout: layout_of(endpoint, &info.def).await?,
-                    def: info.def,
-                    records: summary.records,
-                    record_bytes_max: info.record_bytes_max,
-                };
-                existing.insert(summary.name, found);
-            }
-            Ok(other) => return Err(unexpected(&other).into()),
-            // It was dropped meanwhile.
-            Err(error) if error.kind == AdminErrorKind::NotFound => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
-    Ok(existing)
+fn new_table(
+    task: RestoreTask<'_>,
+    destination: &Destination,
+    table: &BackupTable,
+    planned: &Planned,
+) -> NewTable {
+    let saved = FullDefinition { def: planned.def.clone(), layout: Arc::clone(&planned.layout) };
+    let types = destination.types_of(&saved.def.name);
+    let deployed = types.iter().filter(|(own, _)| own.is_deployed);
+    let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
+
+    let live = destination.successor(table, &saved.def.name).filter(|_| !task.settings.exact_definition);
+    let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
+    let rules = live.map(|live| ExpiryRules::new(&live, &declared));
+    NewTable::new(saved, rules, &programs, destination.feature_level())
 }
 
-async fn layout_of(endpoint: Endpoint<'_>, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
-    match ask_layout(&def.name, |request| endpoint.ask(request)).await? {
-        Some(AdminReply::Layout(found)) => Ok(found.layout),
-        Some(other) => Err(unexpected(&other)),
-        None => Ok(Arc::new(Layout::of_shape(&def.shape))),
-    }
-}
+impl<'a> Restore<'a> {
+    /// Decides everything, and changes nothing.
+    async fn plan(
+        task: RestoreTask<'a>,
+        overview: &'a Overview,
+        backup: Definitions,
+    ) -> Result<Self, BackupFailure> {
+        let Definitions { header, tables: saved, layouts } = backup;
+        let settings = task.settings;
+        let destination = Destination::read(task.endpoint, &header, &saved, &settings.options).await?;
 
-impl Restore<'_> {
-    /// Creates a table with its layout. `plain` is the request for one without, and for a node of release 0.1.0.
-    async fn create_table(
-        &self,
-        planned: &Planned,
-        def: TableDef,
-        plain: fn(TableDef) -> AdminRequest,
-    ) -> Result<AdminReply, AdminError> {
-        let Some(layout) = self.layouts.get(&planned.position) else {
-            return self.endpoint.ask(plain(def)).await;
-        };
-        let create = |layout| {
-            AdminRequest::Layouts(LayoutRequest::Create {
-                def: Box::new(def.clone()),
-                layout,
-                restores: true,
-            })
-        };
-        let mut answer = self.endpoint.ask(create(Arc::clone(layout))).await;
-        if answer.as_ref().is_err_and(is_unknown_request)
-            && layout.has_details()
-            && layout.expires().is_none()
-        {
-            answer = self.endpoint.ask(create(Arc::new(layout.without_details()))).await;
-        }
-        match answer {
-            Err(error) if is_unknown_request(&error) && layout.fits_its_shape() => {
-                self.endpoint.ask(plain(def)).await
+        let planned = plan(&saved, &layouts, &destination.tables, &settings.options)?;
+        destination.groups().try_for_each(|group| check_group(&planned, group))?;
+        let epoch = EpochStep::plan(&header, &destination, settings)?;
+        Counters::check_skip(settings.skip_ids, destination.survey.is_some())?;
+
+        let mut new_tables = BTreeMap::new();
+        for planned in &planned {
+            let is_new = planned.how.loads() || planned.how == (How::DefinitionOnly { exists: false });
+            if let Some(table) = saved.get(planned.position).filter(|_| is_new) {
+                new_tables.insert(planned.position, new_table(task, &destination, table, planned));
             }
-            outcome => outcome,
+        }
+        let targets = BTreeMap::new();
+        let summaries = BTreeMap::new();
+        Ok(Self {
+            task,
+            overview,
+            header,
+            saved,
+            destination,
+            epoch,
+            planned,
+            new_tables,
+            targets,
+            summaries,
+        })
+    }
+
+    async fn raise_numbers(&self) -> Result<(), AdminError> {
+        let endpoint = self.task.endpoint;
+        if let EpochStep::Raise(at_least) = self.epoch {
+            let raise =
+                RestoreRequest::RaiseEpoch { at_least, not_before_unix_ms: self.header.created_unix_ms };
+            ask_patiently(endpoint, AdminRequest::Restore(raise), None).await?;
+        }
+        match (&self.overview.counters, &self.destination.survey) {
+            (None, _) => Ok(()),
+            (Some(counters), Some(_)) => counters.raise(endpoint, self.task.settings.skip_ids).await,
+            (Some(counters), None) => counters.raise_by_writes(endpoint).await,
         }
     }
 
-    /// Creates the hidden tables, and replaces those that an interrupted restore left behind.
-    async fn create(&mut self) -> Result<(), BackupFailure> {
-        for planned in &self.planned {
-            let target = match planned.how {
-                How::DefinitionOnly { .. } => continue,
-                How::Merge { to, .. } => TableRef { name: planned.def.name.clone(), id: to },
-                How::Load { .. } | How::LoadIfEmpty { .. } => self.create_hidden(planned).await?,
+    /// Finds the tables into which records are merged, and creates the hidden tables.
+    async fn create(&mut self) -> Result<(), AdminError> {
+        for Planned { position, def, how, .. } in &self.planned {
+            let target = match (how, self.destination.tables.get(&def.name), self.new_tables.get(position)) {
+                (How::Merge { to, .. }, Some(live), _) => LoadTarget {
+                    table: TableRef { name: def.name.clone(), id: *to },
+                    stored_version: live.def.shape.version,
+                },
+                (_, _, Some(table)) if how.loads() => LoadTarget {
+                    table: hidden_table::create(self.task.endpoint, &table.loaded).await?,
+                    stored_version: def.shape.version,
+                },
+                _ => continue,
             };
-            self.targets.insert(planned.position, target);
+            self.targets.insert(*position, target);
         }
         Ok(())
     }
 
-    async fn create_hidden(&self, planned: &Planned) -> Result<TableRef, BackupFailure> {
-        let (def, name) = (&planned.def, hidden_name(&planned.def.name));
-        match self.endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
-            Ok(_) => tracing::info!(table = %name, "what an interrupted restore left behind is dropped"),
-            Err(error) if matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => {}
-            Err(error) => return Err(error.into()),
-        }
-        let def = TableDef { name: name.clone(), options: while_loading(&def.options), ..def.clone() };
-        match self.create_table(planned, def, |def| AdminRequest::TableCreateReserved { def }).await? {
-            AdminReply::TableCreated { id, new: true } => Ok(TableRef { name, id }),
-            AdminReply::TableCreated { .. } => Err(AdminError::refused(format!(
-                "another restore is loading table {}; wait for its end",
-                planned.def.name
-            ))
-            .into()),
-            other => Err(unexpected(&other).into()),
-        }
-    }
-
     async fn load(
         &mut self,
+        loader: &mut Loader<'_>,
         first: Option<BackupItem>,
         items: &mut Items,
-        records_total: u64,
         on_progress: OnProgress<'_>,
     ) -> Result<(), BackupFailure> {
-        let mut loader = Loader::new(self.endpoint);
-        let mut done = Progress::of_records(0, records_total);
+        let mut done = Progress::of_records(0, self.overview.records);
         let mut next = first;
         while let Some(item) = next {
             match item {
@@ -242,62 +241,98 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Compares the digest of each hidden table with that in the backup.
+    /// The hidden tables that have been created.
+    fn hidden(&self) -> Vec<(&Planned, &TableRef)> {
+        let loaded = self.planned.iter().filter(|planned| planned.how.loads());
+        loaded.filter_map(|planned| Some((planned, &self.targets.get(&planned.position)?.table))).collect()
+    }
+
     async fn compare(&self) -> Result<(), BackupFailure> {
-        for planned in self.planned.iter().filter(|planned| planned.how.loads()) {
-            let Some(target) = self.targets.get(&planned.position) else { continue };
-            let found = match self.endpoint.ask(AdminRequest::ContentDigest { table: target.clone() }).await?
-            {
-                AdminReply::ContentDigest(found) => found,
-                other => return Err(unexpected(&other).into()),
-            };
-            let expected =
-                self.summaries.get(&planned.position).map_or(ContentDigest::default(), |s| s.content);
-            if found != expected {
-                let said = |digest: ContentDigest| format!("{} records with digest {digest}", digest.records);
-                let (expected, found) = (said(expected), said(found));
-                return Err(BackupFailure::Differs { table: planned.def.name.clone(), expected, found });
-            }
+        for (planned, hidden) in self.hidden() {
+            let summary = self.summaries.get(&planned.position);
+            let expected = summary.map_or(ContentDigest::default(), |summary| summary.content);
+            hidden_table::compare(self.task.endpoint, hidden, &planned.def.name, expected).await?;
+        }
+        Ok(())
+    }
+
+    /// After the swap, a migration would also change the records that clients write in the new form.
+    async fn prepare(&mut self, on_progress: OnProgress<'_>) -> Result<(), AdminError> {
+        let RestoreTask { endpoint, settings } = self.task;
+        for (position, table) in &mut self.new_tables {
+            let Some(target) = self.targets.get(position) else { continue };
+            hidden_table::prepare(endpoint, &target.table, table, settings.exact_definition, on_progress)
+                .await?;
         }
         Ok(())
     }
 
     /// Gives all tables their names at one log index.
     async fn put_into_use(&self) -> Result<(), BackupFailure> {
-        for planned in &self.planned {
-            if planned.how == (How::DefinitionOnly { exists: false }) {
-                self.create_table(planned, planned.def.clone(), |def| AdminRequest::TableCreate { def })
+        let endpoint = self.task.endpoint;
+        for (position, table) in &self.new_tables {
+            // A table without records needs no migration, so it begins with the definition that the programs would give it.
+            if !self.targets.contains_key(position) {
+                hidden_table::create_table(endpoint, &table.result, |def| AdminRequest::TableCreate { def })
                     .await?;
             }
         }
-        let swaps: Vec<TableSwap> = self.planned.iter().filter_map(|planned| self.swap(planned)).collect();
-        let still_empty = |planned: &Planned| match planned.how {
-            How::LoadIfEmpty { replaces } => Some(replaces),
-            _ => None,
-        };
-        let empty: Vec<TableId> = self.planned.iter().filter_map(still_empty).collect();
-        if !swaps.is_empty() {
-            self.endpoint.ask(AdminRequest::SwapTables { swaps, empty }).await?;
+        if let Some(swap) = self.swap_request() {
+            endpoint.ask(swap).await?;
         }
         Ok(())
     }
 
-    fn swap(&self, planned: &Planned) -> Option<TableSwap> {
-        let (loads, replaces) = (planned.how.loads(), planned.how.replaces());
-        let table = self.targets.get(&planned.position).filter(|_| loads)?.clone();
-        let options = options_to_set(&planned.def.options);
-        Some(TableSwap { table, takes: planned.def.name.clone(), replaces, options })
+    fn swap_request(&self) -> Option<AdminRequest> {
+        let mut swaps = Vec::new();
+        let mut empty: Vec<TableId> = Vec::new();
+        let mut checked = Vec::new();
+        let mut expires = Vec::new();
+        for (planned, hidden) in self.hidden() {
+            let result = &self.new_tables.get(&planned.position)?.result;
+            let takes = planned.def.name.clone();
+            let options = hidden_table::options_to_set(&result.def.options);
+            if let How::LoadIfEmpty { replaces } = planned.how {
+                empty.push(replaces);
+            }
+            checked.extend(self.destination.tables.get(&takes).map(|live| live.def.clone()));
+            expires.push((hidden.clone(), result.layout.expires().map(str::to_owned)));
+            swaps.push(TableSwap { table: hidden.clone(), takes, replaces: planned.how.replaces(), options });
+        }
+        match self.destination.survey {
+            _ if swaps.is_empty() => None,
+            Some(_) => Some(AdminRequest::Restore(RestoreRequest::Swap { swaps, empty, checked, expires })),
+            None => Some(AdminRequest::SwapTables { swaps, empty }),
+        }
+    }
+
+    /// Adds to a failure what a merge has written.
+    fn with_merged(&self, cause: BackupFailure, received: &BTreeMap<TableName, Received>) -> BackupFailure {
+        let mut written = Vec::new();
+        for planned in self.planned.iter().filter(|planned| matches!(planned.how, How::Merge { .. })) {
+            let table = &planned.def.name;
+            match received.get(table) {
+                Some(Received { records, is_uncertain: true }) => {
+                    written.push(format!("at least {records} records to table {table}"));
+                }
+                Some(Received { records: records @ 1.., .. }) => {
+                    written.push(format!("{records} records to table {table}"));
+                }
+                _ => {}
+            }
+        }
+        match written.is_empty() {
+            true => cause,
+            false => BackupFailure::PartlyMerged { cause: Box::new(cause), written: written.join(" and ") },
+        }
     }
 
     /// Drops the hidden tables. The returned failure names those that could not be dropped.
     async fn undo(&self, cause: BackupFailure) -> BackupFailure {
         let mut left = Vec::new();
-        for planned in self.planned.iter().filter(|planned| planned.how.loads()) {
-            let Some(target) = self.targets.get(&planned.position) else { continue };
-            match self.endpoint.ask(AdminRequest::TableDrop { table: target.name.clone() }).await {
-                Ok(_) => {}
-                Err(error) if matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => {}
-                Err(_) => left.push(target.name.to_string()),
+        for (_, hidden) in self.hidden() {
+            if hidden_table::remove(self.task.endpoint, &hidden.name).await.is_err() {
+                left.push(hidden.name.to_string());
             }
         }
         if left.is_empty() {
@@ -306,86 +341,44 @@ impl Restore<'_> {
         BackupFailure::LeftBehind { cause: Box::new(cause), tables: left.join(", ") }
     }
 
-    fn report(&self, header: &BackupHeader, tables: &[BackupTable], dry_run: bool) -> RestoreReport {
-        let restored = self.planned.iter().filter_map(|planned| {
-            let outcome = match planned.how {
-                How::Load { replaces: None } => Restored::Created,
-                How::Load { replaces: Some(_) } | How::LoadIfEmpty { .. } => Restored::Replaced,
-                How::Merge { .. } => Restored::Merged,
-                How::DefinitionOnly { exists: false } => Restored::DefinitionOnly,
-                How::DefinitionOnly { exists: true } => Restored::Kept,
-            };
-            let summary = self.summaries.get(&planned.position);
-            let loaded = planned.how.loads();
-            let records = loaded || matches!(planned.how, How::Merge { .. });
-            Some(RestoredTable {
-                table: tables.get(planned.position)?.def.name.clone(),
-                into: planned.def.name.clone(),
-                outcome,
-                records: summary.filter(|_| records).map_or(0, |summary| summary.content.records),
-                content: summary.filter(|_| loaded).map(|summary| summary.content.to_string()),
-            })
-        });
-        RestoreReport {
+    fn outcome(&self) -> RestoreOutcome {
+        let Self { destination, header, .. } = self;
+        let settings = self.task.settings;
+        let counters = self.overview.counters.as_ref();
+        let mut warnings = warnings::of_cluster(destination, self.epoch);
+        warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
+        for table in self.new_tables.values() {
+            warnings.extend(warnings::of_table(table, destination));
+        }
+
+        let report = RestoreReport {
             cluster: header.cluster_name.clone(),
             log_index: header.log_index.0,
-            dry_run,
-            tables: restored.collect(),
-        }
-    }
-}
-
-/// The name under which a table is filled. A name that would be too long is cut and ends in its digest.
-fn hidden_name(name: &TableName) -> TableName {
-    let plain = format!("{RESTORING_PREFIX}{name}");
-    let short = || {
-        let digest = crc32c::crc32c(name.as_str().as_bytes());
-        let kept = TableName::BYTES_MAX - 9;
-        format!("{}-{digest:08x}", plain.get(..kept).unwrap_or(&plain))
-    };
-    let text = if plain.len() <= TableName::BYTES_MAX { plain.clone() } else { short() };
-    TableName::new(&text).expect("a table's name behind the prefix, cut to length, is a table's name")
-}
-
-/// The options of a table that is being filled. Those that could refuse or delete records are set afterwards.
-fn while_loading(options: &TableOptions) -> TableOptions {
-    let TableOptions { owned, local_content, .. } = *options;
-    // A record was within the limits when it was written, which may have been those of another cluster.
-    TableOptions { owned, local_content, record_bytes_max: Some(u32::MAX), ..TableOptions::default() }
-}
-
-/// The changes that turn the options of a filled table into these.
-fn options_to_set(options: &TableOptions) -> Vec<TableOption> {
-    options.changes_from(&while_loading(options))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hidden_names_are_names_and_differ_for_names_that_differ() {
-        let long = |last: char| TableName::new(&format!("{}{last}", "x".repeat(127))).unwrap();
-        assert_eq!(hidden_name(&"t".parse().unwrap()).as_str(), "tabularaft_restoring.t");
-        assert_ne!(hidden_name(&long('a')), hidden_name(&long('b')));
-        assert!(hidden_name(&long('a')).as_str().len() <= TableName::BYTES_MAX);
-    }
-
-    #[test]
-    fn the_options_that_are_set_after_loading_make_up_the_whole() {
-        let options = TableOptions {
-            owned: true,
-            load_order: 3,
-            record_bytes_max: Some(9),
-            read_only: true,
-            ttl_ms: Some(1),
-            records_max: Some(2),
-            bytes_max: Some(4),
-            ..TableOptions::default()
+            dry_run: settings.dry_run,
+            tables: self.planned.iter().filter_map(|planned| self.restored(planned)).collect(),
         };
-        let set = options_to_set(&options);
-        let made = set.iter().fold(while_loading(&options), |options, option| options.with(*option));
-        assert_eq!(made, options);
-        assert_eq!(options_to_set(&TableOptions::default()), [TableOption::RecordBytesMax(None)]);
+        RestoreOutcome { report, warnings }
+    }
+
+    fn restored(&self, planned: &Planned) -> Option<RestoredTable> {
+        let outcome = match planned.how {
+            How::Load { replaces: None } | How::Raise { exists: false } => Restored::Created,
+            How::Load { replaces: Some(_) } | How::LoadIfEmpty { .. } => Restored::Replaced,
+            How::Merge { .. } => Restored::Merged,
+            How::Raise { exists: true } => Restored::Raised,
+            How::DefinitionOnly { exists: false } => Restored::DefinitionOnly,
+            How::DefinitionOnly { exists: true } | How::KeepOwnership => Restored::Kept,
+        };
+        let has_records = !matches!(outcome, Restored::DefinitionOnly | Restored::Kept);
+        let is_as_saved =
+            planned.how.loads() || (outcome == Restored::Created && self.task.settings.skip_ids == 0);
+        let content = self.summaries.get(&planned.position).map(|summary| summary.content);
+        Some(RestoredTable {
+            table: self.saved.get(planned.position)?.def.name.clone(),
+            into: planned.def.name.clone(),
+            outcome,
+            records: content.filter(|_| has_records).map_or(0, |content| content.records),
+            content: content.filter(|_| is_as_saved).map(|content| content.to_string()),
+        })
     }
 }

@@ -35,7 +35,7 @@ pub(crate) async fn source(
     let header = BackupHeader {
         cluster_name: node.config.cluster_name.clone(),
         cluster_id: system.cluster.as_ref().map_or(0, |cluster| cluster.id),
-        recoveries: u16::try_from(system.recoveries.len()).unwrap_or(u16::MAX),
+        recoveries: system.epoch(),
         group: view.group(),
         node: node.name.to_string(),
         log_index: view.applied_index(),
@@ -142,18 +142,25 @@ pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> 
 
 /// Renames tables, all at one log index, provided that the tables in `empty` hold no record at that index.
 pub(crate) async fn swap(node: &Arc<NodeShared>, swaps: &[TableSwap], empty: Vec<TableId>) -> AdminResult {
-    let replica = replica(node)?;
+    let request = swap_request(&*replica(node)?, swaps, empty)?;
+    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
+    Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
+}
+
+pub(super) fn swap_request(
+    replica: &Replica,
+    swaps: &[TableSwap],
+    empty: Vec<TableId>,
+) -> Result<Request, AdminError> {
     let mut ops = Vec::new();
     for swap in swaps {
-        ops.extend(swap_ops(&replica, swap)?);
+        ops.extend(swap_ops(replica, swap)?);
     }
     let empty = empty.into_iter().map(|table| Guard::Empty { table });
     // The changes go by name, and another restore may have put a new table under the hidden one. No record has the empty
     // key, so this guard holds as long as the table with that id exists.
     let exists = |swap: &TableSwap| Guard::Version { table: swap.table.id, key: Bytes::new(), version: 0 };
-    let request = Request::transaction(empty.chain(swaps.iter().map(exists)).collect(), ops, None);
-    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
-    Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
+    Ok(Request::transaction(empty.chain(swaps.iter().map(exists)).collect(), ops, None))
 }
 
 fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> {

@@ -10,6 +10,7 @@ pub(crate) mod members;
 pub(crate) mod operations;
 pub(crate) mod records;
 pub(crate) mod response;
+mod restores;
 pub(crate) mod scans;
 pub(crate) mod server;
 pub(crate) mod status;

@@ -13,8 +13,10 @@ use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary};
 use super::error::AdminError;
 use super::layout_request::{LayoutRequest, TableLayout};
 use super::operation_status::{OperationId, OperationStatus};
+use super::restore_request::RestoreRequest;
 use super::scans::{Page, ReadMode, ScanPlan, ScanRequest};
 use super::table_ref::TableRef;
+pub use super::table_ref::TableSwap;
 use super::token_request::{TokenInfo, TokenRequest};
 use super::watch_request::{WatchPage, WatchRequest};
 use crate::data::ddl::versions::MemberVersions;
@@ -276,6 +278,8 @@ pub enum AdminRequest {
     Events,
     /// What each member says about itself. Answered with [`AdminReply::Json`].
     Reports,
+    /// A step of a restore. Releases up to 0.1.2 refuse it.
+    Restore(RestoreRequest),
 }
 
 /// What a node answers.
@@ -366,16 +370,3 @@ pub enum AdminReply {
 }
 
 pub(crate) type AdminResult = Result<AdminReply, AdminError>;
-
-/// A table that is renamed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TableSwap {
-    /// The table under its present name.
-    pub table: TableRef,
-    /// The name it gets.
-    pub takes: TableName,
-    /// The table that must have this name, and is dropped; none may have it if absent.
-    pub replaces: Option<TableId>,
-    /// Options that it gets at the same time.
-    pub options: Vec<TableOption>,
-}

@@ -1,12 +1,15 @@
-//! Declares the program's record types again after a restore has replaced their tables, and after `cluster upgrade`.
+//! Declares the program's record types again: for the hidden tables of a restore, for tables that have been replaced without
+//! that step, as by an older `store-admin`, and after `cluster upgrade`.
 
 use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
+use tabularaft_schema::TableName;
 
-use super::declare::{ensure, is_refusal, view_of};
-use super::transform::transform;
-use super::wanted::{Attempt, Wanted};
+use super::declare::{ensure, ensure_reserved, is_refusal, view_of};
+use super::transform::{transform, transformed};
+use super::wanted::{Attempt, Missing, Wanted};
+use crate::base::progress::OnProgress;
 use crate::engine::error::TableError;
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
@@ -66,15 +69,9 @@ pub(super) fn update<'a>(
     Box::pin(async move {
         let table = &wanted.def.name;
         let began = Attempt::at(&*view_of(node)?, table);
-        let migrates = was_usable && wanted.awaits_migration(&*view_of(node)?);
         let updating = async {
-            if let Some(own) = wanted.own.filter(|_| migrates) {
-                let transformed =
-                    transform(node, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await;
-                // Otherwise another member has been faster.
-                if wanted.awaits_migration(&*view_of(node)?) {
-                    transformed?;
-                }
+            if was_usable {
+                migrate(node, wanted).await?;
             }
             ensure(node, wanted).await
         };
@@ -92,4 +89,46 @@ pub(super) fn update<'a>(
         }
         outcome.map(drop)
     })
+}
+
+/// Brings the hidden table of a restore up to date for the record type that this program has declared under the name `takes`.
+///
+/// A refusal means that the program could not use the table. An index that cannot be built is only left out.
+pub(crate) fn prepare<'a>(
+    node: &'a Arc<NodeShared>,
+    hidden: &'a TableName,
+    takes: &'a TableName,
+    on_progress: &'a OnProgress<'a>,
+) -> BoxFuture<'a, Result<(), TableError>> {
+    Box::pin(async move {
+        let types = &node.record_types;
+        let Some(own) = types.in_use(takes).into_iter().find(|own| types.is_declared(takes, own)) else {
+            return Ok(());
+        };
+        let wanted = Wanted::named(hidden, own);
+        let updating = async {
+            migrate(node, &wanted).await?;
+            ensure_reserved(node, &wanted).await
+        };
+        let outcome = updating.await;
+
+        // Also after a refusal: a table gets another name only when all its records have one version.
+        transformed(node, hidden, on_progress).await?;
+
+        let is_usable = matches!(wanted.missing(&*view_of(node)?), Ok(Missing::Nothing | Missing::Ranges));
+        match outcome {
+            Err(error) if is_refusal(&error) && is_usable => Ok(()),
+            outcome => outcome.map(drop),
+        }
+    })
+}
+
+/// Runs the migrations that the program has for the table's record version, if any.
+async fn migrate(node: &Arc<NodeShared>, wanted: &Wanted<'static>) -> Result<(), TableError> {
+    let is_due = wanted.awaits_migration(&*view_of(node)?);
+    let Some(own) = wanted.own.filter(|_| is_due) else { return Ok(()) };
+    let layout = Arc::clone(&own.declared);
+    let migrated = transform(node, &wanted.def.name, layout, Some(own), Arc::new(|_| {})).await;
+    // Otherwise another member has been faster.
+    if wanted.awaits_migration(&*view_of(node)?) { migrated } else { Ok(()) }
 }

@@ -1,31 +1,39 @@
 //! Ids from a counter that all nodes share.
 
 use std::ops::Range;
+use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::Record;
 
 use super::declare::refused;
+use crate::base::runtime;
 use crate::data::table::{Sum, Table};
 use crate::engine::error::ReadError;
 use crate::engine::error::{TableError, WriteError};
+use crate::engine::write::{Combine, Delta, Op, Request, Update};
 use crate::node::handle::Node;
+use crate::node::shared::NodeShared;
 
 /// An ordinary table, so that backups have the counters beside the records that carry their ids.
 // Persistent: the order of the fields is the format.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "tabularaft.sequence", kind = "ordered-set", crate = "tabularaft_schema")]
-struct Counter {
+pub(crate) struct Counter {
     #[key]
-    name: String,
-    last: u64,
+    pub(crate) name: String,
+    pub(crate) last: u64,
 }
+
+/// The place of [`Counter::last`] among the fields.
+const LAST_FIELD: u32 = 1;
 
 /// Ids from 1 upwards. No id is given twice in the cluster, and a later call gets a higher one. A call that fails may leave
 /// a gap.
 ///
-/// The counters are the records of the disc table `tabularaft.sequence`. Back it up and restore it together with the
-/// tables that hold the ids.
+/// The counters are the records of the disc table `tabularaft.sequence`. Back it up together with the tables that hold the
+/// ids. A restore raises the counters to those of the backup, and lowers none.
 ///
 /// ```
 /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -106,4 +114,31 @@ impl std::fmt::Debug for Sequence {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Sequence").field("name", &self.name).finish_non_exhaustive()
     }
+}
+
+/// Raises each counter to at least its given value, and then by `skip`. The leader computes both steps, so ids that are handed out
+/// meanwhile do not come again.
+pub(crate) async fn raise_counters(
+    node: &Arc<NodeShared>,
+    counters: Vec<Counter>,
+    skip: i64,
+) -> Result<(), TableError> {
+    Node { inner: Arc::clone(node) }.create_table::<Counter>().await?;
+    let table = node.replica().ok_or(WriteError::Stopped)?.table_id(&Counter::declaration().def.name)?;
+
+    let mut ops = Vec::new();
+    for counter in counters {
+        let key = Bytes::from(counter.key().into_bytes());
+        let record = Bytes::from(counter.encode().map_err(refused)?);
+        let floor = i64::try_from(counter.last).unwrap_or(i64::MAX);
+        for (how, number) in [(Combine::Max, floor), (Combine::Add, skip)] {
+            let number = Delta::Integer(number);
+            let change = Update::Combine { field: LAST_FIELD, how, number, otherwise: Some(record.clone()) };
+            ops.push(Op::Update { table, key: key.clone(), change });
+        }
+    }
+
+    let request = Request::transaction(Vec::new(), ops, None);
+    node.write(request, runtime::after(node.config.write_timeout())).await?;
+    Ok(())
 }

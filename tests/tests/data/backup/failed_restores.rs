@@ -1,6 +1,9 @@
 //! Restores that are refused or interrupted.
 
+use tabularaft::schema::IndexDef;
+
 use super::*;
+use crate::records::support::{node, says};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_foreign_newer_or_short_file_is_refused_and_nothing_changes() {
@@ -77,4 +80,42 @@ async fn a_restore_continues_under_another_leader() {
     cluster.restart(leader).await;
     cluster.wait_ready().await;
     backed_up.is_held_by(&cluster).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merge_that_stops_says_how_many_records_it_has_written() {
+    let backed_up = BackedUp::words(3_000).await;
+    let node = node().await;
+    node.create_table::<DiscWord>().await.unwrap();
+    node.add_index(&name("disc_word"), IndexDef::on_field("word").unique()).await.unwrap();
+    let words = node.table::<DiscWord>().unwrap();
+    words.insert(&DiscWord::new("other", "word 1500")).await.unwrap();
+
+    let merging = RestoreOptions { on_existing: OnExisting::Merge, ..defaults() };
+    let stopped = node.restore(&backed_up.file, &merging).await.unwrap_err();
+    assert!(matches!(stopped, BackupFailure::PartlyMerged { .. }), "{stopped}");
+    let written = format!("has written {} records to table disc_word", words.count().unwrap() - 1);
+    says(stopped, &["is taken", &written, "--into"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tables_that_any_member_marks_are_replaced_only_together_and_never_merged() {
+    let cluster = TestCluster::start(2).await;
+    cluster.create::<DiscWord>().await;
+    cluster.create::<DiscCount>().await;
+    cluster.create::<RamWord>().await;
+    cluster[1].node().restore_only_together(&[name("disc_word"), name(DiscCount::TABLE)]);
+    let node = cluster[0].node();
+    let saved = Saved::of(node).await;
+
+    let merging = RestoreOptions { on_existing: OnExisting::Merge, ..defaults() };
+    says(node.restore(&saved.file, &merging).await.unwrap_err(), &["a merge into", "only together"]);
+    let one = RestoreOptions { tables: vec![name("disc_word")], ..replacing() };
+    says(node.restore(&saved.file, &one).await.unwrap_err(), &["leaves out table", DiscCount::TABLE]);
+
+    let beside = RestoreOptions { into: BTreeMap::from([(name("disc_word"), name("beside"))]), ..one };
+    let unmarked = RestoreOptions { tables: vec![name(RamWord::TABLE)], ..merging };
+    for allowed in [beside, unmarked, replacing()] {
+        node.restore(&saved.file, &allowed).await.unwrap();
+    }
 }

@@ -1,20 +1,20 @@
 //! Backups of running clusters, and their restore in other clusters.
 
+mod definitions;
 mod failed_restores;
+mod numbers;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use serde::{Deserialize, Serialize};
 use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::OperationStatus;
-use tabularaft::schema::TableOption;
 use tabularaft::store::View;
 use tabularaft::{
     BackupFailure, BackupOptions, BackupReader, BackupReport, Node, OnExisting, Record, RestoreOptions,
-    RestoreReport, Restored, TableName,
+    RestoreReport, RestoreSettings, Restored, TableName,
 };
 use tabularaft_tests::clients::workload::Writers;
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamCount, RamEvent, RamWord};
@@ -99,6 +99,21 @@ async fn taken_beside_a_view(node: &Node, file: &PathBuf) -> (BackupReport, Arc<
         }
     }
     panic!("no view was seen at the log index of any backup");
+}
+
+/// A backup of all tables of a node.
+struct Saved {
+    _dir: tempfile::TempDir,
+    file: PathBuf,
+}
+
+impl Saved {
+    async fn of(node: &Node) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("all.backup");
+        node.backup(&file, &all()).await.unwrap();
+        Self { _dir: dir, file }
+    }
 }
 
 /// A backup of a cluster that is gone.
@@ -390,60 +405,4 @@ async fn a_backup_is_read_record_by_record_as_its_types() {
     assert_eq!(words.len(), 50);
     assert_eq!(words[7], DiscWord::new("000007", "word 7"));
     assert_eq!(DiscWord::table_def().name, "disc_word");
-}
-
-#[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
-#[record(table = "member", kind = "ordered-set", copy = "disc")]
-struct Member {
-    #[key]
-    id: u64,
-    #[index(unique)]
-    mail: String,
-    #[index]
-    city: String,
-}
-
-fn member(id: u64, city: &str) -> Member {
-    Member { id, mail: format!("{id}@here"), city: city.to_owned() }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn indexes_and_options_come_back_with_their_table() {
-    let source = TestCluster::start(1).await;
-    source.create::<Member>().await;
-    let node = source[0].node();
-    let members = node.table::<Member>().unwrap();
-    for id in 0..40 {
-        members.insert(&member(id, if id % 4 == 0 { "Bern" } else { "Rome" })).await.unwrap();
-    }
-    // Options that reject writes must not reject those of the restore.
-    for option in [TableOption::RecordsMax(Some(10)), TableOption::ReadOnly(true), TableOption::LoadOrder(3)]
-    {
-        node.set_table_option(&name("member"), option).await.unwrap();
-    }
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("members.backup");
-    let report = node.backup(&file, &all()).await.unwrap();
-
-    let cluster = elsewhere(2).await;
-    cluster[1].node().restore(&file, &defaults()).await.unwrap();
-    cluster.wait_equal_copies().await;
-    for node in cluster.handles() {
-        let view = node.store_view().unwrap();
-        assert_eq!(contents(&view), contents_of(&report));
-        let restored = view.table_named(&name("member")).unwrap().def().clone();
-        let original = source[0].node().store_view().unwrap();
-        assert_eq!(restored, *original.table_named(&name("member")).unwrap().def());
-        let members = node.table::<Member>().unwrap();
-        assert_eq!(members.index("city").unwrap().get("Bern").unwrap().len(), 10);
-        assert_eq!(members.index("mail").unwrap().get("7@here").unwrap(), [member(7, "Rome")]);
-    }
-    let node = cluster[0].node();
-    let members = node.table::<Member>().unwrap();
-    assert!(members.insert(&member(41, "Oslo")).await.is_err(), "it is read-only");
-    node.set_table_option(&name("member"), TableOption::ReadOnly(false)).await.unwrap();
-    node.set_table_option(&name("member"), TableOption::RecordsMax(None)).await.unwrap();
-    let taken = Member { id: 50, ..member(7, "Oslo") };
-    assert!(members.insert(&taken).await.is_err(), "the mail address is unique");
-    members.insert(&member(50, "Oslo")).await.unwrap();
 }

@@ -1,7 +1,6 @@
 //! Backups from before a deployment, and from after its contraction.
 
 use tabularaft::Record;
-use tabularaft_tests::{PATIENCE, eventually};
 
 use crate::records::support::{Admin, def_of, node, record, says};
 
@@ -25,12 +24,12 @@ async fn the_running_program_keeps_writing_with_its_indexes_after_the_restore_of
 
     node.contract::<New>().await.unwrap();
     let warned = admin.run(&["restore", &file, "--replace", "--dry-run"]).stderr;
-    says(String::from_utf8(warned).unwrap(), &["the backup has version 1", "lacks the index text"]);
+    says(String::from_utf8(warned).unwrap(), &["the backup has record version 1", "to version 2"]);
     admin.done(&["restore", &file, "--replace"]);
+    assert_eq!(def_of(&node, "note").indexes.len(), 2, "the indexes are there at the swap");
     says(notes.insert(&New { id: 2, text: 1, colour: None }).await.unwrap_err(), &["is taken"]);
     notes.insert(&New { id: 2, text: 2, colour: Some(3) }).await.unwrap();
     assert_eq!(notes.by(New::indexes().colour).get(3).unwrap().len(), 1);
-    eventually("both indexes are back", PATIENCE, || def_of(&node, "note").indexes.len() == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use clap::Args;
 use tabularaft::schema::TableName;
-use tabularaft::{OnExisting, RestoreOptions};
+use tabularaft::{OnExisting, RestoreOptions, RestoreSettings};
 
 use super::JsonFlag;
 use super::records::ReadChoice;
@@ -82,9 +82,8 @@ pub(crate) struct RestoreArgs {
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
     pub(crate) existing: ExistingFlags,
-    /// Say what would be done, and do nothing
-    #[arg(long)]
-    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) restoring: RestoreFlags,
     #[command(flatten)]
     pub(crate) output: JsonFlag,
 }
@@ -104,6 +103,8 @@ pub(crate) struct ImportArgs {
     #[command(flatten)]
     pub(crate) existing: ExistingFlags,
     #[command(flatten)]
+    pub(crate) restoring: RestoreFlags,
+    #[command(flatten)]
     pub(crate) output: JsonFlag,
 }
 
@@ -118,6 +119,48 @@ pub(crate) struct ExistingFlags {
     pub(crate) merge: bool,
 }
 
+/// The flags that `restore`, `import` and `load --all` share.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct RestoreFlags {
+    /// Say what would be done, and do nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Take the backup's ttl and expiring field even if they have been removed since, which can delete the restored records
+    #[arg(long)]
+    pub(crate) exact_definition: bool,
+    #[command(flatten)]
+    pub(crate) numbers: NumberFlags,
+}
+
+/// How far ids and record versions rise.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct NumberFlags {
+    /// Let each sequence of the backup skip N ids, to cover those that were handed out after the backup
+    #[arg(long, value_name = "N")]
+    pub(crate) skip_ids: Option<u64>,
+    /// Raise the cluster's epoch to at least N, which should be above every epoch of the lost cluster [default: above the backup's]
+    #[arg(long, value_name = "N")]
+    pub(crate) epoch: Option<u16>,
+}
+
+impl RestoreFlags {
+    pub(super) fn settings(self, options: RestoreOptions) -> RestoreSettings {
+        let mut settings = self.numbers.settings(options);
+        settings.dry_run = self.dry_run;
+        settings.exact_definition = self.exact_definition;
+        settings
+    }
+}
+
+impl NumberFlags {
+    pub(crate) fn settings(self, options: RestoreOptions) -> RestoreSettings {
+        let mut settings = RestoreSettings::from(options);
+        settings.skip_ids = self.skip_ids.unwrap_or(0);
+        settings.epoch = self.epoch;
+        settings
+    }
+}
+
 impl ExistingFlags {
     pub(super) fn choice(self) -> OnExisting {
         match self {
@@ -129,9 +172,9 @@ impl ExistingFlags {
 }
 
 impl RestoreArgs {
-    pub(crate) fn options(&self) -> RestoreOptions {
+    pub(crate) fn settings(&self) -> RestoreSettings {
         let (into, on_existing) = (names(&self.into), self.existing.choice());
-        RestoreOptions { tables: self.tables.clone(), into, on_existing }
+        self.restoring.settings(RestoreOptions { tables: self.tables.clone(), into, on_existing })
     }
 }
 
@@ -141,9 +184,13 @@ pub(super) fn names(into: &[IntoArg]) -> BTreeMap<TableName, TableName> {
 }
 
 impl ImportArgs {
-    pub(crate) fn options(&self) -> RestoreOptions {
+    pub(crate) fn settings(&self) -> RestoreSettings {
         let into = self.into.iter().map(|new| (self.table.clone(), new.clone())).collect();
-        RestoreOptions { tables: Vec::new(), into, on_existing: self.existing.choice() }
+        self.restoring.settings(RestoreOptions {
+            tables: Vec::new(),
+            into,
+            on_existing: self.existing.choice(),
+        })
     }
 }
 

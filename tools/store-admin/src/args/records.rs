@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use clap::{Args, ValueEnum};
-use tabularaft::RestoreOptions;
+use clap::{ArgGroup, Args, ValueEnum};
 use tabularaft::admin::protocol::{Comparison, FieldFilter, ReadMode, Relation};
 use tabularaft::schema::{IndexOn, TableName};
+use tabularaft::{RestoreOptions, RestoreSettings};
 
-use super::backup::{ExistingFlags, IntoArg, names};
+use super::backup::{ExistingFlags, IntoArg, RestoreFlags, names};
 use super::values::number;
 use super::{JsonFlag, YesFlag};
 use crate::files::records::{Format, ReadOptions};
@@ -114,6 +114,9 @@ pub(crate) struct LoadArgs {
 
 /// What happens to tables that exist and hold records; without a flag the command is refused.
 #[derive(Debug, Args)]
+#[command(group(
+    ArgGroup::new("only_with_all").multiple(true).conflicts_with("table").args(["dry_run", "exact_definition", "skip_ids", "epoch"])
+))]
 pub(crate) struct ExistingTables {
     /// With --all: replace an existing table with the loaded one
     #[arg(long, conflicts_with = "table")]
@@ -124,16 +127,18 @@ pub(crate) struct ExistingTables {
     /// With --all: load table T of the file under the name NEW; repeat for several tables
     #[arg(long = "into", value_name = "T=NEW", conflicts_with = "table")]
     pub(crate) into: Vec<IntoArg>,
+    #[command(flatten)]
+    pub(crate) restoring: RestoreFlags,
     /// With --all: print one JSON document
     #[arg(long, conflicts_with = "table")]
     pub(crate) json: bool,
 }
 
 impl ExistingTables {
-    pub(crate) fn options(&self) -> RestoreOptions {
+    pub(crate) fn settings(&self) -> RestoreSettings {
         let existing = ExistingFlags { replace: self.replace, merge: self.merge };
         let (into, on_existing) = (names(&self.into), existing.choice());
-        RestoreOptions { tables: Vec::new(), into, on_existing }
+        self.restoring.settings(RestoreOptions { tables: Vec::new(), into, on_existing })
     }
 }
 

@@ -37,7 +37,7 @@ async fn all(global: &GlobalArgs, file: &Path, args: &LoadArgs) -> Outcome {
     let into = backup.clone();
     let read = tokio::task::spawn_blocking(move || text_dump::read(&named, input.lines, &into)).await;
     read.map_err(Failure::new)??;
-    restore::from(global, &backup, "load", &args.existing.options(), args.existing.json).await
+    restore::from(global, &backup, "load", &args.existing.settings(), args.existing.json).await
 }
 
 /// Writes the records of a file in batches.

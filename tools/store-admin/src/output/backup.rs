@@ -31,7 +31,7 @@ pub(crate) fn stored_text(all: &[StoredBackup]) -> String {
     if all.is_empty() {
         return "no scheduled backups\n".to_owned();
     }
-    let mut lines = Columns::new(["TIME", "CLUSTER", "ID", "RECORDS", "SIZE"]).right(&[3, 4]);
+    let mut lines = Columns::new(["TIME", "CLUSTER", "ID", "RECORDS", "SIZE", "VERIFIED"]).right(&[3, 4]);
     for it in all {
         lines.row([
             moment(it.created_unix_ms),
@@ -39,6 +39,7 @@ pub(crate) fn stored_text(all: &[StoredBackup]) -> String {
             it.cluster_id.clone(),
             count(it.records),
             bytes(it.bytes),
+            if it.verified { "yes" } else { "not yet" }.to_owned(),
         ]);
     }
     lines.text()

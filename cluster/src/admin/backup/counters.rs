@@ -1,0 +1,133 @@
+//! The counters of a backup's sequences. A restore raises the cluster's counters to them, and never replaces their table.
+
+use std::io::Read;
+
+use bytes::Bytes;
+use tabularaft_schema::{Record, TableDef};
+use tabularaft_store::BackupReader;
+
+use super::endpoint::{Endpoint, unexpected};
+use super::error::BackupFailure;
+use super::load::ask_patiently;
+use super::options::BackupOptions;
+use super::take::take;
+use crate::admin::AdminError;
+use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode, RestoreRequest, TableRef};
+use crate::base::simulation::{self, Mutation};
+use crate::data::ddl::sequence::Counter;
+
+const COUNTERS_PER_REQUEST: usize = 500;
+
+/// The name of each sequence, with the last id that it had handed out.
+pub(super) struct Counters(Vec<(String, u64)>);
+
+impl Counters {
+    /// Whether this is the table of the counters.
+    pub(super) fn is_table(def: &TableDef) -> bool {
+        let own = &Counter::declaration().def;
+        def.name == own.name
+            && own.record_differences(def).is_empty()
+            && !simulation::has(Mutation::SequenceRewound)
+    }
+
+    /// Reads all records of a backup. `None` if it lacks the table of the counters.
+    pub(super) fn read(reader: &mut BackupReader<impl Read>) -> Result<Option<Self>, BackupFailure> {
+        let Some(position) = reader.tables().iter().position(|table| Self::is_table(&table.def)) else {
+            return Ok(None);
+        };
+        let mut counters = Vec::new();
+        while let Some((table, records)) = reader.next_records()? {
+            for saved in records.iter().filter(|_| table == position) {
+                let counter = Counter::decode(&saved.record).map_err(AdminError::invalid)?;
+                counters.push((counter.name, counter.last));
+            }
+        }
+        Ok(Some(Self(counters)))
+    }
+
+    /// The counters of another cluster. `None` if the node holds none.
+    pub(super) async fn fetch(source: Endpoint<'_>) -> Result<Option<Self>, BackupFailure> {
+        let name = &Counter::declaration().def.name;
+        let tables = match source.ask(AdminRequest::TableList).await? {
+            AdminReply::Tables(tables) => tables,
+            other => return Err(unexpected(&other).into()),
+        };
+        if !tables.iter().any(|table| table.name == *name && table.records.is_some()) {
+            return Ok(None);
+        }
+        let options = BackupOptions { tables: vec![name.clone()], read: ReadMode::Linearizable };
+        let (bytes, _) = take(source, name.to_string(), Vec::new(), &options, &mut |_| {}).await?;
+        Self::read(&mut BackupReader::new(name.as_str(), bytes.as_slice())?)
+    }
+
+    /// Refuses a gap that the node could not add.
+    pub(super) fn check_skip(skip: u64, node_can_raise: bool) -> Result<(), AdminError> {
+        if i64::try_from(skip).is_err() {
+            return Err(AdminError::invalid(format!(
+                "--skip-ids is {skip}, and at most {} is possible",
+                i64::MAX
+            )));
+        }
+        if skip > 0 && !node_can_raise {
+            return Err(AdminError::refused(
+                "the node runs a release up to 0.1.2, which cannot skip ids; upgrade the node, or leave --skip-ids out",
+            ));
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// A request that is repeated skips twice, which only widens the gap.
+    pub(super) async fn raise(&self, endpoint: Endpoint<'_>, skip: u64) -> Result<(), AdminError> {
+        // Without counters, one request still creates their table.
+        let none = self.is_empty().then_some(self.0.as_slice());
+        for counters in self.0.chunks(COUNTERS_PER_REQUEST).chain(none) {
+            let request = RestoreRequest::RaiseCounters { counters: counters.to_vec(), skip };
+            ask_patiently(endpoint, AdminRequest::Restore(request), None).await?;
+        }
+        Ok(())
+    }
+
+    /// For a node of a release up to 0.1.2, which cannot compare and write in one step. Only the counters that are behind
+    /// the backup's are written, and a cluster has none that is behind its own backup.
+    pub(super) async fn raise_by_writes(&self, endpoint: Endpoint<'_>) -> Result<(), AdminError> {
+        let def = Counter::table_def();
+        let name = def.name.clone();
+        let id = match endpoint.ask(AdminRequest::TableInfo { table: name.clone() }).await {
+            Ok(AdminReply::Table(info)) => info.id,
+            _ => match endpoint.ask(AdminRequest::TableCreate { def }).await? {
+                AdminReply::TableCreated { id, .. } => id,
+                other => return Err(unexpected(&other)),
+            },
+        };
+        let table = TableRef { name, id };
+
+        for (name, last) in &self.0 {
+            let saved = Counter { name: name.clone(), last: *last };
+            if last_id(endpoint, &table, &saved).await? < Some(saved.last) {
+                let records = vec![Bytes::from(saved.encode().map_err(AdminError::invalid)?)];
+                endpoint.ask(AdminRequest::PutMany { table: table.clone(), records }).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The cluster's counter of the same sequence.
+async fn last_id(
+    endpoint: Endpoint<'_>,
+    table: &TableRef,
+    saved: &Counter,
+) -> Result<Option<u64>, AdminError> {
+    let key = Bytes::from(saved.key().into_bytes());
+    match endpoint.ask(AdminRequest::Get { table: table.clone(), key, read: ReadMode::Linearizable }).await? {
+        AdminReply::Page(page) => {
+            let live = page.records.first().map(|record| Counter::decode(record)).transpose();
+            Ok(live.map_err(AdminError::internal)?.map(|live| live.last))
+        }
+        other => Err(unexpected(&other)),
+    }
+}

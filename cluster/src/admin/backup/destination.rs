@@ -1,0 +1,126 @@
+//! What a restore knows about the cluster into which it restores.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tabularaft_schema::{Layout, NodeName, TableDef, TableId, TableName};
+use tabularaft_store::{BackupHeader, BackupTable};
+
+use super::endpoint::{Endpoint, unexpected};
+use super::expiry_rules::FullDefinition;
+use super::options::RestoreOptions;
+use super::plan::Existing;
+use crate::admin::protocol::restore_request::{ProgramType, Survey};
+use crate::admin::protocol::{AdminReply, AdminRequest, RestoreRequest};
+use crate::admin::{AdminError, AdminErrorKind, ask_layout, is_unknown_request};
+
+pub(super) struct Destination {
+    /// The tables that have a name which the restore may use, and those from which the backup was taken.
+    pub(super) tables: BTreeMap<TableName, Existing>,
+    /// `None` if the node runs a release up to 0.1.2.
+    pub(super) survey: Option<Survey>,
+    /// Whether the backup was taken in this cluster, so that its table ids are this cluster's.
+    pub(super) is_origin: bool,
+}
+
+impl Destination {
+    pub(super) async fn read(
+        endpoint: Endpoint<'_>,
+        header: &BackupHeader,
+        saved: &[BackupTable],
+        options: &RestoreOptions,
+    ) -> Result<Self, AdminError> {
+        let names: BTreeSet<&TableName> =
+            saved.iter().map(|table| &table.def.name).chain(options.into.values()).collect();
+        // First, since the node catches up before it answers the survey.
+        let survey = survey(endpoint, names.iter().copied().cloned().collect()).await?;
+        let is_origin = survey.as_ref().is_some_and(|survey| survey.cluster_id == header.cluster_id);
+        let ids: BTreeSet<TableId> = saved.iter().filter(|_| is_origin).map(|table| table.id).collect();
+
+        let summaries = match endpoint.ask(AdminRequest::TableList).await? {
+            AdminReply::Tables(summaries) => summaries,
+            other => return Err(unexpected(&other)),
+        };
+        let mut tables = BTreeMap::new();
+        for summary in summaries {
+            if names.contains(&summary.name) || ids.contains(&summary.id) {
+                let found = existing(endpoint, &summary.name, summary.records).await?;
+                tables.extend(found.map(|found| (summary.name, found)));
+            }
+        }
+        Ok(Self { tables, survey, is_origin })
+    }
+
+    /// The cluster's table of this name.
+    pub(super) fn definition(&self, name: &TableName) -> Option<FullDefinition> {
+        let live = self.tables.get(name)?;
+        Some(FullDefinition { def: live.def.clone(), layout: Arc::clone(&live.layout) })
+    }
+
+    /// The table whose expiry rules count for a table of the backup: the table that it replaces, or else the table from which
+    /// it was taken, even if that was renamed. So a copy beside a table is not emptied by a rule that the table has lost.
+    pub(super) fn successor(&self, saved: &BackupTable, takes: &TableName) -> Option<FullDefinition> {
+        let renamed = self.tables.values().find(|live| self.is_origin && live.id == saved.id);
+        let mut names =
+            [takes].into_iter().chain(renamed.map(|live| &live.def.name)).chain([&saved.def.name]);
+        names.find_map(|name| self.definition(name))
+    }
+
+    /// The record types with which running programs use a table, each with its members, the oldest record version first.
+    pub(super) fn types_of(&self, table: &TableName) -> Vec<(&ProgramType, &[NodeName])> {
+        let mut types = Vec::new();
+        for (program, members) in self.survey.iter().flat_map(|survey| &survey.programs) {
+            let of_table = program.types.iter().filter(|own| own.def.name == *table);
+            types.extend(of_table.map(|own| (own, members.as_slice())));
+        }
+        types.sort_by_key(|(own, _)| own.layout.version());
+        types
+    }
+
+    /// The sets of tables that running programs let be restored only together.
+    pub(super) fn groups(&self) -> impl Iterator<Item = &BTreeSet<TableName>> {
+        self.survey.iter().flat_map(|survey| &survey.programs).flat_map(|(program, _)| &program.groups)
+    }
+
+    /// 0 if the node does not tell.
+    pub(super) fn feature_level(&self) -> u8 {
+        self.survey.as_ref().map_or(0, |survey| survey.feature_level)
+    }
+}
+
+async fn survey(endpoint: Endpoint<'_>, tables: Vec<TableName>) -> Result<Option<Survey>, AdminError> {
+    match endpoint.ask(AdminRequest::Restore(RestoreRequest::Survey(tables))).await {
+        Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map(Some).map_err(AdminError::internal),
+        Ok(other) => Err(unexpected(&other)),
+        Err(error) if is_unknown_request(&error) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// `None` if the table was dropped meanwhile.
+async fn existing(
+    endpoint: Endpoint<'_>,
+    table: &TableName,
+    records: Option<u64>,
+) -> Result<Option<Existing>, AdminError> {
+    match endpoint.ask(AdminRequest::TableInfo { table: table.clone() }).await {
+        Ok(AdminReply::Table(info)) => Ok(Some(Existing {
+            id: info.id,
+            layout: layout_of(endpoint, &info.def).await?,
+            def: info.def,
+            records,
+            record_bytes_max: info.record_bytes_max,
+        })),
+        Ok(other) => Err(unexpected(&other)),
+        Err(error) if error.kind == AdminErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) async fn layout_of(endpoint: Endpoint<'_>, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
+    match ask_layout(&def.name, |request| endpoint.ask(request)).await? {
+        Some(AdminReply::Layout(found)) => Ok(found.layout),
+        Some(other) => Err(unexpected(&other)),
+        None => Ok(Arc::new(Layout::of_shape(&def.shape))),
+    }
+}

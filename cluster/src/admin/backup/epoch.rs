@@ -1,0 +1,47 @@
+//! Decides whether a restore makes record versions jump, so that none repeats a version of the backup's cluster.
+
+use tabularaft_store::BackupHeader;
+use tabularaft_store::feature_level::EPOCHS;
+
+use super::destination::Destination;
+use super::options::RestoreSettings;
+use crate::admin::AdminError;
+use crate::base::simulation::{self, Mutation};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum EpochStep {
+    /// The cluster's versions are above the backup's already.
+    Keep,
+    /// The epoch becomes at least this, and versions jump above the time of the backup.
+    Raise(u16),
+    /// Versions should jump, and the cluster's feature level cannot store that.
+    Unavailable,
+}
+
+impl EpochStep {
+    pub(super) fn plan(
+        header: &BackupHeader,
+        destination: &Destination,
+        settings: &RestoreSettings,
+    ) -> Result<Self, AdminError> {
+        let own = destination.survey.as_ref().map_or(0, |survey| survey.epoch);
+        let saved = header.recoveries.max(settings.highest_backup_epoch);
+        let needed = match header.cluster_id {
+            // A text dump names neither its cluster nor its epoch.
+            0 => Some(saved),
+            // A higher epoch under the same id comes from the recovery of another survivor.
+            _ if destination.is_origin && saved <= own => None,
+            _ => Some(saved.saturating_add(1)),
+        };
+        match needed.max(settings.epoch) {
+            None => Ok(Self::Keep),
+            Some(_) if simulation::has(Mutation::VersionsRepeated) => Ok(Self::Keep),
+            Some(epoch) if destination.feature_level() >= EPOCHS => Ok(Self::Raise(epoch)),
+            Some(_) if settings.epoch.is_none() => Ok(Self::Unavailable),
+            Some(_) => Err(AdminError::refused(format!(
+                "--epoch needs feature level {EPOCHS}; upgrade all nodes and run `store-admin cluster upgrade`, or leave \
+                 --epoch out"
+            ))),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The rules that delete records do not go back in time with the records.
+
+use std::sync::Arc;
+
+use tabularaft_schema::__private::Definition;
+use tabularaft_schema::{Layout, TableDef};
+
+use crate::admin::protocol::restore_request::ProgramType;
+
+/// The definition of a table with its layout.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct FullDefinition {
+    pub(super) def: TableDef,
+    pub(super) layout: Arc<Layout>,
+}
+
+impl FullDefinition {
+    pub(super) fn borrowed(&self) -> Definition<'_> {
+        Definition { def: &self.def, layout: &self.layout }
+    }
+}
+
+/// What the cluster's table and the running programs say about the expiry of a restored table.
+#[derive(Debug)]
+pub(super) struct ExpiryRules {
+    /// The restored table has no shorter `ttl`. `u64::MAX` stands for none, here and in the next field.
+    shortest_ttl_ms: u64,
+    /// The shortest `ttl` that a running program declares.
+    declared_ttl_ms: u64,
+    /// The layout of the cluster's table.
+    live: Arc<Layout>,
+    /// Whether a running program declares the `#[expires]` that the cluster's table has.
+    is_field_declared: bool,
+}
+
+impl ExpiryRules {
+    pub(super) fn new(live: &FullDefinition, programs: &[&ProgramType]) -> Self {
+        let declares_field = |program: &&ProgramType| {
+            let field = program.layout.field_for_expiry_of(&live.layout);
+            field.is_some() && field == program.layout.expires()
+        };
+        Self {
+            shortest_ttl_ms: live.def.options.ttl_ms.unwrap_or(u64::MAX),
+            declared_ttl_ms: programs.iter().filter_map(|it| it.def.options.ttl_ms).min().unwrap_or(u64::MAX),
+            live: Arc::clone(&live.layout),
+            is_field_declared: programs.iter().any(declares_field),
+        }
+    }
+
+    /// The definition without the rules that the cluster's table has lost, and with those that a running program relies on.
+    pub(super) fn apply(&self, table: &FullDefinition) -> FullDefinition {
+        let mut def = table.def.clone();
+        let ttl_ms =
+            def.options.ttl_ms.unwrap_or(u64::MAX).min(self.declared_ttl_ms).max(self.shortest_ttl_ms);
+        def.options.ttl_ms = Some(ttl_ms).filter(|ttl_ms| *ttl_ms < u64::MAX);
+
+        let field =
+            table.layout.field_for_expiry_of(&self.live).filter(|field| self.may_expire_by(table, field));
+        if field == table.layout.expires() {
+            return FullDefinition { def, layout: Arc::clone(&table.layout) };
+        }
+        let layout = Arc::new(table.layout.expiring_by(field, &mut def));
+        FullDefinition { def, layout }
+    }
+
+    fn may_expire_by(&self, table: &FullDefinition, field: &str) -> bool {
+        if table.layout.expires() == Some(field) {
+            return true;
+        }
+        // Records from before the field have its default, which may lie in the past.
+        let default = table.layout.field(field).and_then(|(_, field)| field.default.as_ref());
+        let mut def = table.def.clone();
+        let marked = table.layout.expiring_by(Some(field), &mut def);
+        self.is_field_declared
+            && default.is_none_or(serde_json::Value::is_null)
+            && marked.check_table(&def).is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_schema::FieldType;
+
+    use super::*;
+
+    fn table(ttl_ms: Option<u64>) -> FullDefinition {
+        let mut def = TableDef::builder("t").unwrap().field("id", FieldType::U64).key("id").build().unwrap();
+        def.options.ttl_ms = ttl_ms;
+        FullDefinition { layout: Layout::of_shape(&def.shape).into(), def }
+    }
+
+    #[test]
+    fn a_restored_ttl_is_never_shorter_than_the_live_one_and_a_declared_one_stays() {
+        for (live, saved, declared, wanted) in [
+            (None, Some(3), None, None),
+            (None, Some(3), Some(3), None),
+            (Some(9), Some(3), Some(3), Some(9)),
+            (Some(3), Some(9), None, Some(9)),
+            (Some(3), None, None, None),
+            (Some(3), None, Some(3), Some(3)),
+            (Some(9), None, Some(3), Some(9)),
+            (Some(3), None, Some(5), Some(5)),
+        ] {
+            let FullDefinition { def, layout } = table(declared);
+            let program = ProgramType { def, layout, last_migration: 0, is_deployed: true };
+            let restored = ExpiryRules::new(&table(live), &[&program]).apply(&table(saved));
+            assert_eq!(restored.def.options.ttl_ms, wanted, "{live:?}, {saved:?}, {declared:?}");
+        }
+    }
+}

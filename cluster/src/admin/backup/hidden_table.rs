@@ -1,0 +1,188 @@
+//! The table of a reserved name that a restore fills, compares with the backup, and has migrated.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{TableDef, TableName, TableOption, TableOptions};
+use tabularaft_store::ContentDigest;
+
+use super::RESTORING_PREFIX;
+use super::destination::layout_of;
+use super::endpoint::{Endpoint, OnProgress, unexpected};
+use super::error::BackupFailure;
+use super::expiry_rules::FullDefinition;
+use super::new_table::NewTable;
+use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, RestoreRequest, TableRef};
+use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
+
+/// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind.
+pub(super) async fn create(endpoint: Endpoint<'_>, table: &FullDefinition) -> Result<TableRef, AdminError> {
+    let FullDefinition { def, layout } = table;
+    let name = hidden_name(&def.name);
+    remove(endpoint, &name).await?;
+
+    let hidden = FullDefinition {
+        def: TableDef { name: name.clone(), options: while_loading(&def.options), ..def.clone() },
+        layout: Arc::clone(layout),
+    };
+    match create_table(endpoint, &hidden, |def| AdminRequest::TableCreateReserved { def }).await? {
+        AdminReply::TableCreated { id, new: true } => Ok(TableRef { name, id }),
+        AdminReply::TableCreated { .. } => Err(AdminError::refused(format!(
+            "another restore is loading table {}; wait for its end",
+            def.name
+        ))),
+        other => Err(unexpected(&other)),
+    }
+}
+
+/// Drops a hidden table if it is there.
+pub(super) async fn remove(endpoint: Endpoint<'_>, name: &TableName) -> Result<(), AdminError> {
+    match endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
+        Err(error) if !matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Creates a table with its layout. `plain` is the request for one without, and for a node of release 0.1.0.
+pub(super) async fn create_table(
+    endpoint: Endpoint<'_>,
+    table: &FullDefinition,
+    plain: fn(TableDef) -> AdminRequest,
+) -> Result<AdminReply, AdminError> {
+    let FullDefinition { def, layout } = table;
+    if !layout.is_declared() {
+        return endpoint.ask(plain(def.clone())).await;
+    }
+    let create = |layout| {
+        AdminRequest::Layouts(LayoutRequest::Create { def: Box::new(def.clone()), layout, restores: true })
+    };
+    let mut answer = endpoint.ask(create(Arc::clone(layout))).await;
+    if answer.as_ref().is_err_and(is_unknown_request) && layout.has_details() && layout.expires().is_none() {
+        answer = endpoint.ask(create(Arc::new(layout.without_details()))).await;
+    }
+    match answer {
+        Err(error) if is_unknown_request(&error) && layout.fits_its_shape() => {
+            endpoint.ask(plain(def.clone())).await
+        }
+        outcome => outcome,
+    }
+}
+
+/// Compares the digest of a hidden table with that of the table `name` in the backup.
+pub(super) async fn compare(
+    endpoint: Endpoint<'_>,
+    hidden: &TableRef,
+    name: &TableName,
+    expected: ContentDigest,
+) -> Result<(), BackupFailure> {
+    let said = |digest: ContentDigest| format!("{} records with digest {digest}", digest.records);
+    match endpoint.ask(AdminRequest::ContentDigest { table: hidden.clone() }).await? {
+        AdminReply::ContentDigest(found) if found == expected => Ok(()),
+        AdminReply::ContentDigest(found) => {
+            Err(BackupFailure::Differs { table: name.clone(), expected: said(expected), found: said(found) })
+        }
+        other => Err(unexpected(&other).into()),
+    }
+}
+
+/// Has the running programs migrate, expand and index a hidden table, and notes the definition that results.
+/// With `tolerates_refusal`, a table that a program cannot migrate stays as it is.
+pub(super) async fn prepare(
+    endpoint: Endpoint<'_>,
+    hidden: &TableRef,
+    table: &mut NewTable,
+    tolerates_refusal: bool,
+    on_progress: OnProgress<'_>,
+) -> Result<(), AdminError> {
+    if table.preparers.is_empty() {
+        return Ok(());
+    }
+    let takes = table.loaded.def.name.clone();
+    // Only the first member sets the options: a later one would undo what the first one's declaration has changed.
+    let mut options = options_to_set(&table.loaded.def.options);
+    for member in &table.preparers {
+        let request = RestoreRequest::Prepare {
+            member: member.clone(),
+            table: hidden.clone(),
+            takes: takes.clone(),
+            options: std::mem::take(&mut options),
+        };
+        match endpoint.operate(AdminRequest::Restore(request), on_progress).await {
+            Err(error) if error.kind == AdminErrorKind::Refused && !tolerates_refusal => {
+                return Err(AdminError::refused(format!(
+                    "the program of {member} cannot bring table {takes} of the backup to its record type, so no table was \
+                     replaced: {error}; restore beside the table with --into {takes}=NEW, or without the migration with \
+                     --exact-definition"
+                )));
+            }
+            Err(error) if error.kind != AdminErrorKind::Refused => return Err(error),
+            _ => {}
+        }
+    }
+
+    let def = match endpoint.ask(AdminRequest::TableInfo { table: hidden.name.clone() }).await? {
+        AdminReply::Table(info) => info.def,
+        other => return Err(unexpected(&other)),
+    };
+    let layout = layout_of(endpoint, &def).await?;
+    table.note_prepared(FullDefinition { def: TableDef { name: takes, ..def }, layout });
+    Ok(())
+}
+
+/// The name under which a table is filled. A name that would be too long is cut and ends in its digest.
+fn hidden_name(name: &TableName) -> TableName {
+    let plain = format!("{RESTORING_PREFIX}{name}");
+    let short = || {
+        let digest = crc32c::crc32c(name.as_str().as_bytes());
+        let kept = TableName::BYTES_MAX - 9;
+        format!("{}-{digest:08x}", plain.get(..kept).unwrap_or(&plain))
+    };
+    let text = if plain.len() <= TableName::BYTES_MAX { plain.clone() } else { short() };
+    TableName::new(&text).expect("a table's name behind the prefix, cut to length, is a table's name")
+}
+
+/// The options of a table that is being filled. Those that could refuse or delete records are set afterwards.
+fn while_loading(options: &TableOptions) -> TableOptions {
+    let TableOptions { owned, local_content, .. } = *options;
+    // A record was within the limits when it was written, which may have been those of another cluster.
+    TableOptions { owned, local_content, record_bytes_max: Some(u32::MAX), ..TableOptions::default() }
+}
+
+/// The changes that turn the options of a filled table into these. A migration may have given the table a `ttl`, so that is always set.
+pub(super) fn options_to_set(options: &TableOptions) -> Vec<TableOption> {
+    let mut changes =
+        options.changes_from(&TableOptions { ttl_ms: options.ttl_ms, ..while_loading(options) });
+    changes.push(TableOption::TtlMs(options.ttl_ms));
+    changes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hidden_names_are_names_and_differ_for_names_that_differ() {
+        let long = |last: char| TableName::new(&format!("{}{last}", "x".repeat(127))).unwrap();
+        assert_eq!(hidden_name(&"t".parse().unwrap()).as_str(), "tabularaft_restoring.t");
+        assert_ne!(hidden_name(&long('a')), hidden_name(&long('b')));
+        assert!(hidden_name(&long('a')).as_str().len() <= TableName::BYTES_MAX);
+    }
+
+    #[test]
+    fn the_options_that_are_set_after_loading_make_up_the_whole() {
+        let options = TableOptions {
+            owned: true,
+            load_order: 3,
+            record_bytes_max: Some(9),
+            read_only: true,
+            ttl_ms: Some(1),
+            records_max: Some(2),
+            bytes_max: Some(4),
+            ..TableOptions::default()
+        };
+        let set = options_to_set(&options);
+        let made = set.iter().fold(while_loading(&options), |options, option| options.with(*option));
+        assert_eq!(made, options);
+        let least = [TableOption::RecordBytesMax(None), TableOption::TtlMs(None)];
+        assert_eq!(options_to_set(&TableOptions::default()), least);
+    }
+}

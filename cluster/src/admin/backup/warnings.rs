@@ -1,0 +1,162 @@
+//! The consequences of a restore in words, each with the command that undoes it.
+
+use std::time::Duration;
+
+use tabularaft_schema::__private::{Fit, losses};
+use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
+
+use super::counters::Counters;
+use super::destination::Destination;
+use super::epoch::EpochStep;
+use super::expiry_rules::FullDefinition;
+use super::new_table::NewTable;
+use crate::admin::protocol::restore_request::ProgramType;
+use crate::base::text::joined;
+
+/// What concerns the whole cluster.
+pub(super) fn of_cluster(destination: &Destination, epoch: EpochStep) -> Vec<String> {
+    let Some(survey) = &destination.survey else {
+        return vec![
+            "the node runs a release up to 0.1.2: running programs migrate a table only after it is replaced, and record \
+             versions of another cluster's backup may come again; stop the writers, or upgrade the node first"
+                .to_owned(),
+        ];
+    };
+    let mut warnings = Vec::new();
+    if epoch == EpochStep::Unavailable {
+        warnings.push(format!(
+            "below feature level {EPOCHS}, record versions and fencing numbers of the backup's cluster may come again, and \
+             new records may sort before restored ones; run `store-admin cluster upgrade` before the restore"
+        ));
+    }
+    if !survey.silent.is_empty() {
+        warnings.push(format!(
+            "the programs of {} are not considered, because these members do not answer or run a release up to 0.1.2",
+            joined(&survey.silent, ", ")
+        ));
+    }
+    warnings
+}
+
+pub(super) fn of_sequences(counters: Option<&Counters>, skip_ids: u64, is_origin: bool) -> Option<String> {
+    let has_counters = counters.is_some_and(|counters| !counters.is_empty());
+    let warning = match (has_counters, skip_ids) {
+        (false, 1..) => "--skip-ids has no effect, because the backup has no sequence",
+        (true, 0) if !is_origin => {
+            "sequences continue from the backup, so ids that its cluster handed out later may come again; to leave a gap, \
+             restore with `--table tabularaft.sequence --skip-ids N`"
+        }
+        _ => return None,
+    };
+    Some(warning.to_owned())
+}
+
+/// How a restored table differs from the table that it replaces, from the backup, and from the running programs.
+pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<String> {
+    let name = &table.result.def.name;
+    let mut all = match destination.definition(name) {
+        Some(live) => differences(&live, table),
+        None => rules_in_force(&table.result),
+    };
+    all.extend(withheld_rules(table));
+    for index in &table.unbuilt {
+        all.push(format!(
+            "the declared index {} cannot be built over the restored records; `store-admin cluster status` names the cause",
+            index.name
+        ));
+    }
+    for (own, members) in destination.types_of(name) {
+        all.extend(unreadable(&table.result, own, destination.feature_level()).map(|what| {
+            format!(
+                "the program of {}, with record version {}, {what}",
+                joined(members, ", "),
+                own.layout.version()
+            )
+        }));
+    }
+    all.into_iter().map(|what| format!("table {name}: {what}")).collect()
+}
+
+fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
+    let saved = table.saved.layout.version();
+    let result = table.result.layout.version();
+    let mut all = Vec::new();
+    if saved < result {
+        all.push(format!(
+            "the backup has record version {saved}, and running programs bring the records to version {result}; to go back, \
+             stop these programs first"
+        ));
+    } else if result != live.layout.version() {
+        all.push(format!(
+            "the restore changes the record version from {} to {result}",
+            live.layout.version()
+        ));
+    }
+    for loss in losses(live.borrowed(), table.result.borrowed(), &[]) {
+        let undo = loss.undo.map(|command| format!("; to undo that, run `{command}`"));
+        all.push(format!("the restore {}{}", loss.what, undo.unwrap_or_default()));
+    }
+    all
+}
+
+/// The rules by which a table that is new to the cluster deletes records.
+fn rules_in_force(table: &FullDefinition) -> Vec<String> {
+    let by_age = table.def.options.ttl_ms.map(|ttl_ms| {
+        format!(
+            "the backup's ttl deletes each record {} after the restore or its next write; to undo that, run `store-admin \
+             table set {} --ttl none`",
+            ttl_text(ttl_ms),
+            table.def.name
+        )
+    });
+    let by_field = table.layout.expires().map(|field| {
+        format!("each record is deleted at the time in its field {field}, at once if that time has passed")
+    });
+    by_age.into_iter().chain(by_field).collect()
+}
+
+/// The rules of the backup that do not return.
+fn withheld_rules(table: &NewTable) -> Vec<String> {
+    let NewTable { saved, result, .. } = table;
+    let is_relaxed = |saved_ms: &u64| result.def.options.ttl_ms.is_none_or(|ttl_ms| ttl_ms > *saved_ms);
+    let by_age = saved.def.options.ttl_ms.filter(is_relaxed).map(ttl_text).map(|ttl| {
+        format!(
+            "the backup's ttl of {ttl} has been removed or relaxed since, and does not return; to set it, run `store-admin \
+             table set {} --ttl {ttl}`",
+            result.def.name
+        )
+    });
+    let is_removed = result.layout.expires().is_none()
+        || result.layout.expires() != result.layout.field_for_expiry_of(&saved.layout);
+    let by_field = saved.layout.expires().filter(|_| is_removed).map(|field| {
+        format!(
+            "the backup's expiry by the field {field} has been removed since, and does not return; --exact-definition \
+             restores it"
+        )
+    });
+    by_age.into_iter().chain(by_field).collect()
+}
+
+/// What a record type cannot do with the restored table, if anything.
+fn unreadable(table: &FullDefinition, own: &ProgramType, feature_level: u8) -> Option<String> {
+    if table.layout.version() < own.last_migration {
+        return Some(match own.is_deployed && feature_level < LAYOUTS {
+            true => "migrates the records only after the swap; stop the writers until then, or run `store-admin cluster \
+                     upgrade` first"
+                .to_owned(),
+            false => "cannot use the restored table until `Node::transform` has migrated the records".to_owned(),
+        });
+    }
+    match table.layout.fit_table(&table.def, &own.layout, &own.def) {
+        Ok(Fit::Exact | Fit::Converted) => None,
+        Ok(Fit::Unexpanded) => {
+            Some("cannot use the restored table until `Node::create_table` has expanded the table".to_owned())
+        }
+        Err(why) => Some(format!("cannot use the restored table: {why}")),
+    }
+}
+
+/// As `store-admin table set --ttl` takes it.
+fn ttl_text(ttl_ms: u64) -> String {
+    humantime::format_duration(Duration::from_millis(ttl_ms)).to_string().replace(' ', "")
+}

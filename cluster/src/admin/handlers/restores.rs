@@ -1,0 +1,261 @@
+//! The steps of a restore that run in the node: what the members' programs declare, their migrations, and the checked swap.
+
+use std::sync::Arc;
+
+use futures::future::{BoxFuture, join_all};
+use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
+use tabularaft_store::MemberStatus;
+
+use super::backups::swap_request;
+use super::operations::Reporter;
+use super::response::{replica, same_table, start_operation};
+use crate::admin::AdminError;
+use crate::admin::protocol::restore_request::{Program, ProgramType, Survey};
+use crate::admin::protocol::{
+    AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
+};
+use crate::base::runtime;
+use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::renewal;
+use crate::data::ddl::sequence::{Counter, raise_counters};
+use crate::data::ddl::wanted::has_details;
+use crate::engine::error::{TableError, WriteError};
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::error::PeerError;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::write::Op;
+use crate::membership::recover::epoch;
+use crate::node::shared::NodeShared;
+
+/// How long a member may take to describe its program.
+const SURVEY_MS: u64 = 2_000;
+/// How long a member may take to start a migration, or to tell its progress.
+const ANSWER_MS: u64 = 30_000;
+/// For how long a step of a migration is repeated while the cluster has no leader.
+const GIVE_UP_MS: u64 = 60_000;
+const POLL_MS: u64 = 50;
+
+pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFuture<'_, AdminResult> {
+    Box::pin(async move {
+        match request {
+            RestoreRequest::Survey(tables) => as_json(&survey(node, tables).await?),
+            RestoreRequest::Program(tables) => as_json(&own_program(node, &*replica(node)?, &tables)),
+            RestoreRequest::RaiseEpoch { at_least, not_before_unix_ms } => {
+                epoch::raise(node, at_least, not_before_unix_ms).await?;
+                Ok(AdminReply::Done)
+            }
+            RestoreRequest::RaiseCounters { counters, skip } => {
+                let skip = i64::try_from(skip).map_err(AdminError::invalid)?;
+                let counters = counters.into_iter().map(|(name, last)| Counter { name, last }).collect();
+                raise_counters(node, counters, skip).await?;
+                Ok(AdminReply::Done)
+            }
+            RestoreRequest::Prepare { member, table, takes, options } if member == node.name => {
+                start_operation(node, "migrating", |node, reporter| async move {
+                    prepare_here(&node, &table, &takes, &options, &reporter).await.map(|()| Outcome::Done)
+                })
+            }
+            RestoreRequest::Prepare { ref member, ref takes, .. } => {
+                let member = member.clone();
+                let takes = takes.clone();
+                start_operation(node, "migrating", |node, reporter| async move {
+                    prepare_elsewhere(&node, &member, &takes, request, &reporter)
+                        .await
+                        .map(|()| Outcome::Done)
+                })
+            }
+            RestoreRequest::Swap { swaps, empty, checked, expires } => {
+                catch_up(node).await?;
+                for (hidden, field) in &expires {
+                    set_expiry(node, hidden, field.as_deref()).await?;
+                }
+                swap_if_unchanged(node, &swaps, empty, &checked).await
+            }
+        }
+    })
+}
+
+fn as_json(document: &impl serde::Serialize) -> AdminResult {
+    serde_json::to_string(document).map(AdminReply::Json).map_err(AdminError::internal)
+}
+
+async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<Survey, AdminError> {
+    // A dry run also works without a leader. A restore that has planned with an old definition is refused at the swap.
+    let _ = catch_up(node).await;
+    let replica = replica(node)?;
+    let mut programs = vec![(own_program(node, &replica, &tables), vec![node.name.clone()])];
+    let mut silent = Vec::new();
+
+    let request = AdminRequest::Restore(RestoreRequest::Program(tables));
+    let mut others = replica.peers.members();
+    others.retain(|member| member.id != replica.node());
+    let patience_ms = replica.config.patience_ms(SURVEY_MS);
+    let answers =
+        join_all(others.iter().map(|member| ask_member(&replica, member, &request, patience_ms))).await;
+
+    let view = replica.store.view();
+    let system = view.system();
+    for (member, answer) in others.into_iter().zip(answers) {
+        let is_down = system.members.get(&member.id).is_none_or(|known| known.status == MemberStatus::Down);
+        let program = match answer {
+            Ok(Ok(AdminReply::Json(json))) => serde_json::from_str::<Program>(&json).ok(),
+            Err(PeerError::Connect(error)) if error.says_process_is_gone() => continue,
+            Err(_) if is_down => continue,
+            _ => None,
+        };
+        let Some(program) = program else {
+            silent.push(member.name);
+            continue;
+        };
+        match programs.iter_mut().find(|(known, _)| *known == program) {
+            Some((_, members)) => members.push(member.name),
+            None => programs.push((program, vec![member.name])),
+        }
+    }
+
+    let cluster_id = system.cluster.as_ref().map_or(0, |cluster| cluster.id);
+    Ok(Survey { cluster_id, epoch: system.epoch(), feature_level: system.feature_level(), programs, silent })
+}
+
+fn own_program(node: &NodeShared, replica: &Replica, tables: &[TableName]) -> Program {
+    let view = replica.store.view();
+    let schema = view.schema();
+    let record_types = &node.record_types;
+    let mut types = Vec::new();
+    for table in tables {
+        for own in record_types.in_use(table) {
+            let live = schema.table(table.as_str());
+            let is_usable = live.is_none_or(|live| record_types.check(own, schema, live).is_ok());
+            types.push(ProgramType {
+                def: TableDef { name: table.clone(), ..own.def.clone() },
+                layout: Arc::clone(if has_details(&view) { &own.declared } else { &own.bare }),
+                last_migration: own.layout.last_migration(),
+                is_deployed: is_usable && record_types.is_declared(table, own),
+            });
+        }
+    }
+    Program { types, groups: node.admin.restore_groups.lock().clone() }
+}
+
+async fn ask_member(
+    replica: &Replica,
+    member: &KnownMember,
+    request: &AdminRequest,
+    patience_ms: u64,
+) -> Result<AdminResult, PeerError> {
+    match replica.peers.call_within(&member.address, &Call::Admin(request.encode()), patience_ms).await? {
+        Answer::Admin(reply) => Ok(AdminReply::decode(&reply)),
+        _ => Ok(Err(AdminError::not_ready(format!("{} takes no administrative request", member.name)))),
+    }
+}
+
+async fn prepare_here(
+    node: &Arc<NodeShared>,
+    hidden: &TableRef,
+    takes: &TableName,
+    options: &[TableOption],
+    reporter: &Reporter,
+) -> Result<(), AdminError> {
+    patiently(|| async { Ok(catch_up(node).await?) }).await?;
+    check_hidden(&*replica(node)?, hidden)?;
+
+    for &option in options {
+        let change = SchemaChange::SetOption { table: hidden.name.clone(), option };
+        patiently(|| node.change_schema(change.clone())).await?;
+    }
+
+    let on_progress = |progress| reporter.working("migrating", takes, progress);
+    Ok(patiently(|| renewal::prepare(node, &hidden.name, takes, &on_progress)).await?)
+}
+
+/// Repeats a step, which must be safe to take twice, while the cluster has no leader.
+async fn patiently<T, F: Future<Output = Result<T, TableError>>>(
+    step: impl FnMut() -> F,
+) -> Result<T, TableError> {
+    let give_up = runtime::after(runtime::ms(GIVE_UP_MS));
+    runtime::retry_until(give_up, runtime::ms(POLL_MS), may_pass, step).await
+}
+
+fn may_pass(error: &TableError) -> bool {
+    use WriteError::{NoLeader, Overloaded, Unknown};
+    matches!(error, TableError::Write(NoLeader | Overloaded { .. } | Unknown { .. }))
+}
+
+/// Fails unless the table is still the hidden table of the restore that names it.
+fn check_hidden(replica: &Replica, hidden: &TableRef) -> Result<(), AdminError> {
+    let found = same_table(replica, hidden)?;
+    match found.def.name == hidden.name && hidden.name.starts_with(tabularaft_store::RESTORING_PREFIX) {
+        true => Ok(()),
+        false => Err(AdminError::invalid(format!("table {} is not being restored", found.def.name))),
+    }
+}
+
+/// Passes the request on to the member whose program it needs, and follows that member's operation.
+async fn prepare_elsewhere(
+    node: &NodeShared,
+    name: &NodeName,
+    takes: &TableName,
+    request: RestoreRequest,
+    reporter: &Reporter,
+) -> Result<(), AdminError> {
+    let members = replica(node)?.peers.members();
+    let lost = |why: String| {
+        AdminError::not_ready(format!("{name} has not migrated table {takes}: {why}; run the restore again"))
+    };
+    let member = members.iter().find(|member| member.name == *name);
+    let member = member.ok_or_else(|| lost("it is no longer a member".to_owned()))?;
+
+    let mut request = AdminRequest::Restore(request);
+    loop {
+        let answer = ask_member(&*replica(node)?, member, &request, ANSWER_MS).await;
+        match answer.map_err(|error| lost(error.to_string()))?? {
+            AdminReply::Started(operation) => request = AdminRequest::Progress { operation },
+            AdminReply::Progress(OperationStatus { finished: Some(outcome), .. }) => {
+                // The restore reads the resulting definition from this node, also after a refusal.
+                catch_up(node).await?;
+                return outcome.map(drop);
+            }
+            AdminReply::Progress(status) => reporter.working("migrating", takes, status.progress),
+            _ => return Err(lost("its answer does not match the request".to_owned())),
+        }
+        runtime::sleep(runtime::ms(POLL_MS)).await;
+    }
+}
+
+/// Makes the records of a hidden table expire by this field, or by none. No record expires before the swap.
+async fn set_expiry(node: &NodeShared, hidden: &TableRef, field: Option<&str>) -> Result<(), AdminError> {
+    let replica = replica(node)?;
+    check_hidden(&replica, hidden)?;
+    let table = same_table(&replica, hidden)?;
+    let layout = replica.store.view().schema().layout(&table);
+    if layout.expires() != field {
+        let change = LayoutChange::Expand(hidden.name.clone(), Arc::new(layout.with_expiry(field)));
+        node.write_op(Op::Reshape { change, checked: u64::MAX }).await?;
+    }
+    Ok(())
+}
+
+/// A `ttl` that is removed while the records are loaded must not return with the swap.
+async fn swap_if_unchanged(
+    node: &NodeShared,
+    swaps: &[TableSwap],
+    empty: Vec<TableId>,
+    checked: &[TableDef],
+) -> AdminResult {
+    let replica = replica(node)?;
+    let schema = Arc::clone(replica.store.view().schema());
+    let mut request = swap_request(&replica, swaps, empty)?;
+    for def in checked {
+        let live = schema.table(def.name.as_str()).filter(|live| *live.def == *def).ok_or_else(|| {
+            AdminError::refused(format!(
+                "the definition of table {} has changed during the restore, so no table was replaced; run the restore again",
+                def.name
+            ))
+        })?;
+        request = request.if_defined_as(live.id, schema.digest(live));
+    }
+    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
+    Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
+}

@@ -1,0 +1,106 @@
+//! The steps of a restore that need the node's knowledge, and what the node tells a restore about its cluster.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{Layout, NodeName, TableDef, TableId, TableName, TableOption};
+
+use super::table_ref::{TableRef, TableSwap};
+use crate::base::text::joined;
+
+/// A step of a restore. Releases up to 0.1.2 refuse all of them.
+///
+/// Persistent: add, never change or reuse.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum RestoreRequest {
+    /// The cluster's epoch and level, and how the programs of all members use these tables. Answered in JSON.
+    Survey(Vec<TableName>),
+    /// How the program of this node uses these tables. Answered in JSON.
+    Program(Vec<TableName>),
+    /// Record versions jump above those of the cluster that wrote the backup.
+    RaiseEpoch {
+        /// The lowest epoch that the cluster has afterwards.
+        at_least: u16,
+        /// The time of the backup.
+        not_before_unix_ms: u64,
+    },
+    /// The counters of sequences rise.
+    RaiseCounters {
+        /// The name of each sequence, and the last id that the backup knows.
+        counters: Vec<(String, u64)>,
+        /// How many further ids each sequence skips.
+        skip: u64,
+    },
+    /// The program of a member migrates, expands and indexes a hidden table. An operation.
+    Prepare {
+        /// The member.
+        member: NodeName,
+        /// The hidden table.
+        table: TableRef,
+        /// The name under which the program has declared its record type.
+        takes: TableName,
+        /// Options that the hidden table gets first, since a declaration is judged by them.
+        options: Vec<TableOption>,
+    },
+    /// As [`AdminRequest::SwapTables`](super::AdminRequest::SwapTables), if the replaced tables are still as they were checked.
+    Swap {
+        /// One for each table.
+        swaps: Vec<TableSwap>,
+        /// Nothing is swapped if one of these tables holds a record.
+        empty: Vec<TableId>,
+        /// The definitions of the replaced tables on which the restore has based its decisions.
+        checked: Vec<TableDef>,
+        /// Hidden tables, each with the field by which its records are to expire, or with none.
+        expires: Vec<(TableRef, Option<String>)>,
+    },
+}
+
+impl RestoreRequest {
+    /// `None` if the request changes nothing.
+    pub(crate) fn audit_text(&self) -> Option<String> {
+        Some(match self {
+            Self::Survey(_) | Self::Program(_) => return None,
+            Self::RaiseEpoch { at_least, .. } => format!("restore --epoch {at_least}"),
+            Self::RaiseCounters { skip, .. } => format!("restore tabularaft.sequence --skip-ids {skip}"),
+            Self::Prepare { table, .. } => format!("table transform {}", table.name),
+            Self::Swap { swaps, .. } => {
+                format!("restore {}", joined(swaps.iter().map(|swap| &swap.takes), " "))
+            }
+        })
+    }
+}
+
+/// The answer to [`RestoreRequest::Survey`].
+// Persistent, as JSON, as are the next two: add fields, never change one.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Survey {
+    pub(crate) cluster_id: u128,
+    pub(crate) epoch: u16,
+    pub(crate) feature_level: u8,
+    /// Each program once, with the members that run it. The answering node comes first.
+    pub(crate) programs: Vec<(Program, Vec<NodeName>)>,
+    /// The members that may be running and have not described their program.
+    pub(crate) silent: Vec<NodeName>,
+}
+
+/// The answer to [`RestoreRequest::Program`].
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Program {
+    pub(crate) types: Vec<ProgramType>,
+    /// The sets of tables that a restore replaces only together.
+    pub(crate) groups: BTreeSet<BTreeSet<TableName>>,
+}
+
+/// A record type with which a program uses a table.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ProgramType {
+    /// What the type declares, under the name of the table.
+    pub(crate) def: TableDef,
+    pub(crate) layout: Arc<Layout>,
+    /// Records of a version below this one need a migration of the program.
+    pub(crate) last_migration: u32,
+    /// Whether the program has declared the table, and can use the one that is there. Only then does it migrate the backup.
+    pub(crate) is_deployed: bool,
+}
