@@ -44,9 +44,16 @@ impl Node {
     /// show the last good one, and a failure. The [guide](crate::guide::scheduled_backups) has an example.
     ///
     /// # Errors
-    /// [`BackupFailure::Setting`] if a value is not valid, credentials are missing, or this node has a schedule already.
+    /// [`BackupFailure::Setting`] if a value is not valid, credentials are missing, or this node has a schedule already. Also
+    /// for [`guard_forming`](BackupSchedule::guard_forming), which needs [`NodeBuilder::backups`](crate::NodeBuilder::backups).
     pub fn schedule_backups(&self, schedule: BackupSchedule) -> Result<(), BackupFailure> {
         schedule.validate()?;
+        if schedule.guard_forming {
+            return Err(BackupFailure::Setting(
+                "backup.guard_forming must be known before the node starts; give the schedule to `NodeBuilder::backups`"
+                    .to_owned(),
+            ));
+        }
         let location = BackupLocation::open(&schedule.to, schedule.instance_credentials)?;
         if self.inner.admin.has_backup_schedule.swap(true, Ordering::Relaxed) {
             return Err(BackupFailure::Setting("this node has a schedule for backups already".to_owned()));

@@ -47,11 +47,4 @@ impl BackupRecord {
     pub(crate) fn with_emptied_warning(warning: Option<String>) -> Self {
         Self { job: EMPTIED_KEY.to_owned(), problem: warning, ..Self::default() }
     }
-
-    /// The problem of the last attempt, as long as a member has a schedule.
-    pub(crate) fn problem(view: &View) -> Option<String> {
-        let is_scheduled =
-            || read::named::<SingletonRecord>(view, BACKUP_JOB).is_ok_and(|members| !members.is_empty());
-        Self::of(view).problem.filter(|_| is_scheduled())
-    }
 }
