@@ -86,6 +86,8 @@ pub type NodeId = u64;
 #[doc(hidden)]
 pub mod __private {
     pub use crate::catalog::layout_change::LayoutChange;
+    pub use crate::catalog::losses::{Definition, Loss, LossKind, losses};
+    pub use crate::catalog::planned::PlannedTable;
     pub use crate::handles::field::{Names, Nested};
     pub use crate::handles::index::Handles;
     pub use crate::handles::update::FieldChange;

@@ -1,18 +1,16 @@
-//! In words: what a program declares and its table does not do, and what a change of a layout would alter.
+//! In words: what a program declares and its table does not do.
 
 use std::cmp::Ordering;
 
 use super::schema::Schema;
 use super::table::Table;
 use crate::index::definition::IndexDef;
-use crate::layout::expiry::EXPIRY_INDEX;
 use crate::layout::history::Declared;
 use crate::layout::table_layout::Layout;
 use crate::logical::logical_type::Named;
 use crate::record::declaration::Declaration;
 use crate::table::definition::TableDef;
 use crate::table::setting::Setting;
-use crate::table::table_kind::TableKind;
 
 #[doc(hidden)]
 impl Schema {
@@ -30,7 +28,23 @@ impl Schema {
             }
         };
         let of_table = format!("table {}: record version {} declares", def.name, own.layout.version);
-        all.into_iter().map(|what| format!("{of_table} {what}")).collect()
+        let warnings = all.into_iter().map(|what| format!("{of_table} {what}"));
+        warnings.chain(self.unknown_expiry(table, own)).collect()
+    }
+
+    /// A warning if records expire by a field that a newer version has added. What the program overwrites keeps its end.
+    #[must_use]
+    pub fn unknown_expiry(&self, table: &Table, own: &Declaration) -> Option<String> {
+        let layout = self.layout(table);
+        let version = own.layout.version;
+        let is_former = (layout.oldest..layout.version).contains(&version);
+        let field = own.layout.new_expiry_in(&layout).filter(|_| is_former)?;
+        Some(format!(
+            "table {0}: record version {version} declares no end in the field {field}, and records expire by that field, \
+             also after this version has overwritten them; if version {1} is abandoned, run `store-admin table contract \
+             {0} --to-version {version}`",
+            table.def.name, layout.version
+        ))
     }
 
     /// Whether an index of a table gives way to one of the same name that a program of this version declares.
@@ -46,63 +60,31 @@ impl Schema {
         });
         version != layout.version || (is_remembered && layout.history.declared.len() > 1)
     }
-
-    /// What a table loses or changes on its way to the next schema.
-    #[must_use]
-    pub fn losses(&self, table: &Table, next: &Self) -> Vec<String> {
-        let Some(after) = next.table_by_id(table.id) else { return Vec::new() };
-        let present = self.layout(table);
-        let layout = next.layout(after);
-        let mut losses: Vec<_> =
-            present.lacked_by(&layout).iter().map(|what| format!("drops {what}")).collect();
-        if table.def.kind == TableKind::Bag && !losses.is_empty() {
-            losses.push("merges the records that become equal".to_owned());
-        }
-        for index in table.def.indexes.iter().filter(|index| index.name != EXPIRY_INDEX) {
-            let same = index.renamed(&present, &layout);
-            match after
-                .def
-                .indexes
-                .iter()
-                .find(|kept| same.as_ref().is_some_and(|same| same.stands_for(kept)))
-            {
-                None => losses.push(format!("drops the index {} over {}", index.name, index.on)),
-                Some(kept) if kept.unique != index.unique => {
-                    losses.push(format!("allows duplicates in the index {}", kept.name))
-                }
-                Some(_) => {}
-            }
-        }
-        let changed =
-            Setting::of(&after.def).into_iter().filter(|setting| !Setting::of(&table.def).contains(setting));
-        losses.extend(changed.map(|setting| format!("sets {} to {}", setting.name(), setting.value())));
-        let expires = layout.expires().filter(|field| present.expires() != Some(field));
-        losses.extend(
-            expires.map(|field| {
-                format!("deletes each record at the time in {field} (at once if that has passed)")
-            }),
-        );
-        losses
-    }
 }
 
 fn at_contraction(def: &TableDef) -> String {
     format!("that takes effect with `store-admin table contract {}`", def.name)
 }
 
-/// What a newer version has changed. Going back to the older program does not undo it.
+/// What a newer version has changed. Going back tightens nothing, so each part needs a command of its own.
 fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
+    let follows = format!("and the table follows version {}; if that is abandoned, run", layout.version);
     let newest = layout.history.declared.last().map(Declared::settings).unwrap_or_default();
     let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
     let changed = pairs.filter(|(wanted, now)| wanted != now && newest.contains(now));
-    let settings = changed.map(|(wanted, _)| format!("{} {}", wanted.name(), wanted.value()));
-    let expires = own.layout.expires().filter(|_| layout.expires().is_none());
-    let way_out = format!(
-        "if that is abandoned, run `store-admin table contract {} --to-version {}`",
-        def.name, own.layout.version
-    );
-    let all = settings.chain(expires.map(|field| format!("that records expire by the field {field}")));
-    all.map(|what| format!("{what}, and the table follows version {}; {way_out}", layout.version)).collect()
+    let settings = changed.map(|(wanted, _)| {
+        let setting = format!("{} {}", wanted.name(), wanted.value());
+        format!("{setting}, {follows} `store-admin table set {} --{setting}`", def.name)
+    });
+
+    let expires = layout.new_expiry_in(&own.layout).map(|field| {
+        format!(
+            "that records expire by the field {field}, {follows} `store-admin table contract {0} --to-version {1}`, and \
+             then `store-admin table contract {0}`",
+            def.name, own.layout.version
+        )
+    });
+    settings.chain(expires).collect()
 }
 
 fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {

@@ -28,6 +28,9 @@ pub enum LayoutChange {
     Contract(TableName, Arc<Layout>),
     /// Gives a table a layout of a higher record version, to which its records are migrated.
     Transform(TableName, Arc<Layout>),
+    /// Gives a table exactly this definition and layout: the outcome of a contraction or a transformation that was planned
+    /// for the table as it is. Since feature level 4.
+    Planned(Box<TableDef>, Arc<Layout>),
 }
 
 impl LayoutChange {
@@ -37,7 +40,8 @@ impl LayoutChange {
         let (Self::Create(_, layout)
         | Self::Expand(_, layout)
         | Self::Contract(_, layout)
-        | Self::Transform(_, layout)) = self;
+        | Self::Transform(_, layout)
+        | Self::Planned(_, layout)) = self;
         layout
     }
 
@@ -45,7 +49,7 @@ impl LayoutChange {
     #[must_use]
     pub fn table(&self) -> &TableName {
         match self {
-            Self::Create(def, _) => &def.name,
+            Self::Create(def, _) | Self::Planned(def, _) => &def.name,
             Self::Expand(table, _) | Self::Contract(table, _) | Self::Transform(table, _) => table,
         }
     }
@@ -54,42 +58,30 @@ impl LayoutChange {
 /// A table with its layouts: one for each former shape, and then the present one.
 pub(super) type Reshaped = (Table, Vec<Arc<Layout>>);
 
+/// What a change makes of a table.
+struct Outcome {
+    def: TableDef,
+    layout: Layout,
+    /// The indexes that are still being built, over the fields of the new layout.
+    unbuilt: Vec<IndexDef>,
+    is_rewritten: bool,
+}
+
 /// The table after a change of its layout; `None` if the change alters nothing.
 pub(super) fn reshape(
     table: &Table,
     layouts: &[Arc<Layout>],
     change: &LayoutChange,
 ) -> Result<Option<Reshaped>, SchemaError> {
-    let (name, mut layouts) = (&table.def.name, layouts.to_vec());
-    let present = layouts.pop().ok_or_else(|| SchemaError::NoSuchTable { table: name.clone() })?;
-    let layout = change.layout();
-    if *layout == present && (present.is_declared || !layout.is_declared) {
-        return Ok(None);
-    }
-    let is_rewritten = is_rewritten(change, &present, layout)?;
-    if is_rewritten && table.def.options.local_content && !matches!(change, LayoutChange::Expand(..)) {
-        return Err(SchemaError::LocalTransform { table: name.clone() });
-    }
-    // The version of the stored bytes rises with each change of them, so it may run ahead of the programs' version.
-    let stored = table.def.shape.version.saturating_add(is_rewritten.into()).max(layout.version);
-    let mut def = TableDef { shape: layout.shape(stored), ..TableDef::clone(&table.def) };
-    def.key =
-        def.key.iter().map(|field| key_field(name, field, &present, layout)).collect::<Result<_, _>>()?;
-    let is_contracted = matches!(change, LayoutChange::Contract(..));
-    let is_declared = !layout.history.declared.is_empty();
-    let goes_with_its_field =
-        |index: &IndexDef| is_contracted || (is_declared && present.history.has_declared(index));
-    let kept = |index: &IndexDef| {
-        index.renamed(&present, layout).or_else(|| (!goes_with_its_field(index)).then(|| index.clone()))
+    let mut layouts = layouts.to_vec();
+    let present = layouts.pop().ok_or_else(|| SchemaError::NoSuchTable { table: table.def.name.clone() })?;
+    let Outcome { def, layout, unbuilt, is_rewritten } = match change {
+        LayoutChange::Planned(def, layout) => as_planned(table, &present, def, layout),
+        _ if *change.layout() == present && (present.is_declared || !change.layout().is_declared) => {
+            return Ok(None);
+        }
+        _ => as_settled(table, &present, change)?,
     };
-    def.indexes = def.indexes.iter().filter_map(kept).collect();
-    let unbuilt: Vec<IndexDef> =
-        def.indexes.iter().filter(|index| table.building.contains(&index.name)).cloned().collect();
-    let history = settle(&mut def, &present, layout, !matches!(change, LayoutChange::Expand(..)));
-    let layout = Layout::clone(layout).with_history(history);
-    if present.expires().or(layout.expires()).is_some() {
-        layout.set_expiry_index(&mut def);
-    }
     if layout == *present && def == *table.def && present.is_declared {
         return Ok(None);
     }
@@ -111,6 +103,47 @@ pub(super) fn reshape(
     }
     layouts.push(Arc::new(layout));
     Ok(Some((next, layouts)))
+}
+
+fn as_planned(table: &Table, present: &Layout, def: &TableDef, layout: &Layout) -> Outcome {
+    let unbuilt = table.def.indexes.iter().filter(|index| table.building.contains(&index.name));
+    Outcome {
+        def: def.clone(),
+        layout: layout.clone(),
+        unbuilt: unbuilt.filter_map(|index| index.renamed(present, layout)).collect(),
+        is_rewritten: def.shape != table.def.shape,
+    }
+}
+
+/// The outcome follows from the layout of the change, and from what the table remembers.
+fn as_settled(table: &Table, present: &Layout, change: &LayoutChange) -> Result<Outcome, SchemaError> {
+    let name = &table.def.name;
+    let layout = change.layout();
+    let is_rewritten = is_rewritten(change, present, layout)?;
+    if is_rewritten && table.def.options.local_content && !matches!(change, LayoutChange::Expand(..)) {
+        return Err(SchemaError::LocalTransform { table: name.clone() });
+    }
+    // The version of the stored bytes rises with each change of them, so it may run ahead of the programs' version.
+    let stored = table.def.shape.version.saturating_add(is_rewritten.into()).max(layout.version);
+    let mut def = TableDef { shape: layout.shape(stored), ..TableDef::clone(&table.def) };
+    def.key =
+        def.key.iter().map(|field| key_field(name, field, present, layout)).collect::<Result<_, _>>()?;
+    let is_contracted = matches!(change, LayoutChange::Contract(..));
+    let is_declared = !layout.history.declared.is_empty();
+    let goes_with_its_field =
+        |index: &IndexDef| is_contracted || (is_declared && present.history.has_declared(index));
+    let kept = |index: &IndexDef| {
+        index.renamed(present, layout).or_else(|| (!goes_with_its_field(index)).then(|| index.clone()))
+    };
+    def.indexes = def.indexes.iter().filter_map(kept).collect();
+    let unbuilt: Vec<IndexDef> =
+        def.indexes.iter().filter(|index| table.building.contains(&index.name)).cloned().collect();
+    let history = settle(&mut def, present, layout, !matches!(change, LayoutChange::Expand(..)));
+    let layout = Layout::clone(layout).with_history(history);
+    if present.expires().or(layout.expires()).is_some() {
+        layout.set_expiry_index(&mut def);
+    }
+    Ok(Outcome { def, layout, unbuilt, is_rewritten })
 }
 
 /// Whether the stored records change with the layout.

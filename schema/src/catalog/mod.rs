@@ -6,6 +6,8 @@ mod declared;
 mod drift;
 pub(crate) mod layout_change;
 pub(crate) mod layouts;
+pub(crate) mod losses;
+pub(crate) mod planned;
 pub(crate) mod schema;
 pub(crate) mod schema_format;
 #[cfg(test)]

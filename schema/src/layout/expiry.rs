@@ -35,6 +35,59 @@ impl Layout {
         self.fields().iter().find(|field| field.is(Mark::Expires))
     }
 
+    /// The name that this layout has for the field by which the records of the other one expire.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn field_for_expiry_of(&self, other: &Self) -> Option<&str> {
+        let (_, field) = other.expiry_field()?.counterpart(other.fields(), self.fields())?;
+        Some(&field.name)
+    }
+
+    /// The field by which records expire in the next layout, unless they do so in this one already.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new_expiry_in<'n>(&self, next: &'n Self) -> Option<&'n str> {
+        next.expires().filter(|field| next.field_for_expiry_of(self) != Some(*field))
+    }
+
+    /// The defaults that have passed of the field by which records newly expire in the next layout. A record with such an
+    /// end was never given one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn past_default_ends(&self, next: &Self, now_unix_ms: u64) -> Vec<Value> {
+        let Some(field) = self.new_expiry_in(next).and(next.expiry_field()) else { return Vec::new() };
+        let present = field.counterpart(next.fields(), self.fields()).map(|(_, present)| present);
+        let with_default = present.into_iter().chain([field]).filter(|field| field.default.is_some());
+        let defaults = with_default.filter_map(|field| field.initial().ok());
+        defaults.filter(|end| unix_ms_of(end).is_some_and(|end_ms| end_ms <= now_unix_ms)).collect()
+    }
+
+    /// The time to live that the program with this layout declares. It is known from feature level 3 on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn declared_ttl_ms(&self) -> Option<u64> {
+        self.history.ttl_ms()
+    }
+
+    /// The same, with records that expire by this field or by none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_expiry(&self, name: Option<&str>) -> Self {
+        self.with_each_field(|field| {
+            field.marks.remove(&Mark::Expires);
+            field.marks.extend((name == Some(field.name.as_str())).then_some(Mark::Expires));
+        })
+    }
+
+    /// As [`with_expiry`](Self::with_expiry), and gives the definition the index for that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn expiring_by(&self, name: Option<&str>, def: &mut TableDef) -> Self {
+        let layout = self.with_expiry(name);
+        layout.set_expiry_index(def);
+        layout
+    }
+
     /// Gives the definition the index that this layout needs, and takes one away that it does not.
     pub(crate) fn set_expiry_index(&self, def: &mut TableDef) {
         let wanted =
@@ -70,9 +123,6 @@ impl Layout {
                 None => field.initial().is_ok_and(|value| value.is_null()),
             }
         });
-        self.with_each_field(|field| {
-            field.marks.remove(&Mark::Expires);
-            field.marks.extend(wanted.filter(|wanted| wanted.name == field.name).map(|_| Mark::Expires));
-        })
+        self.with_expiry(wanted.map(|field| field.name.as_str()))
     }
 }

@@ -21,6 +21,7 @@ pub(crate) struct History {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) waiting: BTreeSet<String>,
     /// The settings that differed from the first remembered declaration, for a reason that the table does not know.
+    /// Since feature level 4 also the record versions that were passed without a migration: see `unmigrated`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unexplained: BTreeSet<String>,
     /// The versions from and to which the registered migrations lead that records take on their way to this layout.
@@ -49,6 +50,21 @@ impl History {
             indexes: def.indexes.clone(),
         };
         Self { declared: vec![declared], ..Self::default() }
+    }
+
+    /// The last declaration wants a setting, and the table stays as it is `now`. The status warns while the two differ.
+    pub(crate) fn note_withheld(&mut self, wanted: Setting, now: Setting) {
+        let Some(last) = self.declared.last_mut() else { return };
+        match wanted {
+            Setting::Copy(mode) => last.copy = mode,
+            Setting::Option(option) => last.options = last.options.with(option),
+        }
+        self.unexplained.extend((wanted != now).then(|| wanted.name().to_owned()));
+    }
+
+    /// The time to live of the last declaration.
+    pub(crate) fn ttl_ms(&self) -> Option<u64> {
+        self.declared.last()?.options.ttl_ms
     }
 
     pub(crate) fn has_declared(&self, index: &IndexDef) -> bool {

@@ -9,4 +9,5 @@ pub(crate) mod keys;
 pub(crate) mod path;
 pub(crate) mod records;
 pub(crate) mod table_layout;
+mod unmigrated;
 mod versions;

@@ -90,9 +90,13 @@ impl Upgrade {
     #[must_use]
     pub fn named_in(&self, layout: &Layout, version: u32) -> Layout {
         let mut named = layout.clone();
-        named.history.migrations =
-            self.ways.get(&version).into_iter().flatten().flat_map(|way| migrations(way)).collect();
+        named.history.migrations = self.migrations_from(version);
         named
+    }
+
+    /// The record versions from and to which the migrations lead that records of this stored version take.
+    pub(crate) fn migrations_from(&self, version: u32) -> Vec<(u32, u32)> {
+        self.ways.get(&version).into_iter().flatten().flat_map(|way| migrations(way)).collect()
     }
 
     /// Whether a way has migrations and also passes a record version by names, which releases up to 0.1.1 do otherwise.
