@@ -8,6 +8,8 @@ use tabularaft::{Node, Record, Table, TableName};
 use tabularaft_tests::tables::DiscWord;
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
+use crate::records::support::{node, record};
+
 const TTL: Duration = Duration::from_millis(1_500);
 
 /// A record that expires.
@@ -115,4 +117,32 @@ async fn a_time_to_live_that_is_set_later_counts_from_then_and_holds_for_read_on
         left == 0
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn once_the_time_to_live_is_longer_or_off_the_former_one_deletes_nothing_more() {
+    const RECORDS: u64 = 30_000;
+    record!(Item(table = "item", copy = "ram") { #[key] id: u64 });
+    record!(Witness(table = "witness", copy = "ram", ttl = "100ms") { #[key] id: u64 });
+    for relaxed in [None, Some(3_600_000)] {
+        let node = node().await;
+        node.create_table::<Item>().await.unwrap();
+        node.create_table::<Witness>().await.unwrap();
+        let items = table::<Item>(&node);
+        for first in (0..RECORDS).step_by(5_000) {
+            items.insert_many((first..first + 5_000).map(|id| Item { id })).await.unwrap();
+        }
+
+        let (_, mut changes) = items.subscribe().unwrap();
+        node.set_table_option(items.name(), TableOption::TtlMs(Some(1))).await.unwrap();
+        changes.next().await.unwrap();
+        node.set_table_option(items.name(), TableOption::TtlMs(relaxed)).await.unwrap();
+        let left = items.count().unwrap();
+
+        // One task deletes in both tables, so its pass over the items has ended when the witness is gone.
+        let witnesses = table::<Witness>(&node);
+        witnesses.insert(&Witness { id: 1 }).await.unwrap();
+        eventually("the witness expires", PATIENCE, || witnesses.count() == Ok(0)).await;
+        assert_eq!(items.count().unwrap(), left);
+    }
 }

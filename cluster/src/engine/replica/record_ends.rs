@@ -1,7 +1,8 @@
 //! Records with `#[expires]`: the leader finds those whose time has come in an index, and deletes them.
 //!
 //! A time has come when the clocks of a majority of the voters have passed it, so a minority of wrong clocks deletes nothing
-//! early. A deletion names the version that was read, so it misses a record that has been renewed since.
+//! early. A deletion names the version that was read, so it misses a record that has been renewed since. It also names the
+//! table's definition, so no deletion follows the removal of the rule.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
 use tabularaft_schema::{TableId, Value};
-use tabularaft_store::{IndexBounds, IndexEntries, IndexView, RESTORING_PREFIX, StoreError, TableView};
+use tabularaft_store::{IndexBounds, IndexEntries, IndexView, RESTORING_PREFIX, StoreError, TableView, View};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
@@ -41,9 +42,8 @@ impl Reconcile for RecordEnds {
     const PAUSE_MS: u64 = 200;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        let Some(first_ms) = tables(replica).iter().filter_map(|copy| first_end_ms(copy)).min() else {
-            return Next::OnChange;
-        };
+        let first_ms = tables(&replica.store.view()).filter_map(|copy| first_end_ms(copy)).min();
+        let Some(first_ms) = first_ms else { return Next::OnChange };
         let look_at = self
             .agreed
             .map(|(then_ms, at)| at + runtime::ms(first_ms.saturating_sub(then_ms).min(CLOCKS_EVERY_MS)));
@@ -68,14 +68,16 @@ impl RecordEnds {
     async fn delete_some(&mut self, replica: &Replica) -> Result<bool, Failure> {
         let now_ms = majority_time_ms(replica).await.ok_or("no majority of the voters tells its time")?;
         self.agreed = Some((now_ms, runtime::now()));
-        let tables = tables(replica);
-        let read = move || tables.iter().map(|copy| ended(copy, now_ms)).collect::<Result<Vec<_>, _>>();
+        let view = replica.store.view();
+        let read =
+            move || tables(&view).map(|copy| ended(&view, copy, now_ms)).collect::<Result<Vec<_>, _>>();
         let mut has_more = false;
         let mut writes = Vec::new();
-        for Ended { table, records } in runtime::blocking(read).await?? {
+        for Ended { table, digest, records } in runtime::blocking(read).await?? {
             has_more |= records.len() == BATCH_RECORDS;
             let deletions = conditional_deletions(table, records).into_iter();
-            writes.extend(deletions.map(|deletion| replica.write_for_task(Request::one(deletion))));
+            let requests = deletions.map(|deletion| Request::one(deletion).if_defined_as(table, digest));
+            writes.extend(requests.map(|request| replica.write_for_task(request)));
         }
         futures::future::join_all(writes).await.into_iter().try_for_each(|written| written.map(drop))?;
         Ok(has_more)
@@ -83,13 +85,13 @@ impl RecordEnds {
 }
 
 /// A table that is being restored keeps its records until it has been compared with the backup.
-fn tables(replica: &Replica) -> Vec<Arc<TableView>> {
+fn tables(view: &View) -> impl Iterator<Item = &Arc<TableView>> {
     let expires = |copy: &&Arc<TableView>| {
         copy.def().index(EXPIRY_INDEX).is_some()
             && copy.layout().expires().is_some()
             && !copy.def().name.starts_with(RESTORING_PREFIX)
     };
-    replica.store.view().tables().filter(expires).cloned().collect()
+    view.tables().filter(expires)
 }
 
 /// The entries of the records that have an end, up to this time.
@@ -110,18 +112,22 @@ fn first_end_ms(copy: &TableView) -> Option<u64> {
 
 struct Ended {
     table: TableId,
+    /// Of the definition by which the records have ended.
+    digest: u32,
     /// Storage keys and versions.
     records: Vec<(Bytes, u64)>,
 }
 
-fn ended(copy: &TableView, now_ms: u64) -> Result<Ended, StoreError> {
+fn ended(view: &View, copy: &TableView, now_ms: u64) -> Result<Ended, StoreError> {
     let mut records = Vec::new();
     let entries = copy.index(EXPIRY_INDEX).into_iter().flat_map(|index| ends(index, Some(now_ms)));
     for entry in entries.take(BATCH_RECORDS) {
         let row = copy.get(entry.storage_key())?;
         records.extend(row.map(|row| (Bytes::copy_from_slice(entry.storage_key()), row.version())));
     }
-    Ok(Ended { table: copy.id(), records })
+    let schema = view.schema();
+    let digest = schema.table_by_id(copy.id()).map_or(0, |table| schema.digest(table));
+    Ok(Ended { table: copy.id(), digest, records })
 }
 
 /// The latest time that the clocks of a majority of the voters have reached.

@@ -9,6 +9,8 @@
 //! passed. The deletion may be late by a sixteenth of the time to live, plus a step for the mark that covers the
 //! record, plus a step and the time without a leader for each change of leaders since it was written, plus the
 //! time in which no node ran.
+//!
+//! A deletion names the definition under which its records were found, so none follows a change of the time to live.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +18,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::{StoreError, View};
+use tabularaft_store::{RESTORING_PREFIX, StoreError, View};
 
 use super::Replica;
 use super::cluster_time::ClusterTime;
@@ -32,10 +34,10 @@ const STEPS_PER_TTL: u64 = 8;
 const STEP_MS_MIN: u64 = 100;
 const STEP_MS_MAX: u64 = 60_000;
 
-/// Tables with a time to live in milliseconds.
+/// Tables with a time to live in milliseconds. A table that is being restored keeps its records until it is swapped in.
 fn tables(view: &View) -> Vec<(TableId, u64)> {
-    let with_ttl = view.schema().tables().filter_map(|table| Some((table.id, table.def.options.ttl_ms?)));
-    with_ttl.collect()
+    let live = view.schema().tables().filter(|table| !table.def.name.starts_with(RESTORING_PREFIX));
+    live.filter_map(|table| Some((table.id, table.def.options.ttl_ms?))).collect()
 }
 
 fn step_ms(ttl_ms: u64) -> u64 {
@@ -71,8 +73,11 @@ impl Reconcile for Expiry {
             log_time(replica, &view, &tables, time, now).await?;
             // A held view would keep the space of all that is deleted meanwhile.
             drop(view);
-            for (table, ttl_ms) in &tables {
+            for (table, _) in &tables {
                 let view = replica.store.view();
+                // The time to live may have changed while the former tables were scanned.
+                let found = view.schema().table_by_id(*table);
+                let Some(ttl_ms) = found.and_then(|found| found.def.options.ttl_ms) else { continue };
                 let now_ms = if simulation::has(Mutation::ClocksMixed) {
                     time.at(now)
                 } else {
@@ -83,7 +88,7 @@ impl Reconcile for Expiry {
                     false => now_ms,
                 };
                 // The clock has not yet counted a whole time to live, so no record is certain to have expired.
-                let Some(written_by_ms) = now_ms.checked_sub(*ttl_ms) else { continue };
+                let Some(written_by_ms) = now_ms.checked_sub(ttl_ms) else { continue };
                 delete_expired(replica, view, *table, written_by_ms, &mut self.looked).await?;
             }
             Ok::<(), Failure>(())
@@ -165,9 +170,11 @@ async fn delete_expired(
     {
         return Ok(());
     }
+    let schema = view.schema();
+    let Some(digest) = schema.table_by_id(table).map(|found| schema.digest(found)) else { return Ok(()) };
     let expired = runtime::blocking(move || expired(&view, table, version)).await??;
     for deletion in conditional_deletions(table, expired.records) {
-        replica.write_for_task(Request::one(deletion)).await?;
+        replica.write_for_task(Request::one(deletion).if_defined_as(table, digest)).await?;
     }
     looked.insert(table, expired.gone_upto);
     Ok(())

@@ -57,6 +57,7 @@ impl Decider {
         request: &Request,
         effects: &mut Vec<Effect>,
     ) -> Result<Vec<OpResult>, Rejection> {
+        super::as_checked::check(view.schema(), request)?;
         let state = DecidedState { view, overlay: &self.overlay, next_version: self.next_version };
         self.bags.follow(view.schema().version());
         let mut pending =

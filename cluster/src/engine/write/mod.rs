@@ -5,6 +5,7 @@
 //! caller -> proposer (any node, batches) -> leader's sequencer -> Raft log -> apply -> publish view -> wake the caller
 //! ```
 
+pub(crate) mod as_checked;
 mod bag_forms;
 pub(crate) mod copy_rules;
 mod decide;

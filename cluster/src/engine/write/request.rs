@@ -28,7 +28,7 @@ pub(crate) struct Request {
     pub(crate) guards: Vec<Guard>,
     pub(crate) ops: Vec<Op>,
     /// The record versions of what it writes, by table; version 1 is left out. The leader converts the records to
-    /// the version that the table has by then.
+    /// the version that the table has by then. It also carries the conditions of [`Request::if_defined_as`].
     pub(crate) record_versions: Vec<(TableId, u32)>,
     /// The caller does not need the results of the single operations, so the log does not keep them.
     pub(crate) silent: bool,
