@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 
 use super::admin_client::{AdminClient, Written};
 use crate::admin::protocol::document::TableInfo;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind, reshaped};
-use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableRef};
+use crate::admin::protocol::{
+    AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableChange, TableRef,
+};
 use crate::data::ddl::versions::MemberVersions;
 
 /// Whether the node does not know the request, because it runs an older release.
@@ -151,6 +154,43 @@ impl AdminClient {
             Err(error) if is_unknown_request(&error) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// What a change would lose; `None` if the node's release has no such check.
+    ///
+    /// # Cancel safety
+    ///
+    /// It only reads.
+    #[doc(hidden)]
+    pub async fn check_change(
+        &self,
+        table: &TableName,
+        change: &TableChange,
+    ) -> Result<Option<Vec<Loss>>, AdminError> {
+        match self.ask(&AdminRequest::Layouts(LayoutRequest::Check(table.clone(), change.clone()))).await {
+            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
+            Ok(other) => Err(self.unexpected(&other)),
+            Err(error) if is_unknown_request(&error) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Makes a change, unless it loses more than [`AdminClient::check_change`] has said.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    #[doc(hidden)]
+    pub async fn make_change(
+        &self,
+        table: &TableName,
+        change: TableChange,
+        accepted: &[Loss],
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        let accepted = accepted.iter().map(|loss| loss.what.clone()).collect();
+        let request = LayoutRequest::Change { table: table.clone(), change, accepted };
+        self.operate(&AdminRequest::Layouts(request), progress).await.map(drop)
     }
 
     /// As [`AdminClient::put_many`], but refused if the table no longer has the shape that it has in `table`.

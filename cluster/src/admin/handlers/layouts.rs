@@ -9,11 +9,17 @@ use tabularaft_store::feature_level::LAYOUTS;
 use super::response::{no_table, replica, start_operation};
 use super::{records, scans, table_changes};
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableLayout};
+use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableChange, TableLayout};
 use crate::base::budget::Share;
-use crate::data::ddl::contract::{Target, contract, losses};
+use crate::data::ddl::checked::CheckedChange;
+use crate::data::ddl::contract::{Target, contract};
+use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::plan::Planner;
+use crate::data::ddl::settings::Settings;
+use crate::data::ddl::transform::Transformation;
 use crate::data::ddl::wanted::{check_level, has_details};
 use crate::data::ddl::{transform, versions};
+use crate::engine::error::TableError;
 use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
 
@@ -38,9 +44,12 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
         LayoutRequest::Contract(table) => start_contraction(node, table, None),
         LayoutRequest::ContractTo(table, version) => start_contraction(node, table, Some(version)),
         LayoutRequest::Losses(table, version) => {
-            let losses = losses(node, &table, Target::Version(Some(version))).await?;
-            Ok(AdminReply::Json(serde_json::json!(losses).to_string()))
+            let losses = CheckedChange::new(node, &table, &Target::Version(Some(version))).losses().await?;
+            let texts: Vec<String> = losses.into_iter().map(|loss| loss.what).collect();
+            Ok(AdminReply::Json(serde_json::json!(texts).to_string()))
         }
+        LayoutRequest::Check(table, change) => check(node, &table, change).await,
+        LayoutRequest::Change { table, change, accepted } => start_change(node, table, change, accepted),
         LayoutRequest::Put { table, stored_version, records } => {
             records::put_many(node, &table, Some(stored_version), records).await
         }
@@ -55,6 +64,42 @@ fn layout(node: &NodeShared, table: &TableName, form: fn(&Layout) -> Layout) -> 
     let found = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
     let layout = Arc::new(form(&view.schema().layout(found)).for_json(&found.def));
     Ok(AdminReply::Layout(TableLayout { id: found.id, stored_version: found.def.shape.version, layout }))
+}
+
+async fn check(node: &Arc<NodeShared>, table: &TableName, change: TableChange) -> AdminResult {
+    if matches!(change, TableChange::Set { .. }) {
+        // The table may just have been created or changed through another node.
+        catch_up(node).await?;
+    }
+    let planner = planner_for(change);
+    let losses = CheckedChange::new(node, table, &*planner).losses().await?;
+    Ok(AdminReply::Json(serde_json::json!(losses).to_string()))
+}
+
+fn start_change(
+    node: &Arc<NodeShared>,
+    table: TableName,
+    change: TableChange,
+    accepted: Vec<String>,
+) -> AdminResult {
+    let now =
+        matches!(change, TableChange::Transform { now: true, .. } | TableChange::Reshape { now: true, .. });
+    let planner = planner_for(change);
+    table_changes::reshape(node, table, now, |node, table, on_progress| async move {
+        // On a stale view the change could look as if it had been made already.
+        catch_up(&node).await?;
+        let change = CheckedChange::new(&node, &table, &*planner).accepting(&accepted);
+        change.commit(on_progress).await.map_err(TableError::from)
+    })
+}
+
+fn planner_for(change: TableChange) -> Box<dyn Planner> {
+    match change {
+        TableChange::Contract(version) => Box::new(Target::Version(version)),
+        TableChange::Transform { layout, .. } => Box::new(Transformation { layout, own: None }),
+        TableChange::Reshape { shape, .. } => Box::new(shape),
+        TableChange::Set { options, copy } => Box::new(Settings { options, copy }),
+    }
 }
 
 fn start_contraction(node: &Arc<NodeShared>, table: TableName, version: Option<u32>) -> AdminResult {

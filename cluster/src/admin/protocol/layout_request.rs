@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Layout, TableDef, TableId, TableName};
+use tabularaft_schema::{CopyMode, Layout, RecordShape, TableDef, TableId, TableName, TableOption};
 
 use super::scans::{Comparison, ScanRequest};
 use super::table_ref::TableRef;
@@ -70,6 +70,63 @@ pub enum LayoutRequest {
     ContractTo(TableName, u32),
     /// What that would destroy or change, as a JSON array of texts.
     Losses(TableName, u32),
+    /// What a change would lose, as a JSON array of objects with `kind` and `what`. Since release 0.1.3, as the next one.
+    Check(TableName, TableChange),
+    /// A change is made, unless it loses anything that the operator has not seen. An operation.
+    Change {
+        /// The table.
+        table: TableName,
+        /// The change.
+        change: TableChange,
+        /// The `what` of each loss that [`LayoutRequest::Check`] has named.
+        accepted: Vec<String>,
+    },
+}
+
+/// A change of a table that may lose something.
+///
+/// Persistent: add, never change or reuse.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum TableChange {
+    /// A contraction to this record version, by default the newest.
+    Contract(Option<u32>),
+    /// As [`LayoutRequest::Transform`].
+    Transform {
+        /// The layout.
+        layout: Arc<Layout>,
+        /// Whether it ends only when all records are rewritten.
+        now: bool,
+    },
+    /// The same to a shape. Fields that keep their names and stored types keep their logical types.
+    Reshape {
+        /// The shape.
+        shape: RecordShape,
+        /// Whether it ends only when all records are rewritten.
+        now: bool,
+    },
+    /// Settings, all at one log index. It does not wait until the nodes hold the table in the new mode.
+    Set {
+        /// The options that change.
+        options: Vec<TableOption>,
+        /// The new copy mode of all nodes.
+        copy: Option<CopyMode>,
+    },
+}
+
+impl TableChange {
+    /// The text of its audit event.
+    pub(crate) fn command(&self, table: &TableName) -> String {
+        match self {
+            Self::Contract(None) => format!("table contract {table}"),
+            Self::Contract(Some(version)) => format!("table contract {table} --to-version {version}"),
+            Self::Transform { .. } | Self::Reshape { .. } => format!("table transform {table}"),
+            Self::Set { options, copy } => {
+                let copy = copy.map(|mode| format!(" --copy {mode}")).unwrap_or_default();
+                format!("table set {table} {}{copy}", serde_json::json!(options))
+            }
+        }
+    }
 }
 
 /// What converts the records of a table from and to JSON.

@@ -16,6 +16,7 @@ use super::transaction::{RemoteTx, Run};
 use crate::admin::client::link::hello;
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
+use crate::data::ddl::wanted::skipped_migration;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::{ReadError, RemoteError, TableError, WriteError};
@@ -146,12 +147,16 @@ impl Client {
         // Only this program knows its migrations, and an expansion would skip them.
         if let Ok((Outcome::Opened(present), _)) =
             self.link.ask(&Ask::Open { name: table.clone(), known: None }, deadline).await
-            && present.shape.layout.awaits_migration(&own.layout)
         {
-            let why = format!(
-                "table {table} needs a migration, which only a member can run, with `Node::transform`"
-            );
-            return Err(RemoteError::Invalid(why).into());
+            let present = &present.shape.layout;
+            let awaited = present.awaits_migration(&own.layout).then(|| {
+                format!(
+                    "table {table} needs a migration, which only a member can run, with `Node::transform`"
+                )
+            });
+            if let Some(why) = skipped_migration(table, present, &own.layout).or(awaited) {
+                return Err(RemoteError::Invalid(why).into());
+            }
         }
         self.link.ask(&Ask::Declare { name: table.clone(), own }, deadline).await?;
         Ok(())

@@ -21,6 +21,7 @@ use crate::admin::protocol::PAGE_RECORDS_MAX;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::record_types::InUse;
+use crate::data::ddl::wanted::unmigrated_version;
 use crate::data::table::changes::{Checker, checker};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
@@ -273,6 +274,9 @@ async fn open(
         };
         let Shape { def, layout } = &opened.shape;
         let Some(own) = own else { return Ok(Arc::new(opened)) };
+        if let Some(difference) = unmigrated_version(&def.name, layout, &own.layout) {
+            return Err(Failure::Definition(def.name.clone(), vec![difference]));
+        }
         let kind =
             if is_shard && own.def.kind == TableKind::Set { TableKind::OrderedSet } else { own.def.kind };
         let declared = TableDef { kind, ..own.def.clone() };

@@ -37,7 +37,7 @@ pub(crate) async fn create_tables(node: &Arc<NodeShared>) -> Result<(), StartErr
 pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted<'static>]) -> Result<(), StartError> {
     let Some(replica) = node.replica() else { return Ok(()) };
     for wanted in wanted {
-        let obstacle = |view: &View| wanted.missing(view).err().filter(|_| !wanted.awaits_migration(view));
+        let obstacle = |view: &View| wanted.missing(view).err().filter(|_| !wanted.is_unmigrated(view));
         let view = replica.store.view();
         let Some(why) = obstacle(&view) else { continue };
         let version =
@@ -85,7 +85,7 @@ async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted<'static>>)
     for wanted in wanted {
         while let Some(node) = node.upgrade() {
             let is_deployed =
-                view_of(&node).is_ok_and(|view| wanted.is_new_to(&view) && !wanted.awaits_migration(&view));
+                view_of(&node).is_ok_and(|view| wanted.is_new_to(&view) && !wanted.is_unmigrated(&view));
             match update(&node, &wanted, false).await {
                 Err(error) if !is_refusal(&error) => {
                     tracing::debug!(%error, "a table of a boot hook is not created yet")

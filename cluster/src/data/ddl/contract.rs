@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
-use tabularaft_schema::__private::{Declaration, LayoutChange};
+use tabularaft_schema::__private::{Declaration, LayoutChange, Loss};
 use tabularaft_schema::{Layout, Record, TableName};
-use tabularaft_store::Effect;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
-use super::declare::{refused, view_of};
-use super::transform::reshape;
-use super::trial::{own_type, try_elsewhere};
+use super::checked::CheckedChange;
+use super::declare::refused;
+use super::plan::{Basis, Plan, Planner, Setback};
+use super::trial::own_type;
 use super::versions::{self, MemberVersions};
-use super::wanted::{check_level, has_details, layout_at};
+use super::wanted::{check_level, has_details};
 use crate::base::progress::OnProgress;
+use crate::base::runtime;
 use crate::base::text::joined;
 use crate::engine::error::TableError;
 use crate::node::handle::Node;
@@ -23,7 +23,7 @@ use crate::node::shared::NodeShared;
 impl Node {
     /// Ends a rolling deployment: the table keeps exactly the fields of this type. The other fields are destroyed, the
     /// indexes that only other versions declare are dropped, and programs of former record versions no longer start. A
-    /// declared change that can lose records, such as a shorter time to live, takes effect.
+    /// declared change that can lose records, such as a shorter time to live, takes effect if this type still declares it.
     ///
     /// A type that is older than the table is refused, so a program that is rolled back destroys nothing.
     /// [`AdminClient::contract_table_to`](crate::admin::AdminClient::contract_table_to) abandons newer versions.
@@ -54,14 +54,15 @@ impl Node {
     /// # Errors
     ///
     /// [`Rejection::Schema`](crate::Rejection::Schema) names the running members whose programs would break, and those that
-    /// do not answer. Else as [`Node::transform`].
+    /// do not answer. It also names a loss that another running build of this version does not declare, and a new `#[expires]`
+    /// that would delete records for a default in the past. Else as [`Node::transform`].
     ///
     /// # Cancel safety
     ///
     /// As [`Node::transform`].
     pub async fn contract<R: Record>(&self) -> Result<(), TableError> {
         let own = R::declaration();
-        contract(&self.inner, &own.def.name, Target::Type(own), Arc::new(|_| {})).await
+        contract(&self.inner, &own.def.name, Target::of_type(own), Arc::new(|_| {})).await
     }
 
     /// As [`Node::contract`], to the record type of the table's newest version that a running member uses.
@@ -92,107 +93,20 @@ impl Node {
 }
 
 /// What a table is contracted to.
-#[derive(Clone, Copy)]
-pub(crate) enum Target<D = &'static Declaration> {
-    Type(D),
+pub(crate) enum Target<'a> {
+    /// A layout of the table's newest version, with its record type if the caller has one.
+    Layout(Arc<Layout>, Option<&'a Declaration>),
     /// The type that a running member has for this record version, by default the table's newest.
     Version(Option<u32>),
 }
 
-pub(crate) fn contract<'a>(
-    node: &'a Arc<NodeShared>,
-    table: &'a TableName,
-    target: Target,
+pub(crate) async fn contract(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    target: Target<'_>,
     on_progress: Arc<OnProgress<'static>>,
-) -> BoxFuture<'a, Result<(), TableError>> {
-    Box::pin(async move {
-        let members = versions::of_members(node, table).await?;
-        let change = contraction(node, table, target, &members)?;
-        let own = match target {
-            Target::Type(own) => Some(own),
-            Target::Version(_) => own_type(node, table, change.layout()),
-        };
-        if own.is_none() {
-            try_elsewhere(node, &members, &change).await?;
-        }
-        reshape(node, table, Effect::Layout(change), own, on_progress).await
-    })
-}
-
-/// What a contraction would destroy or change, in words.
-pub(crate) async fn losses(
-    node: &NodeShared,
-    table: &TableName,
-    target: Target,
-) -> Result<Vec<String>, TableError> {
-    let change = contraction(node, table, target, &versions::of_members(node, table).await?)?;
-    let schema = Arc::clone(view_of(node)?.schema());
-    let Some(next) = schema.apply_layout(&change)? else { return Ok(Vec::new()) };
-    Ok(schema.losses(schema.require(table)?, &next))
-}
-
-/// The change, unless it would break the program of a member.
-fn contraction(
-    node: &NodeShared,
-    table: &TableName,
-    target: Target<&Declaration>,
-    members: &[MemberVersions],
-) -> Result<LayoutChange, TableError> {
-    let view = view_of(node)?;
-    view.system().require_level(LAYOUTS, "contracting a table").map_err(refused)?;
-    let present = view.schema().layout(view.schema().require(table)?);
-    let (version, to) = match target {
-        Target::Type(own) => {
-            check_level(&view, table, &own.layout).map_err(refused)?;
-            (own.layout.version(), Some(layout_at(&view, own)))
-        }
-        Target::Version(version) => {
-            let version = version.unwrap_or(present.version());
-            // A member that has not applied a raised level yet leaves out what the table must keep.
-            let is_it = |layout: &&Arc<Layout>| {
-                layout.version() == version && layout.has_details() == has_details(&view)
-            };
-            let broken =
-                |layout: &&Arc<Layout>| members.iter().filter(|member| member.is_broken_by(layout)).count();
-            let layouts = members.iter().flat_map(|member| member.layouts.iter().flatten());
-            (version, layouts.filter(is_it).min_by_key(broken).cloned())
-        }
-    };
-    if version < present.version() {
-        view.system()
-            .require_level(DECLARATIONS, "contracting a table to a former record version")
-            .map_err(refused)?;
-    }
-    let obstacle = |member: &MemberVersions| match member.versions() {
-        None => Some(format!("{} does not answer", member.node)),
-        Some(versions) if to.as_ref().map_or(!versions.is_empty(), |to| member.is_broken_by(to)) => {
-            Some(format!(
-                "{} uses it with another record type, of version {}",
-                member.node,
-                joined(versions, " and ")
-            ))
-        }
-        Some(_) => None,
-    };
-    let obstacles = joined(members.iter().filter_map(obstacle), ", ");
-    let why = match to {
-        _ if !(present.oldest_version()..=present.version()).contains(&version) => {
-            format!("it is expanded for the versions {} to {}", present.oldest_version(), present.version())
-        }
-        _ if version < present.version() && matches!(target, Target::Type(_)) => format!(
-            "it has version {}; to abandon that with its fields, run `store-admin table contract {table} --to-version {version}`",
-            present.version()
-        ),
-        None if !obstacles.is_empty() && version == present.version() => format!(
-            "{obstacles}; run the new program on these members, or name the version to keep with `--to-version`"
-        ),
-        _ if !obstacles.is_empty() => {
-            format!("{obstacles}; run the program of that version on these members, or stop them")
-        }
-        Some(to) => return Ok(LayoutChange::Contract(table.clone(), to)),
-        None => "no running member has a record type for it; start a program that has one".to_owned(),
-    };
-    Err(refused(format!("table {table} is not contracted to record version {version}: {why}")).into())
+) -> Result<(), TableError> {
+    Ok(CheckedChange::new(node, table, &target).commit(on_progress).await?)
 }
 
 /// For the record type of a client, which has tried the records itself.
@@ -201,6 +115,152 @@ pub(crate) async fn contract_for_client(
     table: &TableName,
     own: &Declaration,
 ) -> Result<(), TableError> {
-    let change = contraction(node, table, Target::Type(own), &versions::of_members(node, table).await?)?;
-    reshape(node, table, Effect::Layout(change), None, Arc::new(|_| {})).await
+    contract(node, table, Target::of_type(own), Arc::new(|_| {})).await
+}
+
+impl Planner for Target<'_> {
+    fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
+        let to = self.unless_it_breaks_members(basis)?;
+        let change = contraction(basis, &to);
+        let Some(mut plan) = Plan::of_layout(basis, change.clone())? else { return Ok(None) };
+        require_agreement(basis, &to)?;
+
+        let own = match self {
+            Self::Layout(_, Some(own)) => Some(*own),
+            _ => own_type(node, basis.name(), &to),
+        };
+        if let Some(trial) = &mut plan.trial {
+            trial.default_ends = basis.layout.past_default_ends(change.layout(), runtime::unix_ms());
+            trial.next.reader = own.and_then(|own| own.reader);
+            trial.elsewhere = own.is_none().then_some(change);
+        }
+        Ok(Some(plan))
+    }
+}
+
+impl<'a> Target<'a> {
+    fn of_type(own: &'a Declaration) -> Self {
+        Self::Layout(Arc::clone(&own.declared), Some(own))
+    }
+
+    /// The record version, and its layout if a running program has one.
+    fn resolve(&self, basis: &Basis) -> Result<(u32, Option<Arc<Layout>>), Setback> {
+        match self {
+            Self::Layout(layout, _) => {
+                check_level(&basis.view, basis.name(), layout).map_err(refused)?;
+                let at_level = match has_details(&basis.view) {
+                    true => Arc::clone(layout),
+                    false => Arc::new(layout.without_details()),
+                };
+                Ok((layout.version(), Some(at_level)))
+            }
+            Self::Version(version) => {
+                let version = version.unwrap_or(basis.layout.version());
+                let mildest = builds(basis, version).map(|(_, layout)| layout).min_by_key(|layout| {
+                    let broken = basis.members.iter().filter(|member| member.is_broken_by(layout)).count();
+                    (broken, harm_of(basis, layout).map_or(usize::MAX, |losses| losses.len()))
+                });
+                Ok((version, mildest.cloned()))
+            }
+        }
+    }
+
+    /// The layout that the table is to get.
+    fn unless_it_breaks_members(&self, basis: &Basis) -> Result<Arc<Layout>, Setback> {
+        let system = basis.view.system();
+        system.require_level(LAYOUTS, "contracting a table").map_err(refused)?;
+        let (version, to) = self.resolve(basis)?;
+        let present = &basis.layout;
+        if version < present.version() {
+            system
+                .require_level(DECLARATIONS, "contracting a table to a former record version")
+                .map_err(refused)?;
+        }
+
+        let table = basis.name();
+        let obstacles =
+            joined(basis.members.iter().filter_map(|member| obstacle(member, to.as_deref())), ", ");
+        let why = match to {
+            _ if !(present.oldest_version()..=present.version()).contains(&version) => {
+                format!(
+                    "it is expanded for the versions {} to {}",
+                    present.oldest_version(),
+                    present.version()
+                )
+            }
+            _ if version < present.version() && matches!(self, Self::Layout(..)) => format!(
+                "it has version {}; to abandon that with its fields, run `store-admin table contract {table} --to-version {version}`",
+                present.version()
+            ),
+            None if !obstacles.is_empty() && version == present.version() => format!(
+                "{obstacles}; run the new program on these members, or name the version to keep with `--to-version`"
+            ),
+            _ if !obstacles.is_empty() => {
+                format!("{obstacles}; run the program of that version on these members, or stop them")
+            }
+            Some(to) => return Ok(to),
+            None => "no running member has a record type for it; start a program that has one".to_owned(),
+        };
+        Err(not_contracted(basis, version, &why))
+    }
+}
+
+fn not_contracted(basis: &Basis, version: u32, why: &str) -> Setback {
+    Setback::Unauthorized(format!(
+        "table {} is not contracted to record version {version}: {why}",
+        basis.name()
+    ))
+}
+
+/// Why the member keeps a table from getting this layout, or any layout.
+fn obstacle(member: &MemberVersions, to: Option<&Layout>) -> Option<String> {
+    let node = &member.node;
+    match member.versions() {
+        None => Some(format!("{node} does not answer")),
+        Some(versions) if to.map_or(!versions.is_empty(), |to| member.is_broken_by(to)) => {
+            Some(format!("{node} uses it with another record type, of version {}", joined(versions, " and ")))
+        }
+        Some(_) => None,
+    }
+}
+
+/// The record types that the running members have for a version.
+fn builds(basis: &Basis, version: u32) -> impl Iterator<Item = (&MemberVersions, &Arc<Layout>)> {
+    let all = basis.members.iter();
+    let all = all.flat_map(|member| member.layouts.iter().flatten().map(move |layout| (member, layout)));
+    // A member that has not applied a raised level yet leaves out what the table must keep.
+    all.filter(move |(_, layout)| {
+        layout.version() == version && layout.has_details() == has_details(&basis.view)
+    })
+}
+
+/// Going back revives no `#[expires]`: records may have passed their ends while the rule was off.
+fn contraction(basis: &Basis, to: &Arc<Layout>) -> LayoutChange {
+    let revives = to.version() < basis.layout.version() && basis.layout.new_expiry_in(to).is_some();
+    let layout = if revives { Arc::new(to.with_expiry(None)) } else { Arc::clone(to) };
+    LayoutChange::Contract(basis.name().clone(), layout)
+}
+
+/// What a contraction to this layout would lose; `None` if it is impossible.
+fn harm_of(basis: &Basis, to: &Arc<Layout>) -> Option<Vec<Loss>> {
+    let planned = basis.view.schema().plan(&contraction(basis, to)).ok()?;
+    let losses = planned.into_iter().flat_map(|planned| basis.losses(&planned.def, &planned.layout));
+    Some(losses.filter(Loss::is_harmful).collect())
+}
+
+/// A version number does not identify a declaration, so each running build of the version must imply each loss.
+fn require_agreement(basis: &Basis, to: &Arc<Layout>) -> Result<(), Setback> {
+    let ours = harm_of(basis, to).unwrap_or_default();
+    for (member, build) in builds(basis, to.version()).filter(|(_, build)| *build != to) {
+        let Some(theirs) = harm_of(basis, build) else { continue };
+        if let Some(loss) = ours.iter().find(|loss| !theirs.contains(loss)) {
+            let why = format!(
+                "that {}, and {} runs another build of this version, which does not declare that; run one build on \
+                 all members",
+                loss.what, member.node
+            );
+            return Err(not_contracted(basis, to.version(), &why));
+        }
+    }
+    Ok(())
 }

@@ -153,7 +153,7 @@ pub(super) async fn await_holders(
 }
 
 /// No copy of a table can be made while it waits for a member.
-fn refuse_waiting(replica: &Replica, table: &TableName) -> Result<(), TableError> {
+pub(super) fn refuse_waiting(replica: &Replica, table: &TableName) -> Result<(), TableError> {
     let why = replica.loading.waiting.lock().get(table).map(|waiting| waiting.why.clone());
     why.map_or(Ok(()), |why| Err(TableError::Copy(why)))
 }

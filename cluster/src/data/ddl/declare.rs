@@ -50,8 +50,18 @@ pub(crate) fn ensure<'a>(
     wanted: &'a Wanted<'_>,
 ) -> BoxFuture<'a, Result<Attempt, TableError>> {
     Box::pin(async move {
+        wanted.def.name.check_not_reserved()?;
+        ensure_reserved(node, wanted).await
+    })
+}
+
+/// As [`ensure`], also for a table with a reserved name, such as the hidden table of a restore.
+pub(crate) fn ensure_reserved<'a>(
+    node: &'a Arc<NodeShared>,
+    wanted: &'a Wanted<'_>,
+) -> BoxFuture<'a, Result<Attempt, TableError>> {
+    Box::pin(async move {
         let name = &wanted.def.name;
-        name.check_not_reserved()?;
         // First, so that a table which is replaced meanwhile is brought up to date again.
         let attempt = Attempt::at(&*view_of(node)?, name);
         let has_layouts = view_of(node)?.system().feature_level() >= LAYOUTS;

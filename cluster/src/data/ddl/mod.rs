@@ -8,13 +8,16 @@ pub(crate) mod alter;
 pub(crate) mod transform_api;
 
 pub(crate) mod boot_tables;
+pub(crate) mod checked;
 pub(crate) mod compare;
 pub(crate) mod contract;
 pub(crate) mod copies;
 pub(crate) mod declare;
+pub(crate) mod plan;
 pub(crate) mod record_types;
 pub(crate) mod renewal;
 pub(crate) mod sequence;
+pub(crate) mod settings;
 pub(crate) mod trial;
 pub(crate) mod versions;
 

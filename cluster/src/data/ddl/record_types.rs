@@ -10,7 +10,7 @@ use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Record, Schema, TableDef, TableName};
 use tabularaft_store::{TableView, View};
 
-use super::wanted::{Attempt, Wanted};
+use super::wanted::{Attempt, Wanted, unmigrated_version};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
 
@@ -39,6 +39,27 @@ struct OfTable {
     /// The type that was opened last. It stands for the program if that has declared none.
     opened: Option<&'static Declaration>,
     held: Vec<Weak<&'static Declaration>>,
+    /// The record version to which `transform` has not contracted the table.
+    left_expanded: Option<u32>,
+}
+
+impl OfTable {
+    /// The warning that does not follow from a declaration.
+    fn warning(&self, schema: &Schema, name: &TableName) -> Option<String> {
+        let table = schema.table(name.as_str())?;
+        if self.declared.is_none() {
+            return schema.unknown_expiry(table, self.opened?);
+        }
+        let layout = schema.layout(table);
+        let version = self.left_expanded.filter(|version| *version == layout.version())?;
+        (layout.oldest_version() < version).then(|| {
+            format!(
+                "table {name}: `transform` has left the table expanded for the record versions {} to {version}; \
+                 `store-admin table contract {name}` ends that, or says what is in the way",
+                layout.oldest_version()
+            )
+        })
+    }
 }
 
 impl RecordTypes {
@@ -57,6 +78,12 @@ impl RecordTypes {
         drop(all);
         self.warnings.lock().0 = Weak::new();
         self.notes.fetch_add(1, Ordering::Release);
+    }
+
+    /// The status warns for as long as the table stays expanded to this record version.
+    pub(crate) fn note_left_expanded(&self, table: &TableName, version: u32) {
+        self.by_table.lock().entry(table.clone()).or_default().left_expanded = Some(version);
+        self.warnings.lock().0 = Weak::new();
     }
 
     /// How often [`note`](Self::note) has been called.
@@ -87,7 +114,13 @@ impl RecordTypes {
             let all = self.attempts().into_iter();
             let warnings = all
                 .flat_map(|(table, own, attempt)| Wanted::named(&table, own).warnings(view, attempt.refusal));
-            *known = (schema, warnings.take(WARNINGS_MAX).collect());
+            let others: Vec<String> = self
+                .by_table
+                .lock()
+                .iter()
+                .filter_map(|(name, of)| of.warning(view.schema(), name))
+                .collect();
+            *known = (schema, warnings.chain(others).take(WARNINGS_MAX).collect());
         }
         known.1.clone()
     }
@@ -95,14 +128,22 @@ impl RecordTypes {
     pub(crate) fn open(&self, table: &TableName, own: &'static Declaration) -> InUse {
         let mut all = self.by_table.lock();
         let of = all.entry(table.clone()).or_default();
-        of.opened = Some(own);
+        let is_another = of.opened.replace(own).is_none_or(|before| !std::ptr::eq(before, own));
+        let changes_warnings = is_another && of.declared.is_none();
         of.held.retain(|held| held.strong_count() > 0);
         let known = of.held.iter().filter_map(Weak::upgrade).find(|held| std::ptr::eq(**held, own));
-        known.unwrap_or_else(|| {
+        let in_use = known.unwrap_or_else(|| {
             let held = Arc::new(own);
             of.held.push(Arc::downgrade(&held));
             held
-        })
+        });
+
+        // `warnings` takes the two locks in the other order.
+        drop(all);
+        if changes_warnings {
+            self.warnings.lock().0 = Weak::new();
+        }
+        in_use
     }
 
     /// The types in use, each once.
@@ -124,6 +165,9 @@ impl RecordTypes {
         table: &tabularaft_schema::Table,
     ) -> Result<Fit, ReadError> {
         let (layout, name) = (schema.layout(table), &table.def.name);
+        if let Some(difference) = unmigrated_version(name, &layout, &own.layout) {
+            return Err(ReadError::Definition { table: name.clone(), differences: vec![difference] });
+        }
 
         match layout.fit_table(&table.def, &own.layout, &own.def) {
             Ok(fit) if fit != Fit::Unexpanded || self.is_declared(name, own) => Ok(fit),

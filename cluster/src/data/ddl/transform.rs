@@ -9,20 +9,19 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::__private::{Declaration, LayoutChange};
-use tabularaft_schema::{FieldType, Layout, RecordShape, SchemaChange, TableName};
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
-use tabularaft_store::{Effect, View};
+use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableName};
+use tabularaft_store::Effect;
+use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
-use super::declare::{follow_copy_mode, refused, view_of};
-use super::trial::{reshaping, try_here};
-use super::versions;
+use super::checked::CheckedChange;
+use super::contract::Target;
+use super::declare::{catch_up, refused};
+use super::plan::{Basis, Plan, Planner, Setback};
+use super::trial::reshaping;
 use super::wanted::{check_level, has_details};
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime::{self, Boxed};
-use crate::base::text::joined;
 use crate::engine::error::{TableError, WriteError};
-use crate::engine::write::Op;
-use crate::engine::write::transform_check::Reshaping;
 use crate::node::shared::NodeShared;
 
 const POLL_MS: u64 = 50;
@@ -34,11 +33,13 @@ pub(crate) async fn transform_shape(
     shape: &RecordShape,
     on_progress: Arc<OnProgress<'static>>,
 ) -> Result<(), TableError> {
-    let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
-    reshape(node, table, Effect::Schema(change), None, on_progress).await
+    Ok(CheckedChange::new(node, table, shape).commit(on_progress).await?)
 }
 
 /// Transforms a table to a layout. One of the version to which the table is expanded contracts it.
+///
+/// Programs call this at their start. So for their record type `own` it succeeds, with a warning, if the table has the version
+/// and only its contraction is not authorized.
 pub(crate) fn transform<'a>(
     node: &'a Arc<NodeShared>,
     table: &'a TableName,
@@ -47,93 +48,115 @@ pub(crate) fn transform<'a>(
     on_progress: Arc<OnProgress<'static>>,
 ) -> BoxFuture<'a, Result<(), TableError>> {
     Box::pin(async move {
-        let view = node.replica().ok_or(WriteError::Stopped)?.store.view();
-        let found =
-            view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
-        let present = view.schema().layout(found);
-        let allowed = view.system().require_level(LAYOUTS, "a record with these types or renamed fields");
-        check_level(&view, table, &layout).map_err(refused)?;
-        let layout =
-            if layout.version() > present.version() { migrated_to(&view, table, layout)? } else { layout };
-        let layout = if has_details(&view) { layout } else { Arc::new(layout.without_details()) };
-        drop(view);
-        if let Err(too_low) = allowed {
+        if present_for(node, table, &layout).is_err() {
+            // The table may have gone back while this node was down.
+            catch_up(node).await?;
+        }
+        let before = present_for(node, table, &layout)?;
+        let is_done = before.encodes_as(&layout) && before.oldest_version() == layout.version();
+        let is_rolled_back = (before.oldest_version()..before.version()).contains(&layout.version());
+        if is_done || (is_rolled_back && own.is_some()) {
+            return Ok(());
+        }
+
+        let transformation = Transformation { layout: Arc::clone(&layout), own };
+        let mut outcome =
+            CheckedChange::new(node, table, &transformation).commit(Arc::clone(&on_progress)).await;
+        let after = Basis::of(node, table, Vec::new())?.layout;
+        let has_version = after.version() == layout.version();
+        if outcome.is_ok() && has_version && after.new_expiry_in(&layout).is_some() {
+            // The rule was held back. No former program writes any more, so the records show now whether it is safe.
+            let target = Target::Layout(Arc::clone(&layout), own);
+            outcome = CheckedChange::new(node, table, &target).commit(on_progress).await;
+        }
+        match outcome {
+            Err(Setback::Unauthorized(why)) if has_version && own.is_some() => {
+                tracing::warn!(%table, why, "a transformation leaves the contraction of a table for later");
+                node.record_types.note_left_expanded(table, layout.version());
+                Ok(())
+            }
+            outcome => Ok(outcome?),
+        }
+    })
+}
+
+/// The table's layout, unless its records have skipped a migration of the program.
+fn present_for(node: &NodeShared, table: &TableName, program: &Layout) -> Result<Arc<Layout>, WriteError> {
+    let basis = Basis::of(node, table, Vec::new())?;
+    basis.require_migrated(program)?;
+    Ok(basis.layout)
+}
+
+/// The change of a table's records to a layout, with its record type if the caller has one.
+pub(crate) struct Transformation<'a> {
+    pub(crate) layout: Arc<Layout>,
+    pub(crate) own: Option<&'a Declaration>,
+}
+
+impl Planner for Transformation<'_> {
+    fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
+        let present = &basis.layout;
+        check_level(&basis.view, basis.name(), &self.layout).map_err(refused)?;
+        let layout = self.layout_for(basis)?;
+        let what = "a record with these types or renamed fields";
+        if let Err(too_low) = basis.view.system().require_level(LAYOUTS, what) {
             let loses_values = present.is_renamed_in(&layout) && !present.awaits_migration(&layout);
             if loses_values || !layout.fits_its_shape() {
                 return Err(refused(too_low).into());
             }
-            return transform_shape(node, table, &layout.shape(layout.version()), on_progress).await;
+            return layout.shape(layout.version()).plan(node, basis);
         }
-        let is_expanded = present.oldest_version() < present.version();
-        let change = match layout.version() == present.version() {
-            true if is_expanded => LayoutChange::Contract(table.clone(), layout),
-            true if present.encodes_as(&layout) => return Ok(()),
-            _ => LayoutChange::Transform(table.clone(), layout),
-        };
-        reshape(node, table, Effect::Layout(change), own, on_progress).await
-    })
+
+        if layout.version() == present.version() && present.oldest_version() < present.version() {
+            return Target::Layout(layout, self.own).plan(node, basis);
+        }
+        if present.encodes_as(&layout) {
+            return Ok(None);
+        }
+        let mut plan = Plan::of_layout(basis, LayoutChange::Transform(basis.name().clone(), layout))?;
+        if let Some((trial, own)) = plan.as_mut().and_then(|plan| plan.trial.as_mut()).zip(self.own) {
+            let next = &mut trial.next;
+            next.reader = own.reader;
+            // A migration cannot be undone, so duplicates must refuse it, and not only the index that follows.
+            let coming =
+                own.def.indexes.iter().filter(|index| index.unique && !next.def.indexes.contains(index));
+            next.coming = coming.cloned().collect();
+        }
+        Ok(plan)
+    }
 }
 
-/// The layout with the migrations by which this program reaches it.
-fn migrated_to(view: &View, table: &TableName, layout: Arc<Layout>) -> Result<Arc<Layout>, WriteError> {
-    let stored = view.schema().require(table).map_err(refused)?.def.shape.version;
-    let change = Effect::Layout(LayoutChange::Transform(table.clone(), Arc::clone(&layout)));
-    let next = reshaping(view, table, &change)?;
-    Ok(next.map(|next| Arc::new(next.upgrade.named_in(&layout, stored))).unwrap_or(layout))
+impl Transformation<'_> {
+    /// The layout that is logged. It names the migrations by which this program reaches it.
+    fn layout_for(&self, basis: &Basis) -> Result<Arc<Layout>, WriteError> {
+        let mut layout = Arc::clone(&self.layout);
+        if layout.version() > basis.layout.version() {
+            // Former programs write until the very change, and their records may get the default.
+            if !basis.layout.past_default_ends(&layout, runtime::unix_ms()).is_empty() {
+                layout = Arc::new(layout.with_expiry(None));
+            }
+            let change = Effect::Layout(LayoutChange::Transform(basis.name().clone(), Arc::clone(&layout)));
+            if let Some(next) = reshaping(&basis.view, basis.name(), &change)? {
+                layout = Arc::new(next.upgrade.named_in(&layout, basis.table.def.shape.version));
+            }
+        }
+        Ok(if has_details(&basis.view) { layout } else { Arc::new(layout.without_details()) })
+    }
 }
 
-/// Whether each field keeps its type or becomes optional. Release 0.1.0 converts no other change without a migration.
-fn keeps_types(present: &RecordShape, next: &RecordShape) -> bool {
-    present.fields.iter().all(|old| {
-        let mut same = next.fields.iter().filter(|new| new.name == old.name);
-        same.all(|new| {
-            new.field_type == old.field_type || new.field_type == FieldType::optional(old.field_type.clone())
-        })
-    })
-}
-
-/// Tries the change on every record of this node's copy, and asks the leader for it. `own` is the new record type.
-pub(super) async fn reshape(
-    node: &Arc<NodeShared>,
-    table: &TableName,
-    change: Effect,
-    own: Option<&Declaration>,
-    on_progress: Arc<OnProgress<'static>>,
-) -> Result<(), TableError> {
-    let view = view_of(node)?;
-    let Some(next) = reshaping(&view, table, &change)? else { return Ok(()) };
-    let before = Arc::clone(view.schema().require(table)?);
-    if next.upgrade.is_automatic() && !keeps_types(&before.def.shape, &next.def.shape) {
-        view.system()
-            .require_level(LAYOUTS, "this change of a field's type without a migration")
-            .map_err(refused)?;
+impl Planner for RecordShape {
+    fn plan(&self, _: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
+        let table = basis.name().clone();
+        // Only a stored layout can remember that the new version was reached without a migration.
+        let remembers = basis.layout.is_declared() && basis.view.system().feature_level() >= EPOCHS;
+        if remembers && basis.table.def.shape != *self {
+            return Plan::of_layout(
+                basis,
+                LayoutChange::Transform(table, Arc::new(basis.layout.reshaped(self))),
+            );
+        }
+        Plan::of_reshaping(basis, Effect::Schema(SchemaChange::Transform { table, shape: self.clone() }))
     }
-    if next.upgrade.is_mixed(before.def.shape.version) {
-        let what = "a migration that does not lead from the table's record version to the program's";
-        view.system().require_level(DECLARATIONS, what).map_err(refused)?;
-    }
-    let layout = Arc::clone(&next.layout);
-    let reader = own.and_then(|own| own.reader);
-    // A migration cannot be undone, so duplicates must refuse it, and not only the index that follows.
-    let migrated = own.filter(|_| matches!(change, Effect::Layout(LayoutChange::Transform(..))));
-    let declared = migrated.iter().flat_map(|own| &own.def.indexes);
-    let coming =
-        declared.filter(|index| index.unique && !next.def.indexes.contains(index)).cloned().collect();
-    let checked = try_here(view, Reshaping { reader, coming, ..next }, on_progress).await?;
-    let members = versions::of_members(node, table).await?;
-    node.write_op(match change {
-        Effect::Schema(SchemaChange::Transform { table, shape }) => Op::Transform { table, shape, checked },
-        Effect::Layout(change) => Op::Reshape { change, checked },
-        _ => Op::Nothing,
-    })
-    .await?;
-    let broken = members.iter().filter(|member| member.node != node.name && member.is_broken_by(&layout));
-    if let Some(members) =
-        Some(joined(broken.map(|member| &member.node), ", ")).filter(|names| !names.is_empty())
-    {
-        tracing::warn!(%table, members, "members run programs that can no longer use the transformed table");
-    }
-    follow_copy_mode(node, &before).await
 }
 
 pub(crate) fn transformed<'a>(

@@ -23,6 +23,10 @@ impl Node {
     /// writes in flight. A warning in the log names the members that run one. [`Node::create_table`] expands
     /// a table while such programs keep running.
     ///
+    /// A table that is expanded to this version already is [contracted](Node::contract). If a member runs a former
+    /// program or does not answer, the table stays expanded instead, and the status warns. A former version that
+    /// can still use the table changes nothing, so a program that calls this at its start can be rolled back.
+    ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
     /// use serde::{Deserialize, Serialize};
@@ -48,7 +52,8 @@ impl Node {
     ///
     /// [`Migration`](crate::Rejection::Migration) names the record that cannot be migrated, [`Schema`](crate::Rejection::Schema) the field that
     /// needs a migration, [`Duplicates`](crate::Rejection::Duplicates) the keys whose records would get the same value of a unique
-    /// index; the table is unchanged then. Also if this node holds no loaded copy of the table.
+    /// index; the table is unchanged then. Also if this node holds no loaded copy of the table, or if a program without a
+    /// registered migration has taken the table past that migration's versions.
     ///
     /// # Cancel safety
     ///

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tabularaft_schema::__private::{Declaration, LayoutChange};
-use tabularaft_schema::{Layout, SchemaError, TableName};
-use tabularaft_store::{Effect, View};
+use tabularaft_schema::{Layout, SchemaError, TableName, Value};
+use tabularaft_store::{Effect, TableView, View};
 
 use super::declare::{catch_up, refused, view_of};
 use super::versions::MemberVersions;
@@ -52,6 +52,26 @@ pub(super) async fn try_here(
         });
     checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
     Ok(checked)
+}
+
+/// How many records have one of these values in the field.
+pub(super) async fn count_ends(
+    copy: Arc<TableView>,
+    field: String,
+    ends: Vec<Value>,
+) -> Result<u64, WriteError> {
+    let counting = runtime::blocking(move || -> Result<u64, WriteError> {
+        let Some((place, _)) = copy.layout().field(&field) else { return Ok(0) };
+        let mut count = 0;
+        for stored in copy.rows() {
+            let stored = stored.map_err(refused)?;
+            let record = copy.record_bytes(&stored).map_err(refused)?;
+            let values = copy.layout().values(&record).map_err(refused)?;
+            count += u64::from(values.get(place).is_some_and(|end| ends.contains(end)));
+        }
+        Ok(count)
+    });
+    counting.await.map_err(|_| WriteError::Stopped)?
 }
 
 /// The record type with this layout, if this node's program uses the table with it.

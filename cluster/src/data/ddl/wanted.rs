@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use tabularaft_schema::__private::{Declaration, Fit};
-use tabularaft_schema::{IndexDef, Layout, TableDef, TableId, TableName};
+use tabularaft_schema::{Difference, IndexDef, Layout, TableDef, TableId, TableName};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
+use crate::base::simulation::{self, Mutation};
 use crate::base::text::joined;
 
 /// A table that a program wants.
@@ -34,7 +35,20 @@ impl<'d> Wanted<'d> {
 
     /// What the view lacks besides indexes, or why the table cannot be had.
     pub(crate) fn missing(&self, view: &View) -> Result<Missing, String> {
+        if let Some(why) = self.skipped_migration(view) {
+            return Err(why);
+        }
         missing(view, &self.def, self.own.map(|own| &own.declared))
+    }
+
+    fn skipped_migration(&self, view: &View) -> Option<String> {
+        let table = view.schema().table(self.def.name.as_str())?;
+        skipped_migration(&self.def.name, &view.schema().layout(table), &self.own?.layout)
+    }
+
+    /// Whether the records have not taken a migration of the program. Its node starts, but cannot use the table.
+    pub(super) fn is_unmigrated(&self, view: &View) -> bool {
+        self.awaits_migration(view) || self.skipped_migration(view).is_some()
     }
 
     /// The declared indexes over the table's fields that it does not have or enforce yet, as it would name them.
@@ -134,6 +148,25 @@ pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>)
         _ => return Ok(missing),
     };
     view.system().require_level(LAYOUTS, &what).map(|()| missing).map_err(|error| error.to_string())
+}
+
+/// Why this process must not use a table with a record type: the table has passed a registered migration without running it.
+pub(crate) fn skipped_migration(table: &TableName, present: &Layout, program: &Layout) -> Option<String> {
+    let why = present.skipped_migration(program).filter(|_| !simulation::has(Mutation::MigrationSkipped))?;
+    Some(format!("table {table}: {why}"))
+}
+
+/// The same as a difference between the record type and the table.
+pub(crate) fn unmigrated_version(
+    table: &TableName,
+    present: &Layout,
+    program: &Layout,
+) -> Option<Difference> {
+    skipped_migration(table, present, program).map(|_| Difference {
+        field: "record version".to_owned(),
+        ours: format!("{} after a migration", program.version()),
+        theirs: format!("{} without that migration", present.version()),
+    })
 }
 
 pub(crate) fn has_details(view: &View) -> bool {

@@ -74,8 +74,9 @@ async fn an_abandoned_version_is_contracted_away_only_by_name() {
     says(node.contract::<First>().await.unwrap_err(), &["--to-version 1"]);
     admin.line("table contract cart --to-version 1 --yes");
     assert_eq!(admin.line("get cart 1"), "{\"id\":1,\"fax\":2}\n");
-    assert_eq!(settings(&node), (CopyMode::Ram, Some(60), Some(10)));
     assert_eq!(def_of(&node, "cart").indexes, []);
+    assert_eq!(settings(&node), (CopyMode::Disc, Some(60), Some(10)), "going back gives up no disk");
+    says(warnings(&node, "cart").await, &["`store-admin table set cart --copy ram`"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,6 +31,17 @@ pub(crate) async fn node() -> Node {
     builder().start().await.unwrap()
 }
 
+/// A cluster at the feature level of release 0.1.2, which cannot log a planned definition.
+pub(crate) async fn node_at_level_3() -> Node {
+    builder().understands_level(3).start().await.unwrap()
+}
+
+/// A second member, whose program may have other record types.
+pub(crate) async fn peer_of(node: &Node) -> Node {
+    let builder = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");
+    builder.join(node.listen_address().to_string()).start().await.unwrap()
+}
+
 /// `store-admin` for one node. It blocks, so the node needs the threads of a multi-threaded runtime.
 pub(crate) struct Admin(pub(crate) String);
 

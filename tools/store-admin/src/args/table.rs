@@ -72,6 +72,9 @@ pub(crate) struct TransformArgs {
     /// Wait until all records are rewritten
     #[arg(long)]
     pub(crate) now: bool,
+    /// Print what would be destroyed or changed, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
     #[command(flatten)]
     pub(crate) confirmed: YesFlag,
 }
@@ -99,6 +102,9 @@ pub(crate) struct SetArgs {
     /// Apply a new time to live even if it deletes existing records immediately
     #[arg(long)]
     pub(crate) yes: bool,
+    /// Print what would be destroyed or changed, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
 }
 
 /// Options that are not named stay as they are.

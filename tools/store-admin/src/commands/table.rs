@@ -2,20 +2,16 @@
 
 use std::path::Path;
 
-use tabularaft::admin::TableInfo;
 use tabularaft::schema::__private::{Mark, Named};
 use tabularaft::schema::{Layout, TableDef, TableName, TableOptions, read_json};
 
-use super::copy_table::warn_of_few_disks;
-use crate::args::{
-    CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, OrNone, SetArgs, TableCommand, over_path,
-};
+use crate::args::{CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, TableCommand, over_path};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
 use crate::output;
 use crate::session::connect;
 
-use super::{reshape, with_bar};
+use super::reshape;
 
 pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
     match command {
@@ -43,7 +39,7 @@ pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
             connect(global).await?.rename_table(&table, &to).await?;
             output::print(&format!("{table} is now {to}\n"))
         }
-        TableCommand::Set(args) => set(global, &args).await,
+        TableCommand::Set(args) => reshape::set(global, &args).await,
         TableCommand::Transform(args) => reshape::transform(global, &args).await,
         TableCommand::Contract(args) => reshape::contract(global, &args).await,
     }
@@ -63,41 +59,6 @@ async fn info(global: &GlobalArgs, table: &TableName, definition_alone: bool, js
         .collect();
     let document = output::TableDocument { info: &info, former: &former, layout: &layout, record_versions };
     output::show(json, &document, output::info_text)
-}
-
-async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
-    let client = connect(global).await?;
-    if let Some(OrNone(Some(ttl_ms))) = args.to.ttl
-        && !args.yes
-    {
-        check_ttl(&client.table(&args.table).await?, ttl_ms)?;
-    }
-    let options = args.to.options();
-    if !options.is_empty() {
-        client.set_table_options(&args.table, options).await?;
-    }
-    if let Some(mode) = args.to.copy {
-        let title = format!("hold {} as {mode}", args.table);
-        with_bar(&title, global, async |progress| client.set_copy_mode(&args.table, mode, progress).await)
-            .await?;
-        warn_of_few_disks(&client, Some(&args.table)).await;
-    }
-    output::print(&format!("changed {}\n", args.table))
-}
-
-/// A shorter time to live deletes at once all records whose last write is older.
-fn check_ttl(table: &TableInfo, ttl_ms: u64) -> Outcome {
-    let is_shorter = table.def.options.ttl_ms.is_none_or(|present| ttl_ms < present);
-    let held = table.copies.iter().filter_map(|copy| copy.records).max().unwrap_or(0);
-    if !is_shorter || held == 0 {
-        return Ok(());
-    }
-    Err(Failure::new(format_args!(
-        "{} holds {}, and those older than the new time to live would be deleted immediately; nothing was \
-         changed: give --yes to do it",
-        table.def.name,
-        output::records(held),
-    )))
 }
 
 async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {

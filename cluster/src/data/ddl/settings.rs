@@ -1,0 +1,67 @@
+//! An operator's change of a table's options and copy mode.
+
+use tabularaft_schema::__private::{Loss, LossKind};
+use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableOption};
+use tabularaft_store::Effect;
+
+use super::copies::refuse_waiting;
+use super::declare::refused;
+use super::plan::{Basis, Plan, Planner, Setback};
+use crate::engine::error::WriteError;
+use crate::node::shared::NodeShared;
+
+/// All of them are set at one log index, or none.
+pub(crate) struct Settings {
+    pub(crate) options: Vec<TableOption>,
+    pub(crate) copy: Option<CopyMode>,
+}
+
+impl Planner for Settings {
+    fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
+        let table = basis.name();
+        if self.copy.is_some() {
+            refuse_waiting(&*node.replica().ok_or(WriteError::Stopped)?, table)?;
+        }
+        let changes = self.changes(basis);
+        if changes.is_empty() {
+            return Ok(None);
+        }
+
+        let mut next = Schema::clone(basis.view.schema());
+        for change in &changes {
+            next = next.apply(change).map_err(refused)?.unwrap_or(next);
+        }
+        let mut losses = basis.losses(&next.require(table).map_err(refused)?.def, &basis.layout);
+        losses.extend(self.lost_disks(basis));
+        Ok(Some(Plan { effects: changes.into_iter().map(Effect::Schema).collect(), losses, trial: None }))
+    }
+
+    fn needs_members(&self) -> bool {
+        false
+    }
+}
+
+impl Settings {
+    /// The leader compares each change with the table as it was before all of them, so an option is named only once.
+    fn changes(&self, basis: &Basis) -> Vec<SchemaChange> {
+        let table = basis.name();
+        let before = &basis.table.def.options;
+        let after = self.options.iter().fold(before.clone(), |options, option| options.with(*option));
+        let options = after.changes_from(before).into_iter();
+        let options = options.map(|option| SchemaChange::SetOption { table: table.clone(), option });
+        let copy = self.copy.map(|mode| SchemaChange::SetDefaultCopy { table: table.clone(), mode });
+        options.chain(copy).collect()
+    }
+
+    /// The new mode also replaces those of single nodes, which the definition does not show.
+    fn lost_disks(&self, basis: &Basis) -> Vec<Loss> {
+        if self.copy != Some(CopyMode::Ram) {
+            return Vec::new();
+        }
+        let on_disk =
+            basis.table.copies.iter().filter(|(_, mode)| mode.is_some_and(|mode| mode.is_on_disk()));
+        on_disk
+            .map(|(node, _)| Loss::new(LossKind::Durability, format!("drops the copy on the disk of {node}")))
+            .collect()
+    }
+}
