@@ -62,13 +62,6 @@ impl Layout {
         defaults.filter(|end| unix_ms_of(end).is_some_and(|end_ms| end_ms <= now_unix_ms)).collect()
     }
 
-    /// The time to live that the program with this layout declares. It is known from feature level 3 on.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn declared_ttl_ms(&self) -> Option<u64> {
-        self.history.ttl_ms()
-    }
-
     /// The same, with records that expire by this field or by none.
     #[doc(hidden)]
     #[must_use]

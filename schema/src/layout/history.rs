@@ -62,11 +62,6 @@ impl History {
         self.unexplained.extend((wanted != now).then(|| wanted.name().to_owned()));
     }
 
-    /// The time to live of the last declaration.
-    pub(crate) fn ttl_ms(&self) -> Option<u64> {
-        self.declared.last()?.options.ttl_ms
-    }
-
     pub(crate) fn has_declared(&self, index: &IndexDef) -> bool {
         self.declared.iter().flat_map(|declared| &declared.indexes).any(|declared| index.stands_for(declared))
     }
