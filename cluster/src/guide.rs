@@ -14,6 +14,7 @@
 //! [time-to-live.md]: crate::guide::time_to_live
 //! [events.md]: crate::guide::events
 //! [backup.md]: crate::guide::backup
+//! [scheduled-backups.md]: crate::guide::scheduled_backups
 //! [membership.md]: crate::guide::membership
 //! [learners-and-clients.md]: crate::guide::learners_and_clients
 //! [shards.md]: crate::guide::shards
@@ -84,8 +85,20 @@ pub mod time_to_live {}
 #[doc = include_str!("../guide/events.md")]
 pub mod events {}
 
+/// [scheduled-backups.md]: crate::guide::scheduled_backups
+/// [changing-records.md]: crate::guide::changing_records
+/// [failures.md]: crate::guide::failures
+/// [broker.md]: crate::guide::broker
+/// [shards.md]: crate::guide::shards
+///
 #[doc = include_str!("../guide/backup.md")]
 pub mod backup {}
+
+/// [backup.md]: crate::guide::backup
+/// [deployment.md]: crate::guide::deployment
+///
+#[doc = include_str!("../guide/scheduled-backups.md")]
+pub mod scheduled_backups {}
 
 /// [failures.md]: crate::guide::failures
 /// [modules.md]: crate::guide::modules
@@ -120,6 +133,8 @@ pub mod drain {}
 #[doc = include_str!("../guide/services.md")]
 pub mod services {}
 
+/// [epochs]: crate::guide::failures#versions-after-a-recovery-or-a-restore
+///
 #[doc = include_str!("../guide/locks.md")]
 pub mod locks {}
 
@@ -127,6 +142,7 @@ pub mod locks {}
 pub mod singletons {}
 
 /// [security.md]: crate::guide::security
+/// [backup.md]: crate::guide::backup
 ///
 #[doc = include_str!("../guide/broker.md")]
 pub mod broker {}
@@ -148,6 +164,7 @@ pub mod monitoring {}
 /// [failures.md]: crate::guide::failures
 /// [operations.md]: crate::guide::operations
 /// [backup.md]: crate::guide::backup
+/// [scheduled-backups.md]: crate::guide::scheduled_backups
 ///
 #[doc = include_str!("../guide/alerts.md")]
 pub mod alerts {}
@@ -178,6 +195,7 @@ pub mod operations {}
 /// [operations.md]: crate::guide::operations
 /// [backup.md]: crate::guide::backup
 /// [survives]: crate::guide::comparison#what-an-acknowledged-write-survives
+/// [compatibility.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/compatibility.md
 ///
 #[doc = include_str!("../guide/failures.md")]
 pub mod failures {}

@@ -84,10 +84,11 @@ pub mod backup {
     };
 
     pub use crate::admin::backup::{
-        BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreReport, Restored,
-        RestoredTable,
+        BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreOutcome,
+        RestoreReport, RestoreSettings, Restored, RestoredTable,
     };
-    pub use crate::admin::scheduled::{BackupLocation, BackupSchedule, StoredBackup};
+    pub use crate::admin::protocol::FoundingOptions;
+    pub use crate::admin::scheduled::{BackupLocation, BackupSchedule, ChosenBackup, StoredBackup};
 }
 
 pub mod discovery {

@@ -3,6 +3,7 @@
 mod auth;
 pub(crate) mod backup;
 pub(crate) mod client;
+pub(crate) mod founding;
 #[doc(hidden)]
 pub mod gateway;
 pub(crate) mod handlers;

@@ -101,6 +101,14 @@ pub enum Mutation {
     MissingFilesCreated,
     /// The pages of a checkpoint are verified only when it is opened.
     PagesTrusted,
+    /// A contraction applies the settings of a build that no longer runs.
+    WithdrawnTtlApplied,
+    /// An equal record version counts as proof that its migration has run.
+    MigrationSkipped,
+    /// A restore sets sequences back to the backup's counters.
+    SequenceRewound,
+    /// A restored or recovered cluster hands out versions that an earlier history has used.
+    VersionsRepeated,
 }
 
 struct Simulation {

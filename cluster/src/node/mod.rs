@@ -12,5 +12,6 @@ pub(crate) mod reason;
 pub(crate) mod running;
 pub(crate) mod shared;
 pub(crate) mod shutdown_hooks;
+mod staged_storage;
 pub(crate) mod storage;
 pub(crate) mod wiring;

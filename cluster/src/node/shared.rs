@@ -49,7 +49,7 @@ pub(crate) struct NodeShared {
     pub(crate) tasks: Tasks,
     pub(crate) wiring: &'static Wiring,
     // The state of each higher layer. These four are the only imports that point upwards.
-    pub(crate) record_types: RecordTypes,
+    pub(crate) record_types: Arc<RecordTypes>,
     pub(crate) membership: MembershipState,
     pub(crate) coordination: Coordination,
     pub(crate) admin: crate::admin::AdminState,

@@ -28,14 +28,14 @@ const PROBE_BYTES: u64 = 512 << 10;
 
 /// A node's data directory, and its identity.
 pub(crate) struct NodeStorage {
-    name: NodeName,
-    config: NodeConfig,
+    pub(super) name: NodeName,
+    pub(super) config: NodeConfig,
     diskless: bool,
     /// Released when the node stops, so that another process or node can open the directory.
     dir: ArcSwapOption<DataDir>,
-    seams: StorageSeams,
+    pub(super) seams: StorageSeams,
     boot_id: String,
-    identity: Mutex<Option<Identity>>,
+    pub(super) identity: Mutex<Option<Identity>>,
     /// What the last stopped replica held only in memory, for the next one on the same data.
     retained: Mutex<Option<RetainedTables>>,
     /// Set if the next incarnation is to compact the database; gets the outcome of its first attempt to begin.
@@ -124,7 +124,7 @@ impl NodeStorage {
         self.dir.store(None);
     }
 
-    fn dir(&self) -> Option<Arc<DataDir>> {
+    pub(super) fn dir(&self) -> Option<Arc<DataDir>> {
         self.dir.load_full()
     }
 
@@ -235,6 +235,7 @@ impl NodeStorage {
         if let Some(dir) = dir.as_ref().filter(|_| !simulation::has(Mutation::MissingFilesCreated)) {
             dir.check_complete(identity)?;
         }
+        dir.iter().try_for_each(|dir| dir.end_staging())?;
         let machine_crashed = dir.is_some() && identity.start > 0 && identity.machine_crashed(&self.boot_id);
         let lost_nothing = machine_crashed && identity.all_synced && !identity.crash_pending;
         match &dir {

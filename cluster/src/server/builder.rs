@@ -3,40 +3,34 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::{NodeName, TableName};
 
+use crate::admin::scheduled::BackupSchedule;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
-use crate::base::simulation::{self, Mutation};
 use crate::coordination::state::Coordination;
-use crate::data::ddl::boot_tables;
 use crate::engine::config::downing::DowningStrategy;
 use crate::engine::config::node::NodeConfig;
-use crate::engine::error::{JoinError, StartError};
-use crate::membership::changes::incarnation::bootstrap;
-use crate::membership::changes::incarnation::start_replica;
+use crate::engine::error::StartError;
+use crate::membership::changes::LocalData;
 use crate::membership::changes::join_checks::JoinCheck;
-use crate::membership::changes::{self, LocalData};
 use crate::membership::downing::resolver;
 use crate::membership::formation::autocluster;
 use crate::membership::formation::autocluster::AppReady;
 use crate::node::handle::Node;
 use crate::node::lifecycle::LifecycleHub;
-use crate::node::readiness;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
 use crate::server::contained::Contained;
-use crate::server::stored_role::{is_alone, refuse_voter_that_must_not_vote};
 use crate::transport::{Secret, SharedSecret, TransportConfig};
 use tracing::Instrument;
 
@@ -64,7 +58,7 @@ pub struct NodeBuilder {
     pub(super) advertise: Option<String>,
     pub(super) config: NodeConfig,
     pub(super) join: Option<String>,
-    local_data: LocalData,
+    pub(super) local_data: LocalData,
     expected_modules: Vec<&'static str>,
     pub(super) lifecycle: LifecycleHub,
     pub(super) transport: TransportConfig,
@@ -77,7 +71,8 @@ pub struct NodeBuilder {
     shutdown_hooks: Vec<ShutdownHook>,
     app_ready: Mutex<Option<AppReady>>,
     worker_threads: Option<usize>,
-    waits_for_indexes: bool,
+    pub(super) waits_for_indexes: bool,
+    pub(super) backups: Option<BackupSchedule>,
 }
 
 impl_debug!(NodeBuilder, name);
@@ -106,7 +101,15 @@ impl NodeBuilder {
             app_ready: Mutex::default(),
             worker_threads: None,
             waits_for_indexes: true,
+            backups: None,
         }
+    }
+
+    /// Takes backups by this schedule, as [`Node::schedule_backups`] does. Only a schedule that is given here can
+    /// [guard the forming](BackupSchedule::guard_forming) of the cluster.
+    pub fn backups(mut self, schedule: BackupSchedule) -> Self {
+        self.backups = Some(schedule);
+        self
     }
 
     /// Where the node keeps its log and disc tables. The directory belongs to this node alone.
@@ -380,56 +383,6 @@ impl NodeBuilder {
         tasks.spawn("discovery", autocluster::run(node(), self.local_data, self.app_ready.lock().take()));
         if let Some(ms) = self.config.discovery.give_up_ms {
             tasks.spawn("discovery deadline", autocluster::give_up(node(), runtime::ms(ms)));
-        }
-    }
-
-    async fn bring_up(&self, inner: &Arc<NodeShared>) -> Result<(), StartError> {
-        let known = inner.storage.identity();
-        let join = self.join.as_ref().filter(|_| !inner.membership.formation.has_discovery());
-        match (&known, join) {
-            (None, None) if !inner.membership.formation.forms_at_start() => {
-                inner.membership.formation.has_served.store(false, Ordering::Relaxed);
-                Ok(())
-            }
-            (None, None) if !self.config.voter => Err(StartError::Configuration(
-                "a node that founds a cluster is its first voter; `voter = false` is for nodes that join"
-                    .to_owned(),
-            )),
-            (None, None) => {
-                inner.storage.check_nothing_retired()?;
-                bootstrap(inner, None).await
-            }
-            (None, Some(peer)) => self.join_now(inner, peer).await,
-            // The process ended while it founded its cluster.
-            (Some(identity), join) if identity.founding && !simulation::has(Mutation::FoundingGivenUp) => {
-                bootstrap(inner, None).await?;
-                match join {
-                    Some(peer) => self.join_now(inner, peer).await,
-                    None => Ok(()),
-                }
-            }
-            (Some(identity), join) => {
-                let removed = identity.removed.is_some();
-                let replica = start_replica(inner, None).await?;
-                if !removed {
-                    refuse_voter_that_must_not_vote(&self.config, &replica)?;
-                    readiness::settle_alone(inner, &replica, self.waits_for_indexes).await;
-                }
-                let wanted = boot_tables::wanted(inner)?;
-                boot_tables::check_tables(inner, &wanted).await?;
-                boot_tables::update_tables(inner, wanted, false).await?;
-                match join {
-                    Some(peer) if removed || is_alone(inner) => self.join_now(inner, peer).await,
-                    _ => Ok(()),
-                }
-            }
-        }
-    }
-
-    async fn join_now(&self, inner: &Arc<NodeShared>, peer: &str) -> Result<(), StartError> {
-        match changes::join(inner, peer, self.local_data, Reason::Join).await {
-            Ok(_) | Err(JoinError::AlreadyInCluster { .. }) => Ok(()),
-            Err(source) => Err(StartError::Join { peer: peer.to_owned(), source: Box::new(source) }),
         }
     }
 }

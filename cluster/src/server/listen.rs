@@ -15,13 +15,13 @@ use crate::base::runtime;
 use crate::base::runtimes::Tasks;
 use crate::coordination::services::server::ServicesSession;
 use crate::coordination::state::Coordination;
-use crate::data::ddl::record_types::RecordTypes;
 use crate::engine::error::StartError;
 use crate::engine::raft::RaftSession;
 use crate::engine::rpc::client;
 use crate::engine::transfer::BulkSession;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::changes::join_peer::JoinPeer;
+use crate::membership::formation::restraint::FoundingRestore;
 use crate::membership::formation::state::Formation;
 use crate::membership::state::MembershipState;
 use crate::node::handle::Node;
@@ -46,6 +46,10 @@ pub(crate) async fn listen(
     let NodeBuilder { config, discovery, join, transport, .. } = builder;
     let formation = Formation::new(&name, config, discovery.clone(), join.is_some())
         .map_err(StartError::Configuration)?;
+    // Before any probe is answered: the peers would form an empty cluster with this node.
+    if storage.has_interrupted_staging()? {
+        formation.restraint.set_restore(Some(FoundingRestore::Interrupted));
+    }
     let join_checks =
         JoinChecks::new(config, transport, &builder.join_checks).map_err(StartError::Configuration)?;
     let runtimes = &builder.transport.runtimes;
@@ -73,7 +77,7 @@ pub(crate) async fn listen(
         cycle: Arc::new(AsyncMutex::new(())),
         stopping: watch::Sender::new(false),
         admin: crate::admin::AdminState::new(&runtimes.own),
-        record_types: RecordTypes::default(),
+        record_types: Arc::default(),
         replica: ArcSwapOption::empty(),
         former_store: ArcSwapOption::empty(),
         reopening_failure: Default::default(),

@@ -3,6 +3,8 @@
 
 pub(crate) mod advertise;
 pub(crate) mod background;
+mod backups;
+mod bring_up;
 pub(crate) mod builder;
 mod contained;
 #[cfg(feature = "test-hooks")]

@@ -5,9 +5,11 @@
 //! identity       who this node is
 //! log/           the Raft log
 //! tables.redb    the checkpoint of the disc tables
+//! history        the recent changes for subscribers, from a clean stop until the next start
 //! *.suspect      beside a database in which a page has failed its verification
 //! local/         the tables whose content is this node's own, a file for each cluster
 //! exports/       what was exported before a join, and backups without a path of their own
+//! forming/       a restore with which this node founds a cluster, until that restore has ended
 //! retirement     a retirement that is not decided yet
 //! retired-<n>/   log, checkpoint and identity of an earlier incarnation
 //! ```
@@ -18,6 +20,7 @@ mod error;
 pub mod identity;
 pub(crate) mod incarnation;
 mod retirement;
+mod staging;
 
 pub use directory::DataDir;
 pub(crate) use directory::{IDENTITY, LOCAL, TABLES, holds_data};

@@ -235,6 +235,22 @@ impl DataDir {
 
     /// Before a restoration begins, each retired item must be in its folder. Later, an item that is not there counts as
     /// restored: the former identity would then run with the log or the checkpoint that replaced its own.
+    /// Makes the data in another folder of this directory the node's data, as if retired data were restored.
+    pub(super) fn take_in(&self, source: &Path) -> Result<(), DataDirError> {
+        let names = self.files.names(source).map_err(|error| DataDirError::io(source, "list", error))?;
+        for name in names.iter().filter(|name| ITEMS.iter().all(|item| **name != **item)) {
+            self.remove(&source.join(name))?;
+        }
+
+        let number = self.retired()?.last().map_or(1, |last| last.number + 1);
+        let items = self.items_in(source)?;
+        let note = Note { number, reason: "form".to_owned(), step: Step::Restoring, items };
+        // The note comes first. Without its folder it changes nothing, and with the folder the next open completes the move.
+        self.write_note(&note)?;
+        self.move_item(source, &self.retired_path(number))?;
+        self.finish_restoring(&note)
+    }
+
     fn restorable_items(&self, note: Note) -> Result<Vec<String>, DataDirError> {
         if matches!(note.step, Step::Retired | Step::Discarding) {
             let folder = self.retired_path(note.number);
@@ -326,7 +342,7 @@ impl DataDir {
     }
 
     /// Removes a file or a whole directory; fine if there is none.
-    fn remove(&self, path: &Path) -> Result<(), DataDirError> {
+    pub(super) fn remove(&self, path: &Path) -> Result<(), DataDirError> {
         let is_dir = self.kind(path)? == Some(FileKind::Directory);
         let removed = if is_dir { self.files.remove_dir_all(path) } else { self.files.remove_file(path) };
         match removed {

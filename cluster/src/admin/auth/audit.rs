@@ -52,6 +52,7 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped) => {
             return Action::Inspects;
         }
+        Ask::Restore(request) => return request.audit_text().map_or(Action::Inspects, Action::Changes),
         Ask::Layouts(request) => return of_layouts(request),
         Ask::Coordination(request) => return of_coordination(request),
         Ask::Control(request) => return of_control(request),
@@ -91,6 +92,7 @@ fn of_layouts(request: &LayoutRequest) -> Action<'_> {
         LayoutRequest::Layout(table)
         | LayoutRequest::DetailedLayout(table)
         | LayoutRequest::Losses(table, _)
+        | LayoutRequest::Check(table, _)
         | LayoutRequest::Versions(table) => return Action::Describes(table),
         LayoutRequest::Scan(scan, _) | LayoutRequest::Explain(scan, _) => {
             return Action::Reads(Some(&scan.table));
@@ -100,6 +102,7 @@ fn of_layouts(request: &LayoutRequest) -> Action<'_> {
         }
         LayoutRequest::Create { def, .. } => format!("table create {}", def.name),
         LayoutRequest::Transform { table, .. } => format!("table transform {table}"),
+        LayoutRequest::Change { table, change, .. } => change.command(table),
         LayoutRequest::Contract(table) => format!("table contract {table}"),
         LayoutRequest::ContractTo(table, version) => format!("table contract {table} --to-version {version}"),
     })
@@ -131,6 +134,7 @@ fn of_control(request: &ControlRequest) -> Action<'_> {
     Action::Changes(match request {
         ControlRequest::AwaitSafeToStop(_) => return Action::Inspects,
         ControlRequest::FormCluster => "cluster form".to_owned(),
+        ControlRequest::FormClusterFrom(options) => format!("cluster form --from {:?}", options.location),
         ControlRequest::TransferLeader(to) => {
             format!("cluster transfer-leader {}", joined(to, "")).trim_end().to_owned()
         }

@@ -232,7 +232,7 @@ impl AdminClient {
 
     /// Starts an operation and polls its progress until it has ended. There is no time limit while the node
     /// answers.
-    pub(super) async fn operate(
+    pub(crate) async fn operate(
         &self,
         request: &AdminRequest,
         mut progress: impl FnMut(&OperationStatus),

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use tabularaft_schema::NodeName;
 
 use super::operations::Reporter;
-use super::response::start_operation;
+use super::response::{start_operation, with_sources};
 use crate::admin::AdminError;
-use crate::admin::protocol::control_request::ControlRequest;
+use crate::admin::backup::BackupFailure;
+use crate::admin::protocol::control_request::{ControlRequest, FoundingOptions};
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::data::member_view::snapshot::Membership;
 use crate::engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
@@ -59,6 +60,7 @@ pub(crate) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminR
         let has_discovery = node.discovery_status().borrow().phase != DiscoveryPhase::Off;
         match request {
             ControlRequest::FormCluster => node.form_cluster().await?,
+            ControlRequest::FormClusterFrom(options) => return form_from_backup(&node, options).await,
             ControlRequest::TransferLeader(to) => node.transfer_leader(to.as_ref()).await?,
             ControlRequest::PrepareShutdown => node.prepare_shutdown().await?,
             ControlRequest::PauseDiscovery | ControlRequest::ResumeDiscovery if !has_discovery => {
@@ -82,6 +84,14 @@ pub(crate) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminR
         }
         Ok(Outcome::Done)
     })
+}
+
+async fn form_from_backup(node: &Node, options: FoundingOptions) -> Result<Outcome, AdminError> {
+    match node.form_cluster_from(options).await {
+        Ok(outcome) => serde_json::to_string(&outcome).map(Outcome::Restored).map_err(AdminError::internal),
+        Err(BackupFailure::Node(error)) => Err(error),
+        Err(failure) => Err(AdminError::refused(with_sources(&failure))),
+    }
 }
 
 async fn join_and_report(

@@ -48,6 +48,7 @@ pub(crate) fn answer<'a>(
             Ask::Control(request) => members::control(node, request),
             Ask::Coordination(request) => coordination::answer(node, request).await,
             Ask::Layouts(request) => layouts::answer(node, request, share).await,
+            Ask::Restore(request) => super::restores::answer(node, request).await,
             Ask::Tokens(request) => tokens::answer(node, request).await,
             Ask::Events => as_json(&reports::events(node).await),
             Ask::Reports => as_json(&reports::of_all(node).await),

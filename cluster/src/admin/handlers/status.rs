@@ -24,7 +24,7 @@ use crate::engine::replica::description::describe;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, Description};
-use crate::engine::system::backup_record::BackupRecord;
+use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
 use crate::membership::roster::{needed_functions, placement, settings_drift};
@@ -74,7 +74,7 @@ pub(crate) fn cluster(
             Vec::from_iter(lacked_functions),
             table_warnings(&reports, &on_few_disks),
             settings_drift::warnings(node, &reports),
-            Vec::from_iter(BackupRecord::problem(&view)),
+            crate::admin::scheduled::health::warnings(node, &view),
             needs,
         ]
         .concat();
@@ -232,8 +232,10 @@ fn warnings(node: &NodeShared) -> Vec<String> {
 
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
     let mut why = node.why_no_replica();
-    if !node.membership.formation.has_met_cluster() {
-        why += "; if you are sure that there is no cluster, `cluster form` makes one";
+    let formation = &node.membership.formation;
+    let has_advice = formation.restraint.why_restoring().is_some() || why.ends_with(WAYS_TO_FORM);
+    if !formation.has_met_cluster() && !has_advice {
+        why += "; if you are sure that there is no cluster, `cluster form` makes one, with `--from` from a backup";
     }
     ClusterStatus {
         cluster: node.config.cluster_name.clone(),

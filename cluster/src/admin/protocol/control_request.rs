@@ -37,4 +37,40 @@ pub enum ControlRequest {
     UpgradeCluster,
     /// Compacts the database file.
     Compact,
+    /// Forms a cluster from a backup.
+    FormClusterFrom(FoundingOptions),
+}
+
+/// The backup from which a node forms a cluster; see [`Node::form_cluster_from`](crate::Node::form_cluster_from).
+// Persistent: the order of the fields is the format, so a further field needs a further request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FoundingOptions {
+    /// A backup file or a folder with scheduled backups on the node's machine, or `s3://BUCKET/PREFIX`.
+    pub location: String,
+    /// Of scheduled backups, those of the cluster with this name, or with an id that begins so.
+    pub cluster: Option<String>,
+    /// Of scheduled backups, the newest up to this time, in milliseconds since 1970. Default: the newest.
+    pub until_unix_ms: Option<u64>,
+    /// Whether the node may use the credentials of its machine or pod for S3.
+    pub instance_credentials: bool,
+    /// How many ids each sequence skips, because the lost cluster may have handed them out after the backup.
+    pub skip_ids: u64,
+    /// The lowest epoch of the new cluster. Default: the next one after those of the backups.
+    pub epoch: Option<u16>,
+}
+
+impl FoundingOptions {
+    /// The newest verified backup in this location, or the backup in this file.
+    #[must_use]
+    pub fn new(location: impl Into<String>) -> Self {
+        Self {
+            location: location.into(),
+            cluster: None,
+            until_unix_ms: None,
+            instance_credentials: false,
+            skip_ids: 0,
+            epoch: None,
+        }
+    }
 }

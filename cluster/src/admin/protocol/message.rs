@@ -77,6 +77,7 @@ impl AdminRequest {
             Self::Coordination(_) => "coordination",
             Self::DetailedStatus => "detailed-status",
             Self::Layouts(_) => "layouts",
+            Self::Restore(_) => "restore",
             Self::Tokens(_) => "tokens",
             Self::Events => "events",
             Self::Reports => "reports",
@@ -88,6 +89,9 @@ impl AdminRequest {
         if let Self::Coordination(request) = self {
             return request.may_repeat();
         }
+        if let Self::Restore(request) = self {
+            return request.audit_text().is_none();
+        }
         matches!(
             self,
             Self::Status
@@ -96,6 +100,7 @@ impl AdminRequest {
                     LayoutRequest::Layout(_)
                         | LayoutRequest::DetailedLayout(_)
                         | LayoutRequest::Losses(..)
+                        | LayoutRequest::Check(..)
                         | LayoutRequest::Versions(_)
                         | LayoutRequest::Scan(..)
                         | LayoutRequest::Explain(..)

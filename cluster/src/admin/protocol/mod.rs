@@ -20,6 +20,7 @@ pub(crate) mod former_names;
 pub(crate) mod layout_request;
 pub(crate) mod message;
 pub(crate) mod operation_status;
+pub(crate) mod restore_request;
 pub(crate) mod scans;
 pub(crate) mod table_ref;
 pub(crate) mod token_request;
@@ -27,7 +28,7 @@ pub(crate) mod token_role;
 pub(crate) mod watch_request;
 
 pub use batch::BATCH_RECORDS_MAX;
-pub use control_request::ControlRequest;
+pub use control_request::{ControlRequest, FoundingOptions};
 pub use coordination_request::{
     CoordinationReply, CoordinationRequest, JsonCall, LISTING_ITEMS_MAX, Listing, NameFilter, NeedsListing,
     ProviderStatus,
@@ -37,8 +38,9 @@ pub use exchange::{ADMIN_VERSION, AdminReply, AdminRequest, TableSwap};
 #[doc(hidden)]
 #[expect(deprecated, reason = "the former names are kept")]
 pub use former_names::{OnLocalData, Progress, WatchPlace};
-pub use layout_request::{LayoutRequest, TableLayout};
+pub use layout_request::{LayoutRequest, TableChange, TableLayout};
 pub use operation_status::{OperationId, OperationStatus, Outcome};
+pub use restore_request::RestoreRequest;
 pub use scans::{
     Comparison, Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, Relation, ScanPlan,
     ScanRequest,

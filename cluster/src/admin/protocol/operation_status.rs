@@ -62,4 +62,6 @@ pub enum Outcome {
         /// False when it was the answering node itself, so that nothing changed.
         changed: bool,
     },
+    /// Of a founding from a backup: the [`RestoreOutcome`](crate::backup::RestoreOutcome), as JSON.
+    Restored(String),
 }

@@ -14,7 +14,6 @@ use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{MemberChange, feature_level};
 
-use crate::base::runtime;
 use crate::data::ddl::boot_tables;
 use crate::engine::error::StartError;
 use crate::engine::raft::Peer;
@@ -119,6 +118,7 @@ pub(crate) fn start_member_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>)
     // The replica holds the retained tables itself by now.
     node.storage.retain(None);
     node.lifecycle.set_removed(false);
+    node.membership.formation.restraint.set_restore(None);
     node.membership.formation.has_served.store(true, Ordering::Relaxed);
     (node.wiring.spawn_tasks)(node, replica, &[When::Member]);
 }
@@ -129,6 +129,12 @@ pub(crate) fn start_member_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>)
 /// `left_at` is the feature level of the cluster that the node has just left. It keeps that level, so that the
 /// release which ran there can still open its data.
 pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result<(), StartError> {
+    found(node, left_at).await?;
+    boot_tables::create_tables(node).await
+}
+
+/// As [`bootstrap`], without any table.
+pub(crate) async fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result<(), StartError> {
     node.membership.formation.has_left_since_start.fetch_or(left_at.is_some(), Ordering::Relaxed);
     let level = left_at.unwrap_or(node.transport.feature_level);
     let cluster_id = node.storage.begin_founding(FIRST_NODE, node.advertise(), left_at.is_some(), level)?;
@@ -146,7 +152,7 @@ pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Re
         MemberChange::Bootstrap {
             cluster_id,
             cluster_name: node.config.cluster_name.clone(),
-            formed_at_unix_ms: runtime::unix_ms(),
+            formed_at_unix_ms: crate::membership::recover::epoch::clock_unix_ms(),
         },
         MemberChange::Admit {
             node: FIRST_NODE,
@@ -155,11 +161,11 @@ pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Re
             may_vote: true,
         },
     ];
+    // The level comes first: at level 4, the entry `Bootstrap` lets the versions begin at its time.
     for change in (level > feature_level::FIRST).then_some(raise).into_iter().chain(founding) {
         node.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
     }
-    node.storage.end_founding()?;
-    boot_tables::create_tables(node).await
+    node.storage.end_founding()
 }
 
 #[cfg(test)]
@@ -167,6 +173,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::base::runtime;
     use crate::engine::config::node::NodeConfig;
     use crate::engine::rpc::member_outcome::RemoveOptions;
     use crate::node::handle::Node;

@@ -21,6 +21,7 @@ use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::base::text::duration_text;
 use crate::engine::error::JoinError;
+use crate::engine::rpc::probe::ProbedState;
 use crate::membership::changes;
 use crate::membership::changes::LocalData;
 use crate::membership::changes::address_exchange::is_connected;
@@ -115,12 +116,7 @@ pub(super) fn form(
     let node = Arc::clone(node);
     let formed = node.executor().spawn(async move {
         let _cycle = cycle;
-        if !node.storage.is_new() {
-            return Err("this node is or was a member of a cluster, and forms no other one".to_owned());
-        }
-        if !node.config.voter {
-            return Err("this node has voter = false, and a founder must vote".to_owned());
-        }
+        check_founder(&node)?;
         if !changes::bootstrap_with_retries(&node, None).await {
             return Err("this node was stopped".to_owned());
         }
@@ -129,6 +125,36 @@ pub(super) fn form(
         Ok(())
     });
     Box::pin(async { formed.await.unwrap_or_else(|error| Err(error.to_string())) })
+}
+
+/// Fails with the reason if this node cannot found a cluster.
+pub(crate) fn check_founder(node: &NodeShared) -> Result<(), String> {
+    if !node.storage.is_new() {
+        return Err("this node is or was a member of a cluster, and forms no other one".to_owned());
+    }
+    if !node.config.voter {
+        return Err("this node has voter = false, and a founder must vote".to_owned());
+    }
+    Ok(())
+}
+
+/// Fails with the reason unless each peer that answers is in no cluster, and founds none.
+pub(crate) async fn check_no_peer_has_cluster(node: &NodeShared) -> Result<(), String> {
+    let listed = match &node.membership.formation.discovery {
+        Some(discovery) => call("discover", discovery.discover(&node.local_node())).await?,
+        None => Vec::new(),
+    };
+
+    let round = probe::round(node, listed).await;
+    let mut peers = round.others();
+    match peers.find(|(_, peer)| matches!(peer.state, ProbedState::Member { .. } | ProbedState::Unavailable))
+    {
+        Some((address, peer)) => Err(format!(
+            "{} at {address} is or was in a cluster, or has begun to form a cluster; see `store-admin cluster status` there",
+            peer.name
+        )),
+        None => Ok(()),
+    }
 }
 
 struct Attempt<'a> {
@@ -205,6 +231,7 @@ impl Attempt<'_> {
         failure.map_or(Ok(()), Err)?;
         let may_form = || round.may_form(formation.form, &formation.known.lock());
         may_form()?;
+        formation.restraint.check().await?;
         let cycle = Arc::clone(&node.cycle).try_lock_owned().map_err(|_| JoinError::Busy.to_string())?;
         // From here on this node does not answer "no cluster"; see `probe::answer`.
         may_form()?;

@@ -4,6 +4,7 @@ mod api;
 pub(crate) mod autocluster;
 mod decision;
 pub(crate) mod probe;
+pub(crate) mod restraint;
 pub(crate) mod state;
 pub(crate) mod status;
 

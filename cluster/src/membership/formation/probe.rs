@@ -111,6 +111,10 @@ fn state(node: &NodeShared) -> ProbedState {
         let (cluster_id, formed_at_unix_ms) = (cluster.id, cluster.formed_at_unix_ms);
         return ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation: replica.incarnation };
     }
+    // The peers of a founder whose restore was interrupted must not form an empty cluster.
+    if node.membership.formation.restraint.why_restoring().is_some() {
+        return ProbedState::Unavailable;
+    }
     // A join and a founding hold the lock until the node has its identity.
     if node.storage.is_new() && node.cycle.try_lock().is_ok() && node.storage.is_new() {
         let may_form = match node.membership.formation.form {

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, RwLock, RwLockReadGuard, watch};
 
 use super::DiscoveryStatus;
 use super::decision::{Known, ordinal};
+use super::restraint::Restraint;
 use super::status::DiscoveryPhase;
 use crate::base::runtime;
 use crate::engine::config::node::NodeConfig;
@@ -39,6 +40,7 @@ pub(crate) struct Formation {
     pub(super) interrupt: Notify,
     /// Held for writing by an attempt, and for reading by what an operator does in its place.
     pub(super) attempt: RwLock<()>,
+    pub(crate) restraint: Restraint,
     pub(super) known: Mutex<Known>,
     /// For each node of another cluster with our name: the warning, and until when it is shown.
     pub(super) other_clusters: Mutex<BTreeMap<NodeName, (String, Instant)>>,
@@ -91,6 +93,7 @@ impl Formation {
             has_left_since_start: AtomicBool::new(false),
             interrupt: Notify::new(),
             attempt: RwLock::new(()),
+            restraint: Restraint::default(),
             known: Mutex::default(),
             other_clusters: Mutex::default(),
         })
@@ -157,14 +160,15 @@ impl Formation {
     /// Why the node is in no cluster.
     pub(crate) fn why_no_cluster(&self) -> String {
         let status = self.status.borrow();
+        let restoring = self.restraint.why_restoring();
         let why = match (status.phase, &status.waiting_for) {
-            (DiscoveryPhase::Off, _) => "it has no discovery",
+            (DiscoveryPhase::Off, None) => "it has no discovery",
             (DiscoveryPhase::Paused, _) => "its discovery is paused",
             (DiscoveryPhase::Joining, None) => "it joins the cluster that it has found",
             (_, Some(why)) => why,
             (_, None) => "its discovery has just begun",
         };
-        format!("this node is in no cluster yet: {why}")
+        format!("this node is in no cluster yet: {}", restoring.as_deref().unwrap_or(why))
     }
 
     /// A sentence for each node of another cluster with our name that was met lately.

@@ -23,6 +23,7 @@ use tabularaft_schema::{NodeName, TableName};
 /// The only release that does not understand [`Call::Details`].
 const FIRST_RELEASE: &str = "0.1.0";
 const WAITING_TABLES_MAX: usize = 10;
+const CLOCK_SKEW_MAX_MS: u64 = 60_000;
 
 /// A member's answer. It travels as JSON: add fields, never change one.
 #[derive(Serialize, Deserialize)]
@@ -172,7 +173,11 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
 /// See [`NodeDetails::last_backup_unix_ms`].
 pub(crate) fn last_backup_unix_ms(node: &NodeShared) -> Option<u64> {
     let sent = Some(node.transport.counters.last_backup_unix_ms.get()).filter(|at| *at > 0);
-    sent.max(node.newest_view().ok().and_then(|view| BackupRecord::of(&view).good_unix_ms))
+    let verified = node.newest_view().ok().and_then(|view| BackupRecord::of(&view).good_unix_ms);
+
+    // A backup that a wrong clock has dated in the future would look fresh until that date.
+    let latest_unix_ms = runtime::unix_ms() + CLOCK_SKEW_MAX_MS;
+    sent.into_iter().chain(verified).filter(|at| *at <= latest_unix_ms).max()
 }
 
 /// The tables that this node is copying, for a join or for a new copy.

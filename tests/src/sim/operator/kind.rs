@@ -3,7 +3,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use tabularaft::admin::protocol::{
-    AdminRequest, ControlRequest, CoordinationRequest, LayoutRequest, TokenRequest,
+    AdminRequest, ControlRequest, CoordinationRequest, LayoutRequest, RestoreRequest, TokenRequest,
 };
 
 macro_rules! kinds {
@@ -70,7 +70,8 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         Ask::Delete { .. } => TableKind::Delete.accepted(),
         Ask::BackupBegin { .. } => TableKind::Backup.accepted(),
         Ask::TableCreateReserved { .. } => TableKind::CreateHidden.accepted(),
-        Ask::SwapTables { .. } => TableKind::Restore.accepted(),
+        Ask::SwapTables { .. } | Ask::Restore(RestoreRequest::Swap { .. }) => TableKind::Restore.accepted(),
+        Ask::Restore(_) => return Err("it is a step of each restore"),
 
         Ask::BackupRead { .. } | Ask::BackupEnd { .. } => return Err("it is a step of each backup"),
         Ask::Status
@@ -110,6 +111,7 @@ fn of_control(request: &ControlRequest) -> Result<NodeKind, &'static str> {
         Ask::FormCluster | Ask::PauseDiscovery | Ask::ResumeDiscovery => {
             return Err("it needs a discovery, which only the nodes of `fleet/` have");
         }
+        Ask::FormClusterFrom(_) => return Err("it needs a node that is in no cluster"),
         Ask::AwaitSafeToStop(_) => return Err(READS),
     })
 }
@@ -140,7 +142,9 @@ fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
         Ask::Contract(_) | Ask::ContractTo(..) => TableKind::Contract,
         Ask::Put { .. } => TableKind::PutVersioned,
         Ask::Delete { .. } => TableKind::DeleteMany,
+        Ask::Change { .. } => return Err("it takes the path of Contract, Transform and SetOption"),
         Ask::Layout(_)
+        | Ask::Check(..)
         | Ask::DetailedLayout(_)
         | Ask::Losses(..)
         | Ask::Versions(_)

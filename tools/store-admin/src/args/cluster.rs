@@ -4,7 +4,9 @@ use clap::{Args, Subcommand, ValueEnum};
 use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
-use super::values::{join_peer, seconds};
+use super::JsonFlag;
+use super::backup::{CredentialsFlag, NumberFlags};
+use super::values::{join_peer, seconds, until};
 
 /// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]
@@ -42,7 +44,7 @@ pub enum ClusterCommand {
         json: bool,
     },
     /// The node at --node, which waits for a cluster, forms one now; two clusters never merge
-    Form,
+    Form(FormArgs),
     /// Hands the leadership to another voter; with `leader_zone` or `leader_role` it returns to a preferred one
     TransferLeader {
         /// The next leader; by default the best other voter
@@ -122,4 +124,24 @@ impl From<LocalDataChoice> for LocalData {
             LocalDataChoice::Discard => Self::Discard,
         }
     }
+}
+
+#[derive(Debug, Args)]
+pub struct FormArgs {
+    /// Restore a backup before the cluster serves: a file, a folder with scheduled backups, or `s3://BUCKET/PREFIX`. The node
+    /// reads the backup, with its own files and credentials
+    #[arg(long, value_name = "LOCATION")]
+    pub(crate) from: Option<String>,
+    /// Of scheduled backups, those of this cluster: its name, or the beginning of its id
+    #[arg(long, value_name = "NAME|ID", requires = "from")]
+    pub(crate) cluster: Option<String>,
+    /// Of scheduled backups, the newest up to this time or day, such as `2026-03-01T12:00:00Z` [default: the newest]
+    #[arg(long, value_name = "TIME", value_parser = until, requires = "from")]
+    pub(crate) at: Option<u64>,
+    #[command(flatten)]
+    pub(crate) s3: CredentialsFlag,
+    #[command(flatten)]
+    pub(crate) numbers: NumberFlags,
+    #[command(flatten)]
+    pub(crate) output: JsonFlag,
 }

@@ -31,7 +31,7 @@ use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 pub(crate) use backup::{BackupArgs, BackupInfoArgs, BackupListArgs, ImportArgs, RestoreArgs, SourceArgs};
 pub use cluster::{ClusterCommand, RemoveArgs};
-pub(crate) use cluster::{JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
+pub(crate) use cluster::{FormArgs, JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
 pub(crate) use config::{ConfigCommand, SettingsArgs};
 pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;

@@ -1,10 +1,11 @@
 //! `cluster …`
 
-use tabularaft::RemoveOptions;
 use tabularaft::admin::gateway::status_json;
+use tabularaft::backup::FoundingOptions;
+use tabularaft::{RemoveOptions, RestoreOptions};
 
 use super::copy_table::{warn_of_disk_that_left, warn_of_few_disks};
-use crate::args::{ClusterCommand, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
+use crate::args::{ClusterCommand, FormArgs, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
@@ -40,7 +41,7 @@ pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
                 output::print(&output::reachability_text(&matrix))
             }
         }
-        ClusterCommand::Form => control(global, ControlRequest::FormCluster, "has formed a cluster").await,
+        ClusterCommand::Form(args) => form(global, args).await,
         ClusterCommand::TransferLeader { name } => {
             let client = connect(global).await?;
             client.control(ControlRequest::TransferLeader(name)).await?;
@@ -74,6 +75,34 @@ async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
         }
         _ => Ok(()),
     }
+}
+
+async fn form(global: &GlobalArgs, args: FormArgs) -> Outcome {
+    let numbers = args.numbers.settings(RestoreOptions::default());
+    let Some(from) = args.from else {
+        if numbers.skip_ids > 0 || numbers.epoch.is_some() || args.s3.instance_credentials || args.output.json
+        {
+            return Err(Failure::usage("these flags concern a restore; name the backup with --from"));
+        }
+        return control(global, ControlRequest::FormCluster, "has formed a cluster").await;
+    };
+
+    // The node has another working directory.
+    let absolute = std::path::absolute(&from).ok().filter(|_| !from.contains(':') && !from.starts_with('~'));
+    let mut options = FoundingOptions::new(absolute.map_or(from, |path| path.display().to_string()));
+    options.cluster = args.cluster;
+    options.until_unix_ms = args.at;
+    options.instance_credentials = args.s3.instance_credentials;
+    options.skip_ids = numbers.skip_ids;
+    options.epoch = numbers.epoch;
+
+    let client = connect(global).await?;
+    let outcome = with_bar("form", global, async |_| client.form_cluster_from(options).await).await?;
+    super::restore::tell(&outcome, args.output.json)?;
+    if args.output.json {
+        return Ok(());
+    }
+    output::print(&format!("the node at {} has formed a cluster\n", global.node))
 }
 
 async fn upgrade(global: &GlobalArgs) -> Outcome {

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use sd_notify::NotifyState;
-use tabularaft::{Backoff, Node, NodeBuilder, NodeConfig, NotReady, StartError};
+use tabularaft::{Backoff, BackupSchedule, Node, NodeBuilder, NodeConfig, NotReady, StartError};
 use tabularaft_http::{Server, Settings};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -39,14 +39,11 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     let hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
     let (mut signals, http) = (Signals::new()?, bind_http(&args.http).await?);
     let node = tokio::select! {
-        started = start(global, &args, &config) => started?,
+        started = start(global, &args, &config, backup.as_ref()) => started?,
         // Dropping an unfinished start has the effect of a crash at this moment, which a node survives.
         signal = signals.next() => return Err(Failure::new(format_args!("{signal} before the node served"))),
         never = extend_start_timeout() => match never {},
     };
-    if let Some(schedule) = backup {
-        node.schedule_backups(schedule).map_err(Failure::new)?;
-    }
     tokio::spawn(tabularaft_shards::run_mover(node.clone()));
     // systemd does not wait for a quorum: the other machines may boot later.
     tell_systemd(NotifyState::Ready);
@@ -111,12 +108,18 @@ async fn stop(node: &Node, http: Option<&Server>) {
 
 /// Starts the node. While the peer of `--join` is not up yet, or has no leader, the start is retried: nodes may be
 /// started together in any order.
-async fn start(global: &GlobalArgs, args: &RunArgs, config: &NodeConfig) -> Outcome<Node> {
+async fn start(
+    global: &GlobalArgs,
+    args: &RunArgs,
+    config: &NodeConfig,
+    backup: Option<&BackupSchedule>,
+) -> Outcome<Node> {
     let mut backoff = Backoff::new(JOIN_PAUSE_MIN, JOIN_PAUSE_MAX);
     let mut waiting: Option<String> = None;
     let mut reminder = tokio::time::interval(SAY_EVERY);
     loop {
-        let starting = builder(global, args, config)?.start();
+        let starting =
+            backup.cloned().into_iter().fold(builder(global, args, config)?, NodeBuilder::backups).start();
         tokio::pin!(starting);
         let started = loop {
             tokio::select! {

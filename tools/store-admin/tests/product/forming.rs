@@ -3,7 +3,8 @@
 use tabularaft::admin::ClusterStatus;
 use tabularaft::discovery::{DiscoveryPhase, DiscoveryStatus};
 use tabularaft_processes::{
-    NodeProcess, QUICK, assert_says, await_one_cluster, create_table, on_loopback, static_seeds,
+    NodeProcess, PATIENCE, QUICK, assert_says, await_one_cluster, create_table, on_loopback, static_seeds,
+    wait_for_blocking,
 };
 
 fn assert_keeps_waiting(node: &NodeProcess) {
@@ -156,4 +157,43 @@ fn a_singleton_joins_nobody_and_nobody_joins_it() {
     for (from, to) in [(0, 1), (1, 0)] {
         assert_says(&nodes[from].refused(&format!("cluster join {}", nodes[to].address)), &["singleton"]);
     }
+}
+
+#[test]
+fn the_peers_of_a_founder_that_was_killed_in_its_restore_wait_for_the_command() {
+    const RECORDS: usize = 20_000;
+    let mut lost = NodeProcess::new(9);
+    lost.restart(&[]);
+    create_table(&lost);
+    let records: String = (0..RECORDS).map(|id| format!("{{\"id\":{id}}}\n")).collect();
+    std::fs::write(lost.dir().join("items.ndjson"), records).unwrap();
+    lost.done("load item items.ndjson");
+    lost.done("backup last.backup");
+    lost.stop();
+    let form = format!("cluster form --from {}", lost.dir().join("last.backup").display());
+
+    let mut nodes = on_loopback(3);
+    let seeds = static_seeds(&nodes);
+    nodes.iter_mut().for_each(|node| node.start_with(&[&seeds, "--form=never"], QUICK));
+    nodes.iter().for_each(assert_keeps_waiting);
+    let mut command = nodes[0].command(&form).stderr(std::process::Stdio::null()).spawn().unwrap();
+    let marker = nodes[0].dir().join(&nodes[0].data_dir).join("forming");
+    let identity = marker.with_file_name("identity");
+    wait_for_blocking("the restore has begun", PATIENCE, || {
+        marker.try_exists().unwrap() || identity.try_exists().unwrap()
+    });
+    nodes.iter_mut().for_each(NodeProcess::kill);
+    command.wait().unwrap();
+
+    // On a busy machine the restore may have ended before the kill.
+    let was_interrupted = !identity.try_exists().unwrap();
+    nodes.iter_mut().for_each(|node| node.start_with(&[&seeds, "--form=expect(3)"], QUICK));
+    if was_interrupted {
+        nodes.iter().for_each(assert_keeps_waiting);
+        assert_says(&nodes[0].done("cluster status"), &["has not ended", "cluster form --from"]);
+        assert_says(&nodes[1].refused(&form), &[&nodes[0].name, "has begun to form a cluster"]);
+        assert_says(&nodes[0].done(&form), &["has formed a cluster"]);
+    }
+    await_one_cluster(&nodes);
+    nodes[2].done(&format!("get item {}", RECORDS - 1));
 }

@@ -1,0 +1,231 @@
+//! The steps of a founding from a backup.
+//!
+//! ```text
+//! ask the peers -> choose the backup -> set the marker -> download -> restore -> adopt the data -> serve
+//! \________ nothing changed _______/    \__ a failure or a crash: wait for the command __/
+//! ```
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+
+use super::staged_node::StagedNode;
+use crate::admin::backup::feed::blocking;
+use crate::admin::backup::{BackupFailure, RestoreOptions, RestoreOutcome, RestoreSettings};
+use crate::admin::protocol::{AdminRequest, ControlRequest, FoundingOptions, Outcome};
+use crate::admin::scheduled::{BackupLocation, ChosenBackup};
+use crate::admin::{AdminClient, AdminError, is_unknown_request};
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::membership::changes::incarnation::start_replica;
+use crate::membership::formation::autocluster::{check_founder, check_no_peer_has_cluster};
+use crate::membership::formation::restraint::FoundingRestore;
+use crate::node::handle::Node;
+use crate::node::readiness;
+use crate::node::reason::Reason;
+use crate::node::running::on_disk;
+use crate::node::shared::NodeShared;
+
+const STOPPED: &str = "this node was stopped";
+
+/// # Forming a cluster from a backup
+impl Node {
+    /// Forms a cluster that has the tables of a backup from its first moment on. Until the restore has ended, this node
+    /// is not ready, serves no client, admits no member and runs no job. The restore migrates and indexes the tables of
+    /// the linked modules.
+    ///
+    /// The node must wait for a cluster: start it with [`Form::Never`](crate::discovery::Form::Never), or with
+    /// [`BackupSchedule::guard_forming`](crate::BackupSchedule::guard_forming).
+    ///
+    /// # Errors
+    ///
+    /// Refused if this node or one of its peers is or was in a cluster. After a restore that has failed, or whose
+    /// process has ended, the node forms no cluster by itself: call this again, or [`Node::form_cluster`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the founding continues.
+    pub async fn form_cluster_from(&self, options: FoundingOptions) -> Result<RestoreOutcome, BackupFailure> {
+        form(Arc::clone(&self.inner), options).await
+    }
+}
+
+impl AdminClient {
+    /// Lets the node form a cluster from a backup; see [`Node::form_cluster_from`]. The node reads the location, with
+    /// its own files and credentials.
+    ///
+    /// # Errors
+    ///
+    /// As [`Node::form_cluster_from`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the founding continues at the node.
+    pub async fn form_cluster_from(&self, options: FoundingOptions) -> Result<RestoreOutcome, AdminError> {
+        let request = AdminRequest::Control(ControlRequest::FormClusterFrom(options));
+        match self.operate(&request, |_| {}).await {
+            Ok(Outcome::Restored(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
+            Ok(_) => Err(AdminError::internal("the node has not reported its restore")),
+            Err(error) if is_unknown_request(&error) => {
+                Err(AdminError::refused("this node cannot form a cluster from a backup; upgrade the node"))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Runs in a task of its own, so that it completes without its caller.
+pub(crate) fn form(
+    node: Arc<NodeShared>,
+    options: FoundingOptions,
+) -> BoxFuture<'static, Result<RestoreOutcome, BackupFailure>> {
+    let executor = node.executor();
+    let founding: BoxFuture<'static, _> = Box::pin(Founding { node, options }.run());
+    let task = executor.spawn(founding);
+
+    Box::pin(async { task.await.unwrap_or(Err(BackupFailure::Panicked)) })
+}
+
+/// The backup that is restored.
+enum Source {
+    File(PathBuf),
+    Scheduled(BackupLocation, Box<ChosenBackup>),
+}
+
+struct Founding {
+    node: Arc<NodeShared>,
+    options: FoundingOptions,
+}
+
+impl Founding {
+    async fn run(self) -> Result<RestoreOutcome, BackupFailure> {
+        let node = &self.node;
+        let formation = &node.membership.formation;
+        let _suspended = formation.suspend().await;
+        // From here on this node does not answer "no cluster". So of two founders, at least one notices the other.
+        let Ok(_cycle) = node.cycle.try_lock() else {
+            return Err(AdminError::refused("this node is forming or joining a cluster already").into());
+        };
+
+        let source = self.unless_stopped(self.prepare()).await?;
+        on_disk(node, |node| node.storage.begin_staging()).await.map_err(AdminError::internal)?;
+
+        formation.restraint.set_restore(Some(FoundingRestore::Running));
+        let restored = self.restore(source).await;
+        if restored.is_err() {
+            formation.restraint.set_restore(Some(FoundingRestore::Interrupted));
+        }
+
+        let (outcome, former) = restored?;
+        self.serve(former).await?;
+        Ok(outcome)
+    }
+
+    async fn prepare(&self) -> Result<Source, BackupFailure> {
+        check_founder(&self.node).map_err(AdminError::refused)?;
+        check_no_peer_has_cluster(&self.node).await.map_err(AdminError::refused)?;
+
+        let FoundingOptions { location, cluster, until_unix_ms, instance_credentials, .. } = &self.options;
+        let path = PathBuf::from(location);
+        #[expect(clippy::disallowed_methods, reason = "a backup is no part of the node's disk")]
+        let is_file = blocking(move || path.is_file()).await?;
+        if is_file {
+            if cluster.is_some() || until_unix_ms.is_some() {
+                let why =
+                    format!("--cluster and --at choose among scheduled backups, and {location} is one file");
+                return Err(BackupFailure::Setting(why));
+            }
+            return Ok(Source::File(location.into()));
+        }
+
+        if self.is_remote() && self.node.storage.is_diskless() {
+            let why =
+                "a diskless node cannot download a backup; form the cluster at a node with a data directory";
+            return Err(AdminError::refused(why).into());
+        }
+        let opened = BackupLocation::open(location, *instance_credentials)?;
+        let chosen = opened.choose(cluster.as_deref(), *until_unix_ms).await?;
+        Ok(Source::Scheduled(opened, Box::new(chosen)))
+    }
+
+    fn is_remote(&self) -> bool {
+        self.options.location.contains("://")
+    }
+
+    /// Returns the outcome, and the replica that has the data of a diskless node.
+    async fn restore(&self, source: Source) -> Result<(RestoreOutcome, Option<Arc<Replica>>), BackupFailure> {
+        let staged = StagedNode::open(&self.node).await.map_err(AdminError::internal)?;
+        let restored = self.unless_stopped(self.restore_into(&staged, source)).await;
+        let former = staged.stop().await;
+
+        match restored {
+            Ok(outcome) => {
+                staged.hand_over(&self.node).await.map_err(AdminError::internal)?;
+                Ok((outcome, former))
+            }
+            Err(failure) => {
+                staged.discard(&self.node).await;
+                Err(failure)
+            }
+        }
+    }
+
+    async fn restore_into(
+        &self,
+        staged: &StagedNode,
+        source: Source,
+    ) -> Result<RestoreOutcome, BackupFailure> {
+        let mut settings = RestoreSettings::from(RestoreOptions::default());
+        settings.skip_ids = self.options.skip_ids;
+        settings.epoch = self.options.epoch;
+
+        let (location, chosen) = match source {
+            Source::File(file) => return staged.restore(&file, &settings).await,
+            Source::Scheduled(location, chosen) => (location, chosen),
+        };
+        tracing::info!(name = chosen.backup.name, "this node forms a cluster from a backup");
+        let file = match self.node.storage.download_dir().filter(|_| self.is_remote()) {
+            Some(folder) => location.fetch(&chosen.backup, &folder).await?,
+            None => Path::new(&self.options.location).join(&chosen.backup.name),
+        };
+
+        settings.highest_backup_epoch = chosen.highest_epoch;
+        let mut outcome = staged.restore(&file, &settings).await?;
+        outcome.warnings.extend(chosen.warnings);
+        Ok(outcome)
+    }
+
+    /// Starts the founder on the restored data.
+    async fn serve(&self, former: Option<Arc<Replica>>) -> Result<(), BackupFailure> {
+        let node = &self.node;
+        let start = || -> BoxFuture<'_, _> {
+            Box::pin(async {
+                // A failed attempt may have left a replica.
+                if node.replica().is_some() {
+                    node.suspend_replica().await;
+                }
+                let replica = start_replica(node, former.as_deref()).await?;
+                readiness::settle_alone(node, &replica, true).await;
+                Ok(())
+            })
+        };
+        if !node.persist("starting on the restored data", start).await {
+            return Err(AdminError::refused(STOPPED).into());
+        }
+
+        node.membership.formation.wake.notify_one();
+        node.lifecycle.rebooted(Reason::Join).await;
+        Ok(())
+    }
+
+    /// A stop of the node waits for the founding, so the long steps end at a stop.
+    async fn unless_stopped<T>(
+        &self,
+        step: impl Future<Output = Result<T, BackupFailure>>,
+    ) -> Result<T, BackupFailure> {
+        runtime::unless(self.node.stopping(), step)
+            .await
+            .unwrap_or_else(|| Err(AdminError::refused(STOPPED).into()))
+    }
+}

@@ -1,0 +1,103 @@
+//! The private node in which a founder restores a backup.
+//!
+//! That node has no listener, no hooks and no jobs, and the program has no handle on it. So no client, peer or task of
+//! the program can read or write before the restore has ended, and none of their paths needs a check for that.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::admin::backup::{BackupFailure, RestoreOutcome, RestoreSettings, restore_file};
+use crate::admin::{AdminError, AdminState};
+use crate::base::runtimes::Tasks;
+use crate::coordination::state::Coordination;
+use crate::data::ddl::boot_tables;
+use crate::engine::config::node::NodeConfig;
+use crate::engine::error::StartError;
+use crate::engine::replica::Replica;
+use crate::membership::changes::incarnation::found;
+use crate::membership::changes::join_checks::JoinChecks;
+use crate::membership::formation::state::Formation;
+use crate::membership::state::MembershipState;
+use crate::node::lifecycle::LifecycleHub;
+use crate::node::running::on_disk;
+use crate::node::shared::NodeShared;
+
+pub(super) struct StagedNode(Arc<NodeShared>);
+
+impl StagedNode {
+    /// A node with the founder's name, address, settings and record types, on a storage inside the founder's.
+    pub(super) async fn open(founder: &Arc<NodeShared>) -> Result<Self, StartError> {
+        let storage = on_disk(founder, |founder| founder.storage.open_staged()).await?;
+        let config = NodeConfig { discovery: Default::default(), ..founder.config.clone() };
+        let transport = founder.transport.clone();
+        let formation =
+            Formation::new(&founder.name, &config, None, false).map_err(StartError::Configuration)?;
+        let join_checks = JoinChecks::new(&config, &transport, &[]).map_err(StartError::Configuration)?;
+
+        Ok(Self(Arc::new(NodeShared {
+            name: founder.name.clone(),
+            started: founder.started,
+            listen_address: founder.listen_address,
+            advertise: Mutex::new(founder.advertise()),
+            wiring: founder.wiring,
+            record_types: Arc::clone(&founder.record_types),
+            membership: MembershipState::new(formation, join_checks, None),
+            coordination: Coordination::new(&founder.name, &config, &transport),
+            admin: AdminState::new(&founder.executor()),
+            tasks: Tasks::new(founder.runtimes()),
+            lifecycle: LifecycleHub::new(),
+            hint: None,
+            cycle: Arc::default(),
+            stopping: watch::Sender::new(false),
+            stopped: watch::Sender::new(None),
+            replica: ArcSwapOption::empty(),
+            former_store: ArcSwapOption::empty(),
+            reopening_failure: Mutex::default(),
+            listeners: Mutex::default(),
+            storage,
+            config,
+            transport,
+        })))
+    }
+
+    /// Founds a cluster of one node, and restores the backup there.
+    pub(super) async fn restore(
+        &self,
+        file: &Path,
+        settings: &RestoreSettings,
+    ) -> Result<RestoreOutcome, BackupFailure> {
+        // The record types come first, so that the restore migrates for them. Their tables come last: a table that
+        // exists would count as a live definition, and override the backup's expiry.
+        boot_tables::wanted(&self.0).map_err(AdminError::refused)?;
+        found(&self.0, None).await.map_err(AdminError::internal)?;
+        let outcome = restore_file(&self.0, file, settings).await?;
+        boot_tables::create_tables(&self.0).await.map_err(AdminError::refused)?;
+
+        Ok(outcome)
+    }
+
+    /// Returns the replica of a diskless node, which alone has the data.
+    pub(super) async fn stop(&self) -> Option<Arc<Replica>> {
+        self.0.stopping.send_replace(true);
+        // A task that restarts the replica, as after a failed disk, holds this lock.
+        let _cycle = self.0.cycle.lock().await;
+        self.0.suspend_replica().await
+    }
+
+    /// Deletes the data of this stopped node. The marker of the unfinished founding stays.
+    pub(super) async fn discard(self, founder: &Arc<NodeShared>) {
+        self.0.storage.close();
+        if let Err(error) = on_disk(founder, |founder| founder.storage.begin_staging()).await {
+            tracing::warn!(%error, "the data of a failed restore was not deleted");
+        }
+    }
+
+    /// Makes the data of this stopped node the founder's.
+    pub(super) async fn hand_over(self, founder: &Arc<NodeShared>) -> Result<(), StartError> {
+        on_disk(founder, move |founder| founder.storage.adopt(&self.0.storage)).await
+    }
+}

@@ -1,0 +1,48 @@
+//! A schedule for backups that a node knows before it starts, and the guard that keeps it from forming an empty cluster.
+
+use std::sync::Arc;
+
+use crate::admin::backup::BackupFailure;
+use crate::admin::scheduled::{BackupLocation, BackupSchedule};
+use crate::engine::error::StartError;
+use crate::membership::formation::restraint::WAYS_TO_FORM;
+use crate::node::handle::Node;
+use crate::node::shared::NodeShared;
+
+/// Schedules the backups, and sets the guard if the schedule asks for it. Comes before the node can form a cluster.
+pub(super) fn schedule(node: &Arc<NodeShared>, mut schedule: BackupSchedule) -> Result<(), StartError> {
+    if std::mem::take(&mut schedule.guard_forming) {
+        let guard = Arc::new(BackupGuard {
+            location: BackupLocation::open(&schedule.to, schedule.instance_credentials).map_err(refused)?,
+            name: schedule.to.clone(),
+            cluster: node.config.cluster_name.clone(),
+        });
+        let restraint = &node.membership.formation.restraint;
+        restraint.guard.get_or_init(|| Arc::new(move || Box::pin(Arc::clone(&guard).check())));
+    }
+
+    Node { inner: Arc::clone(node) }.schedule_backups(schedule).map_err(refused)
+}
+
+fn refused(failure: BackupFailure) -> StartError {
+    StartError::Configuration(failure.to_string())
+}
+
+struct BackupGuard {
+    location: BackupLocation,
+    name: String,
+    cluster: String,
+}
+
+impl BackupGuard {
+    async fn check(self: Arc<Self>) -> Result<(), String> {
+        let Self { location, name, cluster } = &*self;
+        match location.has_backups_of(cluster).await {
+            Ok(false) => Ok(()),
+            Ok(true) => Err(format!("{name} has backups of the cluster {cluster}; {WAYS_TO_FORM}")),
+            Err(failure) => {
+                Err(format!("{name} may have backups, and cannot be listed: {failure}; {WAYS_TO_FORM}"))
+            }
+        }
+    }
+}

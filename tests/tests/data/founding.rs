@@ -1,0 +1,163 @@
+//! Clusters that are formed from a backup.
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tabularaft::discovery::Form;
+use tabularaft::{BackupOptions, BackupSchedule, FoundingOptions, Node, NodeBuilder, Record};
+use tabularaft_tests::{PATIENCE, eventually};
+
+const ORDERS: u64 = 3_000;
+
+#[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+#[record(table = "founded_order", copy = "disc")]
+struct Order {
+    #[key]
+    id: u64,
+    #[index(unique)]
+    number: u64,
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "founded_route", copy = "ram")]
+struct Route {
+    #[key]
+    id: u64,
+}
+
+fn builder(name: &str, dir: Option<&Path>) -> NodeBuilder {
+    let builder = Node::builder(name).listen("127.0.0.1:0");
+    match dir {
+        Some(dir) => builder.data_dir(dir.join(name)),
+        None => builder.diskless(),
+    }
+}
+
+async fn filled(builder: NodeBuilder) -> Node {
+    let node = builder.start().await.unwrap();
+    node.create_table::<Order>().await.unwrap();
+    node.create_table::<Route>().await.unwrap();
+    node.table().unwrap().insert(&Route { id: 1 }).await.unwrap();
+
+    let orders = node.table::<Order>().unwrap();
+    let ids = node.sequence("order").await.unwrap().reserve(ORDERS as u32).await.unwrap();
+    let all: Vec<Order> = ids.map(|id| Order { id, number: id }).collect();
+    for some in all.chunks(100) {
+        futures::future::try_join_all(some.iter().map(|order| orders.insert(order))).await.unwrap();
+    }
+    node
+}
+
+/// The backup of a cluster that is lost, and a version that this cluster handed out after the backup.
+async fn lost_cluster(dir: &Path) -> (FoundingOptions, u64) {
+    let file = dir.join("last.backup");
+    let node = filled(builder("lost@localhost", None)).await;
+    node.backup(&file, &BackupOptions::default()).await.unwrap();
+
+    let orders = node.table::<Order>().unwrap();
+    orders.insert(&Order { id: 1, number: 0 }).await.unwrap();
+    let version = orders.get_versioned(1).unwrap().unwrap().version;
+    node.shutdown().await;
+    (FoundingOptions::new(file.to_string_lossy()), version)
+}
+
+async fn why_not_ready(node: &Node) -> String {
+    node.wait_for_tables(&[], Duration::ZERO).await.unwrap_err().why
+}
+
+/// As a program that does not wait for readiness: it takes an id as soon as it can.
+async fn first_id(node: Node) -> u64 {
+    loop {
+        if let Ok(sequence) = node.sequence("order").await
+            && let Ok(id) = sequence.next().await
+        {
+            return id;
+        }
+        tokio::task::yield_now().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_caller_sees_a_founder_before_its_restore_has_ended() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut options, lost_version) = lost_cluster(dir.path()).await;
+    options.skip_ids = 500;
+
+    for data_dir in [Some(dir.path()), None] {
+        let founder = builder("n1@localhost", data_dir).form(Form::Never).start().await.unwrap();
+        let eager = tokio::spawn(first_id(founder.clone()));
+        founder.form_cluster_from(options.clone()).await.unwrap();
+        assert!(eager.await.unwrap() > ORDERS + 500);
+
+        let orders = founder.table::<Order>().unwrap();
+        assert!(orders.get_versioned(1).unwrap().unwrap().version > lost_version);
+        orders.insert(&Order { id: 9_999, number: 7 }).await.unwrap_err();
+
+        let peer = builder("n2@localhost", None).join(founder.listen_address().to_string());
+        let peer = peer.start().await.unwrap();
+        assert_eq!(peer.table::<Order>().unwrap().count().unwrap(), ORDERS);
+        assert!(peer.table::<Route>().unwrap().contains(1).unwrap());
+
+        let refused = founder.form_cluster_from(options.clone()).await.unwrap_err();
+        assert!(refused.to_string().contains("forms no other one"), "{refused}");
+        peer.shutdown().await;
+        founder.shutdown().await;
+    }
+
+    let restarted = builder("n1@localhost", Some(dir.path())).start().await.unwrap();
+    restarted.wait_for_tables(&["founded_order"], PATIENCE).await.unwrap();
+    assert_eq!(restarted.table::<Order>().unwrap().count().unwrap(), ORDERS);
+    assert!(!dir.path().join("n1@localhost/forming").try_exists().unwrap());
+    restarted.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_failed_restore_a_node_forms_no_empty_cluster_by_itself() {
+    let dir = tempfile::tempdir().unwrap();
+    let (options, _) = lost_cluster(dir.path()).await;
+    let truncated = dir.path().join("truncated.backup");
+    std::fs::write(&truncated, &std::fs::read(&options.location).unwrap()[..5_000]).unwrap();
+
+    let node = builder("n1@localhost", Some(dir.path())).form(Form::Never).start().await.unwrap();
+    node.form_cluster_from(FoundingOptions::new(truncated.to_string_lossy())).await.unwrap_err();
+    assert!(why_not_ready(&node).await.contains("has not ended"));
+    node.shutdown().await;
+
+    let node = builder("n1@localhost", Some(dir.path())).start().await.unwrap();
+    assert!(why_not_ready(&node).await.contains("cluster form --from"));
+    node.form_cluster_from(options).await.unwrap();
+    assert_eq!(node.table::<Order>().unwrap().count().unwrap(), ORDERS);
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_guard_lets_only_the_first_cluster_of_a_name_form_by_itself() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().join("backups");
+    let mut schedule = BackupSchedule::new(folder.to_string_lossy());
+    schedule.every = Duration::from_secs(1);
+    schedule.guard_forming = true;
+
+    let first = filled(builder("n1@localhost", None).backups(schedule.clone())).await;
+    let filled_at = first.metrics().last_backup_unix_ms;
+    // The backup that was under way may lack records.
+    let mut seen = std::collections::BTreeSet::from([filled_at]);
+    eventually("two more backups are verified", PATIENCE, || {
+        seen.insert(first.metrics().last_backup_unix_ms);
+        seen.len() > 2
+    })
+    .await;
+    first.shutdown().await;
+
+    let second = builder("n1@localhost", Some(dir.path())).backups(schedule.clone()).start().await.unwrap();
+    assert!(why_not_ready(&second).await.contains("has backups of the cluster"));
+    second.form_cluster_from(FoundingOptions::new(folder.to_string_lossy())).await.unwrap();
+    assert_eq!(second.table::<Order>().unwrap().count().unwrap(), ORDERS);
+    second.shutdown().await;
+
+    let empty = builder("n1@localhost", None).backups(schedule).start().await.unwrap();
+    empty.form_cluster().await.unwrap();
+    empty.wait_for_tables(&[], PATIENCE).await.unwrap();
+    empty.shutdown().await;
+}
