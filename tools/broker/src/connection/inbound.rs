@@ -22,6 +22,8 @@ pub(super) struct Inbound {
     unreleased: BTreeSet<u16>,
     /// How many of them an earlier connection has left. The quota of a client begins again with each connection.
     restored: usize,
+    /// See [`InFlight::order`].
+    generation: u64,
     /// Messages that have arrived together are published together.
     batch: Vec<Publication>,
     ids: Vec<u16>,
@@ -30,10 +32,25 @@ pub(super) struct Inbound {
 }
 
 impl Inbound {
-    pub(super) fn new(in_flight: &[InFlight]) -> Self {
-        let unreleased: BTreeSet<_> =
-            in_flight.iter().filter(|packet| packet.is_incoming).map(|packet| packet.id).collect();
-        Self { restored: unreleased.len(), unreleased, ..Self::default() }
+    /// Packet ids that have come from a backup are deleted with `writes`. The client has probably released them since, so its
+    /// next message under such an id would be acknowledged as a duplicate, and lost.
+    pub(super) fn new(
+        of: &Attachment<'_>,
+        in_flight: &[InFlight],
+        writes: &mut Vec<Write>,
+    ) -> Result<Self, Reason> {
+        let Some(tables) = of.client.session_tables.get() else { return Ok(Self::default()) };
+        let generation = tables.generation(&of.broker.node)?;
+
+        let mut unreleased = BTreeSet::new();
+        for packet in in_flight.iter().filter(|packet| packet.is_incoming) {
+            if packet.order == generation || packet.order == 0 {
+                unreleased.insert(packet.id);
+            } else {
+                writes.push(Write::Untrack((packet.session, true, packet.id)));
+            }
+        }
+        Ok(Self { restored: unreleased.len(), unreleased, generation, ..Self::default() })
     }
 
     pub(super) fn is_duplicate(&self, id: u16, message: &Message) -> bool {
@@ -140,7 +157,8 @@ impl Inbound {
         if message.qos == 2 && code != 0 {
             self.unreleased.remove(&id);
         } else if let Some(session) = of.durable.filter(|_| message.qos == 2) {
-            writes.push(Write::Track(InFlight { session, is_incoming: true, id, order: 0, delivery: None }));
+            let order = self.generation;
+            writes.push(Write::Track(InFlight { session, is_incoming: true, id, order, delivery: None }));
         }
         Ok(Outgoing::Ack { kind: if message.qos == 2 { Ack::Pubrec } else { Ack::Puback }, id, code })
     }

@@ -53,14 +53,15 @@ impl<'c, 'a> Connection<'c, 'a> {
         let Attachment { broker, durable, .. } = *attachment;
         let (subscriptions, in_flight) =
             durable.map(|session| broker.sessions.restore(session)).transpose()?.unwrap_or_default();
+        let mut writes = Vec::new();
         Ok(Self {
-            inbound: Inbound::new(&in_flight),
+            inbound: Inbound::new(attachment, &in_flight, &mut writes)?,
             outbound: Outbound::new(attachment, window, in_flight),
             subscriptions: Subscriptions::new(attachment, subscriptions),
             attachment,
             wire,
             sources: Sources::new(),
-            writes: Vec::new(),
+            writes,
             needs_sync: false,
             rate: broker.config.limits.messages_per_second_max.map(RateLimit::new),
             silence_max: (keep_alive_s > 0).then(|| Duration::from_millis(1_500) * keep_alive_s.into()),

@@ -40,6 +40,12 @@ impl SessionTables {
         node.view().and_then(|view| Self::of(&view)).is_ok_and(|present| present != self)
     }
 
+    /// A number that changes with each restore, and is never 0. Another cluster may use the same table ids, but has another epoch.
+    pub(crate) fn generation(self, node: &Node) -> Result<u64, ReadError> {
+        let Self([.., in_flight]) = self;
+        Ok((u64::from(node.epoch()?) << 48) | in_flight.0)
+    }
+
     /// Aborts a transaction that reads other tables. If the tables are replaced after this check, the leader rejects the
     /// writes to them, and the transaction runs again.
     pub(super) fn fence(self, tx: &Tx) -> Result<(), TxError> {

@@ -91,6 +91,8 @@ pub(crate) struct InFlight {
     pub(crate) is_incoming: bool,
     #[key]
     pub(crate) id: u16,
+    /// Of an outgoing packet, its place among the others. Of an incoming one, the generation of the tables at its arrival;
+    /// 0 up to release 0.1.2.
     pub(crate) order: u64,
     pub(crate) delivery: Option<Bytes>,
 }

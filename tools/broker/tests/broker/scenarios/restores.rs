@@ -10,7 +10,8 @@ use tabularaft_tests::retry;
 use super::scale::size;
 use super::store::assert_equal_copies;
 use crate::commands::shell::ctl;
-use crate::harness::QoS::AtLeastOnce;
+use crate::harness::QoS::{AtLeastOnce, ExactlyOnce};
+use crate::harness::packets::Publish;
 use crate::harness::{Broker, Client, Cluster, Options, PATIENCE, message};
 
 const ADMINISTRATIVE_ACTION: u8 = 0x98;
@@ -90,6 +91,26 @@ async fn an_acknowledgement_from_before_a_restore_deletes_no_restored_message() 
     lock.closed().await;
     let mut lock = Options::durable("lock").connect(&broker).await;
     assert_eq!(lock.receive().await.payload, "open");
+}
+
+#[tokio::test]
+async fn a_packet_id_that_was_released_after_the_backup_does_not_swallow_a_new_message() {
+    let broker = Broker::start("").await;
+    let with_id_1 = |payload| Publish { pkid: 1, ..message("lock", ExactlyOnce, payload) };
+    subscriber(&broker, "lock").await.disconnect().await;
+    let mut publisher = Options::durable("publisher").connect(&broker).await;
+    publisher.try_hand_over(with_id_1("open")).await.unwrap();
+    let backup = back_up(&broker).await;
+    publisher.try_release(1).await.unwrap();
+
+    ctl(&broker, &format!("store restore {backup} --replace")).await.done();
+    publisher.closed().await;
+    let mut publisher = Options::durable("publisher").connect(&broker).await;
+    publisher.try_hand_over(with_id_1("close")).await.unwrap();
+    publisher.try_release(1).await.unwrap();
+    publisher.publish(message("lock", AtLeastOnce, "end")).await;
+    let mut lock = Options::durable("lock").connect(&broker).await;
+    assert_eq!(lock.payloads_until("end").await, ["open", "close"]);
 }
 
 #[tokio::test]
