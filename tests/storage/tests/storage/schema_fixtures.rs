@@ -243,3 +243,33 @@ fn changed_declarations_leave_the_same_schemas_in_every_build() {
     check("../schema-v3/layout_changes", &changes);
     check("../schema-v3/schemas", &schemas);
 }
+
+#[test]
+fn a_planned_contraction_leaves_the_same_schema_in_every_build() {
+    #[derive(tabularaft_schema::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "order", crate = "tabularaft_schema")]
+    struct Old {
+        #[key]
+        id: u8,
+        fax: u8,
+    }
+    #[derive(tabularaft_schema::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "order", version = 2, ttl = "1h", crate = "tabularaft_schema")]
+    struct New {
+        #[key]
+        id: u8,
+    }
+
+    let new = <New as tabularaft_schema::Record>::declaration();
+    let mut schema = Schema::default();
+    for own in [<Old as tabularaft_schema::Record>::declaration(), new] {
+        let change = schema.declare(&own.def, &own.declared, true).unwrap().unwrap();
+        schema = schema.apply_layout(&change).unwrap().unwrap();
+    }
+    let contraction = LayoutChange::Contract(new.def.name.clone(), new.declared.clone());
+    let change = schema.plan(&contraction).unwrap().unwrap().into_change();
+    let schema = schema.apply_layout(&change).unwrap().unwrap();
+    check("../schema-v4/planned_change", &change);
+    check("../schema-v4/schema", &schema);
+    check("../schema-v4/digest", &schema.digest(schema.table("order").unwrap()));
+}
