@@ -147,7 +147,8 @@ fn while_loading(options: &TableOptions) -> TableOptions {
     TableOptions { owned, local_content, record_bytes_max: Some(u32::MAX), ..TableOptions::default() }
 }
 
-/// The changes that turn the options of a filled table into these. A migration may have given the table a `ttl`, so that is always set.
+/// The changes that turn the options of a filled table into these. A migration may have given the table a `ttl`, so
+/// that option is always set.
 pub(super) fn options_to_set(options: &TableOptions) -> Vec<TableOption> {
     let mut changes =
         options.changes_from(&TableOptions { ttl_ms: options.ttl_ms, ..while_loading(options) });

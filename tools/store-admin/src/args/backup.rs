@@ -125,7 +125,8 @@ pub(crate) struct RestoreFlags {
     /// Say what would be done, and do nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Take the backup's ttl and expiring field even if they have been removed since, which can delete the restored records
+    /// Take the backup's ttl and expiring field even if they have been removed since, which can delete the restored records;
+    /// also restore a table whose records a running program cannot migrate
     #[arg(long)]
     pub(crate) exact_definition: bool,
     #[command(flatten)]
