@@ -230,8 +230,9 @@ impl Attempt<'_> {
         }
         failure.map_or(Ok(()), Err)?;
         let may_form = || round.may_form(formation.form, &formation.known.lock());
-        may_form()?;
+        // First, so that each waiting node names the commands that end the wait.
         formation.restraint.check().await?;
+        may_form()?;
         let cycle = Arc::clone(&node.cycle).try_lock_owned().map_err(|_| JoinError::Busy.to_string())?;
         // From here on this node does not answer "no cluster"; see `probe::answer`.
         may_form()?;

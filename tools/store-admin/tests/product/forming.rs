@@ -183,6 +183,7 @@ fn the_peers_of_a_founder_that_was_killed_in_its_restore_wait_for_the_command() 
         marker.try_exists().unwrap() || identity.try_exists().unwrap()
     });
     nodes.iter_mut().for_each(NodeProcess::kill);
+    command.kill().unwrap();
     command.wait().unwrap();
 
     // On a busy machine the restore may have ended before the kill.
