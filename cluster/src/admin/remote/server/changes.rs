@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tabularaft_schema::TableDef;
-use tabularaft_store::IndexBounds;
+use tabularaft_schema::{Layout, TableDef};
+use tabularaft_store::{IndexBounds, TableEvent};
 
 use super::reads::check_fence;
 use crate::admin::handlers::watch::{Gathered, watched_kind};
@@ -67,7 +67,7 @@ pub(super) async fn watch(
     Ok(Outcome::Changes(Changes { changes: changes.collect::<Result<_, _>>()?, next: gathered.next }))
 }
 
-/// `before` is the definition of the change before.
+/// `before` is the definition of the last record that was sent.
 fn stored(
     given: &SelectedChange,
     position: ClusterPosition,
@@ -78,18 +78,30 @@ fn stored(
     if kind == ChangeKind::CopyGivenUp {
         return Err(Failure::unavailable("the node has given up its copy of the table"));
     }
-    let shape = given.change.def().zip(given.change.layout());
-    let shape = shape
-        .filter(|(def, _)| before.replace(Arc::clone(def)).is_none_or(|before| !Arc::ptr_eq(&before, def)));
+    let shape = shape_to_send(&given.change, before);
     Ok(StoredChange {
         position: position.to_parts(),
         index: index.0,
         more,
         kind: watched_kind(kind).0,
-        shape: shape.map(|(def, layout)| Shape { def: Arc::clone(def), layout: Arc::clone(layout) }),
+        shape,
         storage_key: given.change.storage_key().cloned(),
         old,
         new,
         version,
     })
+}
+
+/// `None` if the subscriber has the shape already.
+fn shape_to_send(change: &tabularaft_store::Change, before: &mut Option<Arc<TableDef>>) -> Option<Shape> {
+    let def = Arc::clone(change.def()?);
+    if matches!(change, tabularaft_store::Change::Table { event: TableEvent::Altered, .. }) {
+        // This tells the subscriber of a new name. The layout is a placeholder, so the next record brings the true one.
+        *before = None;
+        return Some(Shape { layout: Arc::new(Layout::of_shape(&def.shape)), def });
+    }
+
+    let layout = Arc::clone(change.layout()?);
+    let is_known = before.replace(Arc::clone(&def)).is_some_and(|before| Arc::ptr_eq(&before, &def));
+    (!is_known).then_some(Shape { def, layout })
 }
