@@ -233,8 +233,6 @@ impl DataDir {
         }
     }
 
-    /// Before a restoration begins, each retired item must be in its folder. Later, an item that is not there counts as
-    /// restored: the former identity would then run with the log or the checkpoint that replaced its own.
     /// Makes the data in another folder of this directory the node's data, as if retired data were restored.
     pub(super) fn take_in(&self, source: &Path) -> Result<(), DataDirError> {
         let names = self.files.names(source).map_err(|error| DataDirError::io(source, "list", error))?;
@@ -251,6 +249,8 @@ impl DataDir {
         self.finish_restoring(&note)
     }
 
+    /// Before a restoration begins, each retired item must be in its folder. Later, an item that is not there counts as
+    /// restored: the former identity would then run with the log or the checkpoint that replaced its own.
     fn restorable_items(&self, note: Note) -> Result<Vec<String>, DataDirError> {
         if matches!(note.step, Step::Retired | Step::Discarding) {
             let folder = self.retired_path(note.number);

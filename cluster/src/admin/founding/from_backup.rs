@@ -127,10 +127,7 @@ impl Founding {
         check_no_peer_has_cluster(&self.node).await.map_err(AdminError::refused)?;
 
         let FoundingOptions { location, cluster, until_unix_ms, instance_credentials, .. } = &self.options;
-        let path = PathBuf::from(location);
-        #[expect(clippy::disallowed_methods, reason = "a backup is no part of the node's disk")]
-        let is_file = blocking(move || path.is_file()).await?;
-        if is_file {
+        if !self.is_remote() && self.is_file().await? {
             if cluster.is_some() || until_unix_ms.is_some() {
                 let why =
                     format!("--cluster and --at choose among scheduled backups, and {location} is one file");
@@ -147,6 +144,19 @@ impl Founding {
         let opened = BackupLocation::open(location, *instance_credentials)?;
         let chosen = opened.choose(cluster.as_deref(), *until_unix_ms).await?;
         Ok(Source::Scheduled(opened, Box::new(chosen)))
+    }
+
+    /// Whether the location on this machine is a file, and no folder.
+    async fn is_file(&self) -> Result<bool, BackupFailure> {
+        let path = PathBuf::from(&self.options.location);
+        let found = blocking(move || std::fs::metadata(path)).await?;
+
+        found.map(|metadata| metadata.is_file()).map_err(|error| {
+            BackupFailure::Location(format!(
+                "{} cannot read {}: {error}; name a file or a folder on that node's machine, or s3://BUCKET/PREFIX",
+                self.node.name, self.options.location
+            ))
+        })
     }
 
     fn is_remote(&self) -> bool {
@@ -191,7 +201,12 @@ impl Founding {
         };
 
         settings.highest_backup_epoch = chosen.highest_epoch;
-        let mut outcome = staged.restore(&file, &settings).await?;
+        let mut outcome = staged.restore(&file, &settings).await.map_err(|failure| match failure {
+            BackupFailure::File(error) => {
+                BackupFailure::Location(format!("{error}; --at chooses an earlier backup"))
+            }
+            other => other,
+        })?;
         outcome.warnings.extend(chosen.warnings);
         Ok(outcome)
     }
