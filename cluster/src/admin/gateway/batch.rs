@@ -14,7 +14,9 @@ use super::open_table::OpenTable;
 use super::session::Session;
 use super::writes::{Body, Changed, WriteFailure};
 use crate::admin::auth::serve::accept_write;
+use crate::admin::handlers::records;
 use crate::admin::handlers::response::replica;
+use crate::admin::protocol::ReadMode;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
 use crate::base::runtime;
@@ -95,11 +97,31 @@ impl Session {
         else {
             return Err(error.into());
         };
-        // Of several conditions on one key, some may hold.
-        let failed = request.guards.iter().zip(guarded).find(|(guard, (_, name))| {
-            name.as_str() == table && matches!(guard, Guard::Unchanged { key, version, .. } if key == changed && version != found)
-        });
-        Err(failed.map_or_else(|| error.into(), |(_, (place, _))| WriteFailure::Condition(place)))
+
+        let mut conditions = Vec::new();
+        for (guard, (place, name)) in request.guards.iter().zip(guarded) {
+            if let Guard::Unchanged { key, version, .. } = guard
+                && name.as_str() == table
+                && key == changed
+            {
+                conditions.push((place, *version));
+            }
+        }
+
+        // Of several conditions on one key, some may hold. The rejection has the record's version only if there is a record.
+        let is_absent = conditions.len() > 1 && self.has_record(table, changed).await == Some(false);
+        let current = if is_absent { 0 } else { *found };
+        let failed = conditions.iter().find(|(_, version)| *version != current).or(conditions.first());
+        Err(failed.map_or_else(|| error.into(), |(place, _)| WriteFailure::Condition(*place)))
+    }
+
+    /// `None` if this node cannot tell.
+    async fn has_record(&self, table: &str, key: &[u8]) -> Option<bool> {
+        let replica = replica(&self.node).ok()?;
+        records::wait(&self.node, &replica, ReadMode::Linearizable).await.ok()?;
+        let view = replica.store.view();
+        let copy = view.table(view.schema().table(table)?.id)?;
+        Some(copy.get_with(key, |_| ()).ok()?.is_some())
     }
 }
 

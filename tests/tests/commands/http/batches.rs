@@ -85,10 +85,13 @@ async fn random_batches_and_scans_by_an_index_agree_with_a_map() {
 #[tokio::test(flavor = "multi_thread")]
 async fn of_two_conditions_on_one_key_the_one_that_fails_is_named() {
     let (_node, http) = one_node().await;
-    let checks = ["0", "7"]
-        .map(|version| json!({ "op": "check", "table": "disc_word", "key": "a", "if_version": version }));
-    let reply = http.send("POST", "/api/v1/batch", json!({ "operations": checks }).to_string());
-    assert_eq!((reply.status, &reply.json()["error"]["operation"]), (412, &json!(1)), "{reply:?}");
+    let version = put_word(&http, "present", "w").ok()["version"].clone();
+    for (key, versions) in [("absent", [json!("0"), version.clone()]), ("present", [version, json!("0")])] {
+        let checks = versions
+            .map(|version| json!({ "op": "check", "table": "disc_word", "key": key, "if_version": version }));
+        let reply = http.send("POST", "/api/v1/batch", json!({ "operations": checks }).to_string());
+        assert_eq!((reply.status, &reply.json()["error"]["operation"]), (412, &json!(1)), "{reply:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
