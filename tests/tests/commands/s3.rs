@@ -161,6 +161,12 @@ fn backups_in_s3_outlast_their_uploader_and_restore_a_cluster_that_has_lost_ever
     new.restart(&[]);
     new.done("restore s3://backups/shop");
     assert_eq!(digests(&new), before);
+
+    let mut founder = server.nodes(1).remove(0);
+    founder.start_with(&["--form=never"], "");
+    founder.await_line("waiting for a cluster");
+    founder.done("cluster form --from s3://backups/shop");
+    assert_eq!(digests(&founder), before);
 }
 
 /// `BACKUP_MB` sets the size.

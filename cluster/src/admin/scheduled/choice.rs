@@ -147,7 +147,7 @@ impl BackupLocation {
             return Vec::new();
         }
         let history = match self.history(listing, chosen, &[]).await {
-            Ok(history) => history,
+            Ok((history, _)) => history,
             Err(failure) => {
                 return vec![format!("it is not known whether a table has become empty: {failure}")];
             }

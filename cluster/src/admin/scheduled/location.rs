@@ -113,29 +113,35 @@ impl BackupLocation {
     }
 
     /// The history of a backup's cluster, up to that backup. The markers in `known`, an earlier result, are not read again.
+    /// Damaged markers are left out, and their names are returned beside the history.
     pub(super) async fn history(
         &self,
         listing: &Listing,
         last: &StoredBackup,
         known: &[HistoryEntry],
-    ) -> Result<Vec<HistoryEntry>, BackupFailure> {
+    ) -> Result<(Vec<HistoryEntry>, Vec<String>), BackupFailure> {
         let known: BTreeMap<_, _> = known.iter().map(|entry| (entry.backup.marker_name(), entry)).collect();
         let mut history = Vec::new();
+        let mut damaged = Vec::new();
         for (backup, is_present) in listing.markers_beside(last) {
             if backup.order_key() > last.order_key() {
                 break;
             }
             let marker_name = backup.marker_name();
             let contents = match known.get(&marker_name) {
-                Some(entry) => Arc::clone(&entry.contents),
-                None => Arc::new(self.read_marker(&marker_name).await?),
+                Some(entry) => Some(Arc::clone(&entry.contents)),
+                None => self.read_marker(&marker_name).await?.map(Arc::new),
             };
-            history.push(HistoryEntry { backup: backup.clone(), is_present, contents });
+            match contents {
+                Some(contents) => history.push(HistoryEntry { backup: backup.clone(), is_present, contents }),
+                None => damaged.push(marker_name),
+            }
         }
-        Ok(history)
+        Ok((history, damaged))
     }
 
-    async fn read_marker(&self, name: &str) -> Result<BackupContents, BackupFailure> {
+    /// `None` if the marker is damaged.
+    async fn read_marker(&self, name: &str) -> Result<Option<BackupContents>, BackupFailure> {
         let mut text = Vec::new();
         let mut pieces = self.storage.read(name).await?;
         while text.len() <= MARKER_BYTES_MAX
@@ -143,12 +149,7 @@ impl BackupLocation {
         {
             text.extend_from_slice(&piece);
         }
-        serde_json::from_slice(&text).map_err(|error| {
-            BackupFailure::Location(format!(
-                "the marker {name} in {} is damaged: {error}; delete the marker, and its backup is verified again",
-                self.text
-            ))
-        })
+        Ok(serde_json::from_slice(&text).ok())
     }
 
     pub(super) async fn write_marker(

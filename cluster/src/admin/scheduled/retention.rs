@@ -58,11 +58,12 @@ impl<'h> EmptiedTable<'h> {
     pub(super) fn warning(&self, history: &[HistoryEntry]) -> Option<String> {
         let now = history.last()?.contents.tables.get(self.table)?.records;
         let Self { table, records, .. } = *self;
+        let cluster_id = &self.backup.cluster_id;
         let time = time_text(self.backup.created_unix_ms);
         (now < records.div_ceil(2)).then(|| {
             format!(
                 "table {table} has become empty after the scheduled backup of {time}, which has {records} of its records; \
-                 `store-admin restore LOCATION --at {time} --table {table}` reads that backup"
+                 `store-admin restore LOCATION --cluster {cluster_id} --at {time} --table {table}` reads that backup"
             )
         })
     }

@@ -1,7 +1,10 @@
 //! Stores a cluster's next backup in a location, and deletes the backups that are no longer kept.
 
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
 use parking_lot::Mutex;
-use tabularaft_store::BackupHeader;
+use tabularaft_store::{BackupError, BackupHeader};
 
 use super::listing::Listing;
 use super::location::BackupLocation;
@@ -11,19 +14,24 @@ use super::storage::Pieces;
 use super::stored::StoredBackup;
 use super::verification::{VerifiedBackup, is_damage, verify};
 use crate::admin::backup::BackupFailure;
+use crate::base::runtime;
 
 /// One file that cannot be read or deleted does not keep the others. A location that refuses everything is not asked for long.
-const FAILURES_MAX: usize = 3;
+const FILE_FAILURES_MAX: usize = 3;
+/// A file that ends early may be on its way in. It is deleted once it has not grown for this long.
+const COPY_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 pub(super) struct Rotation {
     pub(super) location: BackupLocation,
     /// As last read. Markers never change.
     history: Mutex<Vec<HistoryEntry>>,
+    /// The files that end early, each with its size and since when it has had that size.
+    short_files: Mutex<BTreeMap<String, (u64, Instant)>>,
 }
 
 impl Rotation {
     pub(super) fn new(location: BackupLocation) -> Self {
-        Self { location, history: Mutex::default() }
+        Self { location, history: Mutex::default(), short_files: Mutex::default() }
     }
 
     /// Stores a backup, reads it back, and marks it. `before` is a listing from before the backup's view was taken.
@@ -87,16 +95,23 @@ impl Rotation {
         schedule: &BackupSchedule,
     ) -> Result<Option<String>, BackupFailure> {
         let mut listing = self.location.listing().await?;
-        // Before the retention, so that it sees the backups of release 0.1.2.
-        let unverifiable = self.verify_unmarked(&mut listing, new).await;
-
         let known = std::mem::take(&mut *self.history.lock());
-        let history = self.location.history(&listing, new, &known).await?;
+        let (known, damaged_markers) = self.location.history(&listing, new, &known).await?;
+        if !damaged_markers.is_empty() {
+            for name in &damaged_markers {
+                self.location.storage.delete(name).await?;
+            }
+            listing = self.location.listing().await?;
+        }
+
+        // Before the retention, so that it sees the backups of release 0.1.2, and those whose markers were damaged.
+        let unverifiable = self.verify_unmarked(&mut listing, new).await;
+        let (history, _) = self.location.history(&listing, new, &known).await?;
         let retention = Retention::of(&history, schedule);
 
         let mut failures = Vec::new();
         for (place, entry) in history.iter().enumerate() {
-            if failures.len() < FAILURES_MAX {
+            if failures.len() < FILE_FAILURES_MAX {
                 failures.extend(self.delete_unless_kept(entry, place, &retention).await.err());
             }
         }
@@ -107,9 +122,13 @@ impl Rotation {
     /// Marks each whole backup of this cluster that has no marker, and deletes each damaged one. A backup that cannot be read
     /// stays, and does not count.
     async fn verify_unmarked(&self, listing: &mut Listing, new: &StoredBackup) -> Vec<BackupFailure> {
+        self.short_files
+            .lock()
+            .retain(|name, _| listing.backups.iter().any(|it| !it.verified && it.name == *name));
+
         let mut failures = Vec::new();
         for backup in &mut listing.backups {
-            if !backup.verified && backup.is_of_same_cluster(new) && failures.len() < FAILURES_MAX {
+            if !backup.verified && backup.is_of_same_cluster(new) && failures.len() < FILE_FAILURES_MAX {
                 failures.extend(self.mark_or_delete(backup).await.err());
             }
         }
@@ -123,6 +142,11 @@ impl Rotation {
                 *backup = self.mark(backup.clone(), &read).await?;
                 Ok(())
             }
+            Err(BackupFailure::File(BackupError::Truncated { .. } | BackupError::Foreign { .. }))
+                if self.may_still_grow(backup) =>
+            {
+                Ok(())
+            }
             Err(failure) if is_damage(&failure) => {
                 tracing::warn!(%failure, "a damaged scheduled backup is deleted");
                 self.location.storage.delete(&backup.name).await
@@ -131,6 +155,16 @@ impl Rotation {
                 Err(BackupFailure::Location(format!("{} cannot be verified: {failure}", backup.name)))
             }
         }
+    }
+
+    fn may_still_grow(&self, backup: &StoredBackup) -> bool {
+        let now = runtime::now();
+        let mut short_files = self.short_files.lock();
+        let (bytes, since) = short_files.entry(backup.name.clone()).or_insert((backup.bytes, now));
+        if std::mem::replace(bytes, backup.bytes) != backup.bytes {
+            *since = now;
+        }
+        now - *since < COPY_PAUSE_MAX
     }
 
     async fn delete_unless_kept(

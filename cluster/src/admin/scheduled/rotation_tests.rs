@@ -216,3 +216,33 @@ async fn a_missing_folder_has_no_backups_and_one_that_cannot_be_listed_is_a_fail
     fs::rename(site.dir.path().join(name), site.dir.path().join("missing")).unwrap();
     missing.has_backups_of("shop").await.unwrap_err();
 }
+
+#[tokio::test]
+async fn a_damaged_marker_is_replaced_and_stops_no_pruning() {
+    let mut site = Site::new();
+    for time in 1..=3 {
+        site.take(time, time, false).await.unwrap();
+    }
+    let newest = site.rotation.location.newest(None, None).await.unwrap();
+    let marker = site.dir.path().join(newest.marker_name());
+    fs::write(&marker, b"{").unwrap();
+
+    // Another member, which has not read the marker before.
+    site.rotation = Rotation::new(site.rotation.location.clone());
+    site.take(4, 4, false).await.unwrap();
+    assert_eq!(site.times().await, [2, 3, 4]);
+    assert_eq!(fs::read(marker).unwrap(), br#"{"tables":{}}"#);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_ends_early_is_deleted_only_after_it_has_stopped_growing() {
+    let site = Site::new();
+    let path = site.dir.path().join(site.put_unmarked(&header(1), 1, false));
+    let whole = fs::read(&path).unwrap();
+    for (time, missing_bytes, stays) in [(2, 9, true), (3, 5, true), (4, 5, false)] {
+        fs::write(&path, &whole[..whole.len() - missing_bytes]).unwrap();
+        site.take(time, time, false).await.unwrap();
+        assert_eq!(path.try_exists().unwrap(), stays);
+        tokio::time::advance(std::time::Duration::from_secs(3_601)).await;
+    }
+}

@@ -68,14 +68,15 @@ impl StoredBackup {
         (found.name == name).then_some(Self { bytes, ..found })
     }
 
-    /// `NAME.EPOCH_RANK_BYTES.verified`, so that a listing alone orders the verified backups. Persistent: never change.
+    /// `.NAME.EPOCH_RANK_BYTES.verified`, so that a listing alone orders the verified backups. The first dot hides the marker
+    /// from scripts that take the newest file. Persistent: never change.
     pub(super) fn marker_name(&self) -> String {
-        format!("{}.{}_{}_{}.verified", self.name, self.epoch, self.rank.unwrap_or(0), self.bytes)
+        format!(".{}.{}_{}_{}.verified", self.name, self.epoch, self.rank.unwrap_or(0), self.bytes)
     }
 
     /// The backup that a marker vouches for; `None` for any other file.
     pub(super) fn of_marker(marker_name: &str) -> Option<Self> {
-        let (name, numbers) = marker_name.strip_suffix(".verified")?.rsplit_once('.')?;
+        let (name, numbers) = marker_name.strip_prefix('.')?.strip_suffix(".verified")?.rsplit_once('.')?;
         let mut numbers = numbers.split('_');
         let epoch = numbers.next()?.parse().ok()?;
         let rank = numbers.next()?.parse().ok()?;
@@ -134,7 +135,7 @@ mod tests {
 
     #[test]
     fn the_name_of_a_marker_has_the_epoch_the_rank_and_the_size() {
-        let marker = format!("{NAME}.2_41_900.verified");
+        let marker = format!(".{NAME}.2_41_900.verified");
         let backup = StoredBackup::of_marker(&marker).unwrap();
         assert_eq!((backup.name.as_str(), backup.epoch, backup.rank, backup.bytes), (NAME, 2, Some(41), 900));
         assert_eq!(StoredBackup::named(&marker, 0), None);
