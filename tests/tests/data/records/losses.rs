@@ -126,9 +126,13 @@ async fn dry_runs_print_the_losses_and_change_nothing() {
     node.create_table::<First>().await.unwrap();
     node.table().unwrap().insert(&First { id: 1, fax: None }).await.unwrap();
     let before = def_of(&node, "order");
-    assert_eq!(
+    says(
         admin.line("table set order --ttl 5m --copy ram --records-max 9 --dry-run"),
-        "Changing order sets copy to ram, sets ttl to 5m, sets records-max to 9.\n"
+        &[
+            "sets copy to ram, sets ttl to 5m, sets records-max to 9.",
+            "restart of all nodes",
+            "deleted at once",
+        ],
     );
     assert_eq!(
         admin.line("table transform order --drop fax --dry-run"),

@@ -16,13 +16,23 @@ use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
 
-/// The sentence that says what a change does.
-fn sentence(subject: &str, losses: &[Loss]) -> String {
-    let all: Vec<&str> = losses.iter().map(|loss| loss.what.as_str()).collect();
-    match all.is_empty() {
-        true => format!("{subject} drops nothing."),
-        false => format!("{subject} {}.", output::escaped(&all.join(", "))),
+/// What the losses mean whose words name only a setting.
+const CONSEQUENCES: [(LossKind, &str); 2] = [
+    (LossKind::Durability, "Without a copy on disk, the records do not survive a restart of all nodes."),
+    (LossKind::Expiry, "Records whose time has passed by the new rule are deleted at once."),
+];
+
+/// Says what a change does.
+fn plan_text(subject: &str, losses: &[Loss]) -> String {
+    if losses.is_empty() {
+        return format!("{subject} drops nothing.");
     }
+    let all: Vec<&str> = losses.iter().map(|loss| loss.what.as_str()).collect();
+    let mut sentences = vec![format!("{subject} {}.", output::escaped(&all.join(", ")))];
+
+    let due = CONSEQUENCES.iter().filter(|(kind, _)| losses.iter().any(|loss| loss.kind == *kind));
+    sentences.extend(due.map(|(_, sentence)| (*sentence).to_owned()));
+    sentences.join(" ")
 }
 
 pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
@@ -46,7 +56,7 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
             Some(losses) => losses,
             None => estimate_settings(&client.table(table).await?.def, args),
         };
-        return output::print(&format!("{}\n", sentence(&format!("Changing {table}"), &losses)));
+        return output::print(&format!("{}\n", plan_text(&format!("Changing {table}"), &losses)));
     }
 
     match checked {
@@ -108,7 +118,7 @@ pub(super) async fn transform(global: &GlobalArgs, args: &TransformArgs) -> Outc
         Some(losses) => losses.clone(),
         None => estimate_layout(&client, &info.def, &present, &next).await?,
     };
-    let plan = sentence(&format!("Transforming {table} to record version {version}"), &losses);
+    let plan = plan_text(&format!("Transforming {table} to record version {version}"), &losses);
     if args.dry_run {
         return output::print(&format!("{plan}\n"));
     }
@@ -173,7 +183,7 @@ pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcom
             texts.into_iter().map(|what| Loss::new(LossKind::Other, what)).collect()
         }
     };
-    let plan = sentence(&format!("Contracting {table} to record version {version}"), &losses);
+    let plan = plan_text(&format!("Contracting {table} to record version {version}"), &losses);
     if args.dry_run {
         return output::print(&format!("{plan}\n"));
     }
