@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn restores_recoveries_and_rollbacks_keep_the_ledger_true() {
-        for seed in 0..4 {
+        for seed in 0..6 {
             if let Err(why) = run(seed) {
                 panic!("{why}");
             }
