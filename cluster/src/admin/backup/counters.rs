@@ -16,18 +16,13 @@ use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode, RestoreRequest,
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::sequence::Counter;
 
-const COUNTERS_PER_REQUEST: usize = 500;
-
 /// The name of each sequence, with the last id that it had handed out.
 pub(super) struct Counters(Vec<(String, u64)>);
 
 impl Counters {
     /// Whether this is the table of the counters.
     pub(super) fn is_table(def: &TableDef) -> bool {
-        let own = &Counter::declaration().def;
-        def.name == own.name
-            && own.record_differences(def).is_empty()
-            && !simulation::has(Mutation::SequenceRewound)
+        def.name == Counter::TABLE && Counter::fits(def) && !simulation::has(Mutation::SequenceRewound)
     }
 
     /// Reads all records of a backup. `None` if it lacks the table of the counters.
@@ -84,7 +79,7 @@ impl Counters {
     pub(super) async fn raise(&self, endpoint: Endpoint<'_>, skip: u64) -> Result<(), AdminError> {
         // Without counters, one request still creates their table.
         let none = self.is_empty().then_some(self.0.as_slice());
-        for counters in self.0.chunks(COUNTERS_PER_REQUEST).chain(none) {
+        for counters in self.0.chunks(Counter::PER_REQUEST).chain(none) {
             let request = RestoreRequest::RaiseCounters { counters: counters.to_vec(), skip };
             ask_patiently(endpoint, AdminRequest::Restore(request), None).await?;
         }

@@ -19,7 +19,7 @@ pub(super) struct Destination {
     pub(super) tables: BTreeMap<TableName, Existing>,
     /// `None` if the node runs a release up to 0.1.2.
     pub(super) survey: Option<Survey>,
-    /// Whether the backup was taken in this cluster, so that its table ids are this cluster's.
+    /// Whether the backup was taken in this cluster, even before a recovery.
     pub(super) is_origin: bool,
 }
 
@@ -34,7 +34,9 @@ impl Destination {
             saved.iter().map(|table| &table.def.name).chain(options.into.values()).collect();
         // First, since the node catches up before it answers the survey.
         let survey = survey(endpoint, names.iter().copied().cloned().collect()).await?;
-        let is_origin = survey.as_ref().is_some_and(|survey| survey.cluster_id == header.cluster_id);
+        let is_origin = survey.as_ref().is_some_and(|survey| {
+            survey.cluster_id == header.cluster_id || survey.former_ids.contains(&header.cluster_id)
+        });
         let ids: BTreeSet<TableId> = saved.iter().filter(|_| is_origin).map(|table| table.id).collect();
 
         let summaries = match endpoint.ask(AdminRequest::TableList).await? {

@@ -25,12 +25,13 @@ impl EpochStep {
         settings: &RestoreSettings,
     ) -> Result<Self, AdminError> {
         let own = destination.survey.as_ref().map_or(0, |survey| survey.epoch);
+        let has_id = destination.survey.as_ref().is_some_and(|survey| survey.cluster_id == header.cluster_id);
         let saved = header.recoveries.max(settings.highest_backup_epoch);
         let needed = match header.cluster_id {
             // A text dump names neither its cluster nor its epoch.
             0 => Some(saved),
-            // A higher epoch under the same id comes from the recovery of another survivor.
-            _ if destination.is_origin && saved <= own => None,
+            // The cluster's own history is below its versions, unless another survivor's recovery has reached a higher epoch.
+            _ if (has_id && saved == own) || (destination.is_origin && saved < own) => None,
             _ => Some(saved.saturating_add(1)),
         };
         match needed.max(settings.epoch) {

@@ -21,7 +21,7 @@ pub enum BackupFailure {
     #[error(
         "table {table} exists with {records} records; --replace replaces it with the backup's table, \
          --merge adds the backup's records to it, --into {table}=NEW restores the backup's table under \
-         another name"
+         another name, --table restores only the tables that it names"
     )]
     Exists {
         /// The table.

@@ -47,6 +47,20 @@ impl ExpiryRules {
         }
     }
 
+    /// The rules for a table that its own cluster has dropped or renamed. What became of the backup's rules is unknown then, so
+    /// only those return that a running program declares. `programs` has the newest record version last.
+    pub(super) fn without_table(saved: &FullDefinition, programs: &[&ProgramType]) -> Self {
+        let declared = match programs.last() {
+            Some(newest) => FullDefinition { def: newest.def.clone(), layout: Arc::clone(&newest.layout) },
+            None => {
+                let mut def = saved.def.clone();
+                def.options.ttl_ms = None;
+                FullDefinition { def, layout: Arc::new(saved.layout.with_expiry(None)) }
+            }
+        };
+        Self::new(&declared, programs)
+    }
+
     /// The definition without the rules that the cluster's table has lost, and with those that a running program relies on.
     pub(super) fn apply(&self, table: &FullDefinition) -> FullDefinition {
         let mut def = table.def.clone();

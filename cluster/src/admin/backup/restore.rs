@@ -129,9 +129,12 @@ fn new_table(
     let deployed = types.iter().filter(|(own, _)| own.is_deployed);
     let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
 
-    let live = destination.successor(table, &saved.def.name).filter(|_| !task.settings.exact_definition);
     let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
-    let rules = live.map(|live| ExpiryRules::new(&live, &declared));
+    let rules = match destination.successor(table, &saved.def.name) {
+        _ if task.settings.exact_definition => None,
+        Some(live) => Some(ExpiryRules::new(&live, &declared)),
+        None => destination.is_origin.then(|| ExpiryRules::without_table(&saved, &declared)),
+    };
     NewTable::new(saved, rules, &programs, destination.feature_level())
 }
 
@@ -309,7 +312,7 @@ impl<'a> Restore<'a> {
     /// Adds to a failure what a merge has written.
     fn with_merged(&self, cause: BackupFailure, received: &BTreeMap<TableName, Received>) -> BackupFailure {
         let mut written = Vec::new();
-        for planned in self.planned.iter().filter(|planned| matches!(planned.how, How::Merge { .. })) {
+        for planned in self.merged() {
             let table = &planned.def.name;
             match received.get(table) {
                 Some(Received { records, is_uncertain: true }) => {
@@ -321,10 +324,19 @@ impl<'a> Restore<'a> {
                 _ => {}
             }
         }
-        match written.is_empty() {
-            true => cause,
-            false => BackupFailure::PartlyMerged { cause: Box::new(cause), written: written.join(" and ") },
+        match cause {
+            cause if !written.is_empty() => {
+                BackupFailure::PartlyMerged { cause: Box::new(cause), written: written.join(" and ") }
+            }
+            BackupFailure::Node(error) if self.merged().next().is_some() => {
+                AdminError::new(error.kind, format!("{error}; no record was merged")).into()
+            }
+            cause => cause,
         }
+    }
+
+    fn merged(&self) -> impl Iterator<Item = &Planned> {
+        self.planned.iter().filter(|planned| matches!(planned.how, How::Merge { .. }))
     }
 
     /// Drops the hidden tables. The returned failure names those that could not be dropped.
@@ -349,6 +361,9 @@ impl<'a> Restore<'a> {
         warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
         for table in self.new_tables.values() {
             warnings.extend(warnings::of_table(table, destination));
+        }
+        for planned in self.merged() {
+            warnings.extend(warnings::of_merge(&planned.def, destination));
         }
 
         let report = RestoreReport {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use tabularaft_schema::__private::{Fit, losses};
+use tabularaft_schema::__private::{Fit, LossKind, losses};
+use tabularaft_schema::TableDef;
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
 use super::counters::Counters;
@@ -77,6 +78,21 @@ pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<Strin
     all.into_iter().map(|what| format!("table {name}: {what}")).collect()
 }
 
+/// The rules of the cluster's table that delete merged records. `saved` is the backup's definition under that table's name.
+pub(super) fn of_merge(saved: &TableDef, destination: &Destination) -> Vec<String> {
+    let live = destination.definition(&saved.name);
+    let rules = live.iter().flat_map(|live| kept_rules(live, saved));
+    rules.map(|what| format!("table {}: {what}", saved.name)).collect()
+}
+
+/// The rules of a table that stay, and delete records which the backup has.
+fn kept_rules(table: &FullDefinition, saved: &TableDef) -> Vec<String> {
+    let is_stricter = |ttl_ms: &u64| saved.options.ttl_ms.is_none_or(|saved_ms| saved_ms > *ttl_ms);
+    let by_age =
+        table.def.options.ttl_ms.filter(is_stricter).map(|ttl_ms| ttl_warning(table, ttl_ms, "table's"));
+    by_age.into_iter().chain(table.layout.expires().map(field_warning)).collect()
+}
+
 fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
     let saved = table.saved.layout.version();
     let result = table.result.layout.version();
@@ -93,26 +109,37 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
         ));
     }
     for loss in losses(live.borrowed(), table.result.borrowed(), &[]) {
-        let undo = loss.undo.map(|command| format!("; to undo that, run `{command}`"));
+        // Undoing a relaxed setting tightens it, for which `table set` wants a confirmation.
+        let undo = loss.undo.map(|command| {
+            let asks = loss.kind == LossKind::Harmless && command.starts_with("store-admin table set");
+            format!("; to undo that, run `{command}{}`", if asks { " --yes" } else { "" })
+        });
         all.push(format!("the restore {}{}", loss.what, undo.unwrap_or_default()));
+    }
+    // A new expiring field is among the losses.
+    if live.layout.expires().is_some() || table.result.layout.expires().is_none() {
+        all.extend(kept_rules(&table.result, &table.saved.def));
     }
     all
 }
 
 /// The rules by which a table that is new to the cluster deletes records.
 fn rules_in_force(table: &FullDefinition) -> Vec<String> {
-    let by_age = table.def.options.ttl_ms.map(|ttl_ms| {
-        format!(
-            "the backup's ttl deletes each record {} after the restore or its next write; to undo that, run `store-admin \
-             table set {} --ttl none`",
-            ttl_text(ttl_ms),
-            table.def.name
-        )
-    });
-    let by_field = table.layout.expires().map(|field| {
-        format!("each record is deleted at the time in its field {field}, at once if that time has passed")
-    });
-    by_age.into_iter().chain(by_field).collect()
+    let by_age = table.def.options.ttl_ms.map(|ttl_ms| ttl_warning(table, ttl_ms, "backup's"));
+    by_age.into_iter().chain(table.layout.expires().map(field_warning)).collect()
+}
+
+fn ttl_warning(table: &FullDefinition, ttl_ms: u64, whose: &str) -> String {
+    format!(
+        "the {whose} ttl deletes each record {} after the restore or its next write; to undo that, run `store-admin table \
+         set {} --ttl none`",
+        ttl_text(ttl_ms),
+        table.def.name
+    )
+}
+
+fn field_warning(field: &str) -> String {
+    format!("each record is deleted at the time in its field {field}, at once if that time has passed")
 }
 
 /// The rules of the backup that do not return.
@@ -122,7 +149,7 @@ fn withheld_rules(table: &NewTable) -> Vec<String> {
     let by_age = saved.def.options.ttl_ms.filter(is_relaxed).map(ttl_text).map(|ttl| {
         format!(
             "the backup's ttl of {ttl} has been removed or relaxed since, and does not return; to set it, run `store-admin \
-             table set {} --ttl {ttl}`",
+             table set {} --ttl {ttl} --yes`",
             result.def.name
         )
     });

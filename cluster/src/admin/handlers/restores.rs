@@ -116,7 +116,15 @@ async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<Survey, Adm
     }
 
     let cluster_id = system.cluster.as_ref().map_or(0, |cluster| cluster.id);
-    Ok(Survey { cluster_id, epoch: system.epoch(), feature_level: system.feature_level(), programs, silent })
+    let former_ids = system.recoveries.iter().map(|recovery| recovery.former_id).collect();
+    Ok(Survey {
+        cluster_id,
+        former_ids,
+        epoch: system.epoch(),
+        feature_level: system.feature_level(),
+        programs,
+        silent,
+    })
 }
 
 fn own_program(node: &NodeShared, replica: &Replica, tables: &[TableName]) -> Program {

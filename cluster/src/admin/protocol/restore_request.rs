@@ -77,6 +77,8 @@ impl RestoreRequest {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Survey {
     pub(crate) cluster_id: u128,
+    /// The ids that the cluster had before its recoveries.
+    pub(crate) former_ids: Vec<u128>,
     pub(crate) epoch: u16,
     pub(crate) feature_level: u8,
     /// Each program once, with the members that run it. The answering node comes first.
@@ -103,4 +105,42 @@ pub(crate) struct ProgramType {
     pub(crate) last_migration: u32,
     /// Whether the program has declared the table, and can use the one that is there. Only then does it migrate the backup.
     pub(crate) is_deployed: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_request_keeps_its_bytes() {
+        let name = || "t".parse::<TableName>().unwrap();
+        let table = || TableRef { name: name(), id: TableId(7) };
+        let member = "n@h".parse().unwrap();
+        let expires = vec![(table(), Some("e".to_owned()))];
+        let requests: [(RestoreRequest, &[u8]); 6] = [
+            (RestoreRequest::Survey(vec![name()]), b"\x00\x01\x01t"),
+            (RestoreRequest::Program(vec![name()]), b"\x01\x01\x01t"),
+            (RestoreRequest::RaiseEpoch { at_least: 3, not_before_unix_ms: 4 }, b"\x02\x03\x04"),
+            (
+                RestoreRequest::RaiseCounters { counters: vec![("s".into(), 5)], skip: 6 },
+                b"\x03\x01\x01s\x05\x06",
+            ),
+            (
+                RestoreRequest::Prepare { member, table: table(), takes: name(), options: Vec::new() },
+                b"\x04\x03n@h\x01t\x07\x01t\x00",
+            ),
+            (
+                RestoreRequest::Swap {
+                    swaps: Vec::new(),
+                    empty: vec![TableId(2)],
+                    checked: Vec::new(),
+                    expires,
+                },
+                b"\x05\x00\x01\x02\x00\x01\x01t\x07\x01\x01e",
+            ),
+        ];
+        for (request, bytes) in requests {
+            assert_eq!(postcard::to_stdvec(&request).unwrap(), bytes, "{request:?}");
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::Record;
+use tabularaft_schema::{Record, TableDef};
 
 use super::declare::refused;
 use crate::base::runtime;
@@ -24,6 +24,16 @@ pub(crate) struct Counter {
     #[key]
     pub(crate) name: String,
     pub(crate) last: u64,
+}
+
+impl Counter {
+    /// How many counters one request raises.
+    pub(crate) const PER_REQUEST: usize = 500;
+
+    /// Whether a table of this definition has counters as its records, whatever its name.
+    pub(crate) fn fits(def: &TableDef) -> bool {
+        Self::declaration().def.record_differences(def).is_empty()
+    }
 }
 
 /// The place of [`Counter::last`] among the fields.
@@ -123,22 +133,36 @@ pub(crate) async fn raise_counters(
     counters: Vec<Counter>,
     skip: i64,
 ) -> Result<(), TableError> {
-    Node { inner: Arc::clone(node) }.create_table::<Counter>().await?;
+    let handle = Node { inner: Arc::clone(node) };
+    handle.create_table::<Counter>().await?;
     let table = node.replica().ok_or(WriteError::Stopped)?.table_id(&Counter::declaration().def.name)?;
+    let copy = handle.table::<Counter>().ok();
 
     let mut ops = Vec::new();
-    for counter in counters {
-        let key = Bytes::from(counter.key().into_bytes());
-        let record = Bytes::from(counter.encode().map_err(refused)?);
-        let floor = i64::try_from(counter.last).unwrap_or(i64::MAX);
-        for (how, number) in [(Combine::Max, floor), (Combine::Add, skip)] {
+    for Counter { name, last } in counters {
+        // Counters only rise, so this node's copy proves that one is high enough. Their table may be read-only.
+        let known = copy.as_ref().and_then(|copy| copy.get(name.as_str()).ok()?).map(|known| known.last);
+        if skip == 0 && known >= Some(last) {
+            continue;
+        }
+        let first = Counter { name, last: 0 };
+        let key = Bytes::from(first.key().into_bytes());
+        let record = Bytes::from(first.encode().map_err(refused)?);
+
+        // A step is a signed number, so a counter above `i64::MAX` takes a second step.
+        let floor = i64::try_from(last).unwrap_or(i64::MAX);
+        let rest = last.saturating_sub(known.unwrap_or(0).max(floor.unsigned_abs()));
+        let rest = i64::try_from(rest).unwrap_or(i64::MAX);
+        for (how, number) in [(Combine::Max, floor), (Combine::Add, rest), (Combine::Add, skip)] {
             let number = Delta::Integer(number);
             let change = Update::Combine { field: LAST_FIELD, how, number, otherwise: Some(record.clone()) };
             ops.push(Op::Update { table, key: key.clone(), change });
         }
     }
 
-    let request = Request::transaction(Vec::new(), ops, None);
-    node.write(request, runtime::after(node.config.write_timeout())).await?;
+    if !ops.is_empty() {
+        let request = Request::transaction(Vec::new(), ops, None);
+        node.write(request, runtime::after(node.config.write_timeout())).await?;
+    }
     Ok(())
 }

@@ -37,14 +37,27 @@ async fn a_removed_ttl_returns_only_with_the_exact_definition() {
     admin.line(&format!("dump --all {file}.ndjson"));
     set_ttl(&node, "disc_word", None).await;
 
-    says(replace(&node, &saved).await.warnings.join("\n"), &["`store-admin table set disc_word --ttl 1h`"]);
+    says(
+        replace(&node, &saved).await.warnings.join("\n"),
+        &["`store-admin table set disc_word --ttl 1h --yes`"],
+    );
     admin.line(&format!("load --all {file}.ndjson --replace"));
     admin.line(&format!("restore {file} --into disc_word=beside"));
     assert_eq!(["disc_word", "beside"].map(|table| def_of(&node, table).options.ttl_ms), [None, None]);
 
+    node.rename_table(&name("disc_word"), &name("renamed")).await.unwrap();
+    admin.line(&format!("restore {file}"));
+    assert_eq!(def_of(&node, "disc_word").options.ttl_ms, None, "no table tells what became of the ttl");
+
     let said = admin.line(&format!("restore {file} --replace --exact-definition --json"));
     says(said, &["sets ttl to 1h", "`store-admin table set disc_word --ttl none`"]);
     assert_eq!(def_of(&node, "disc_word").options.ttl_ms, Some(HOUR_MS));
+
+    set_ttl(&node, "disc_word", Some(HOUR_MS / 2)).await;
+    says(
+        admin.line(&format!("restore {file} --merge --json")),
+        &["the table's ttl deletes each record 30m after"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

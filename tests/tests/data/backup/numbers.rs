@@ -1,5 +1,7 @@
 //! Sequences and record versions only rise, whichever way the records come back.
 
+use tabularaft::schema::TableOption;
+
 use super::*;
 use crate::records::support::{Admin, node, says};
 
@@ -31,6 +33,9 @@ async fn no_restore_into_the_same_cluster_rewinds_a_sequence_or_raises_the_epoch
         assert_eq!(next_id(&node).await, id);
     }
     assert_eq!(node.epoch().unwrap(), 0);
+
+    node.set_table_option(&name("tabularaft.sequence"), TableOption::ReadOnly(true)).await.unwrap();
+    node.restore(&saved.file, &replacing()).await.unwrap();
 
     let into = BTreeMap::from([(name("disc_word"), name("tabularaft.sequence"))]);
     let over_counters = RestoreOptions { tables: vec![name("disc_word")], into, ..replacing() };
