@@ -9,6 +9,7 @@ mod child;
 mod cluster;
 pub mod network;
 mod node;
+mod s3_server;
 mod skipped;
 pub mod wait;
 mod words;
@@ -19,6 +20,7 @@ pub use cluster::{
     start_cluster, static_seeds,
 };
 pub use node::{NodeProcess, poll};
+pub use s3_server::S3Server;
 pub use skipped::{has_program, skipped_without};
 pub use wait::{PATIENCE, eventually, retry, wait_for, wait_for_blocking};
 pub use words::Words;

@@ -9,3 +9,4 @@ mod s3;
 mod scheduled_backups;
 mod service_commands;
 mod shards;
+mod typed_drill;

@@ -1,89 +1,16 @@
 //! Scheduled backups to a real S3 server on loopback.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Write as _;
-use std::process::Command;
 
-use serde_json::{Value, json};
-use tabularaft_processes::network::reserved_port::ReservedPort;
+use serde_json::Value;
 use tabularaft_processes::{
-    NodeProcess, OwnedChild, PATIENCE, await_one_cluster, create_table, has_program, on_loopback, poll,
-    static_seeds, wait_for_blocking,
+    NodeProcess, PATIENCE, S3Server, await_one_cluster, create_table, poll, static_seeds, wait_for_blocking,
 };
 use tabularaft_tests::fleet::Writer;
 
-const KEY_ID: &str = "the-key-id";
-const KEY: &str = "the-secret-key";
 const LIST: &str = "backup-list s3://backups/shop";
 const SCHEDULE: &str = "[backup]\nto = 's3://backups/shop'\nevery = '2s'\nkeep = 2\n";
-
-/// It has the bucket `backups`.
-struct S3Server {
-    _process: OwnedChild,
-    endpoint: String,
-    _ports: Vec<ReservedPort>,
-    _dir: tempfile::TempDir,
-}
-
-impl S3Server {
-    fn start() -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let credentials = json!([{ "accessKey": KEY_ID, "secretKey": KEY }]);
-        let identity = json!({ "name": "test", "credentials": credentials, "actions": ["Admin"] });
-        fs::write(dir.path().join("s3.json"), json!({ "identities": [identity] }).to_string()).unwrap();
-        let mut command = Command::new("weed");
-        command.current_dir(&dir).env("TMPDIR", dir.path());
-        command.args(["server", "-ip=127.0.0.1", "-dir=.", "-master.telemetry=false"]);
-        command.args(["-master.volumeSizeLimitMB=256", "-volume.max=40", "-volume.minFreeSpace=0"]);
-        command.args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0"]);
-        let mut ports = Vec::new();
-        for part in ["s3", "master", "volume", "filer"] {
-            for flag in ["port", "port.grpc"] {
-                let port = ReservedPort::take().unwrap();
-                command.arg(format!("-{part}.{flag}={}", port.address().port()));
-                ports.push(port);
-            }
-        }
-        let server = Self {
-            _process: OwnedChild::spawn(&mut command).unwrap(),
-            endpoint: format!("http://{}", ports[0].address()),
-            _ports: ports,
-            _dir: dir,
-        };
-        wait_for_blocking("the bucket is made", 4 * PATIENCE, || server.request("PUT", "backups").is_some());
-        server
-    }
-
-    fn request(&self, method: &str, path: &str) -> Option<String> {
-        let mut curl = Command::new("curl");
-        curl.args(["--fail", "--noproxy", "*", "--max-time", "30", "--aws-sigv4", "aws:amz:us-east-1:s3"]);
-        curl.args(["-X", method, "--user", &format!("{KEY_ID}:{KEY}"), &format!("{}/{path}", self.endpoint)]);
-        let output = curl.output().unwrap();
-        output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
-    }
-
-    fn has_unfinished_upload(&self) -> bool {
-        self.request("GET", "backups?uploads=").unwrap().contains("<UploadId>")
-    }
-
-    /// Stopped nodes whose environment names this server and nothing else.
-    fn nodes(&self, count: usize) -> Vec<NodeProcess> {
-        let mut nodes = on_loopback(count);
-        let unset = std::env::vars()
-            .filter(|(name, _)| name.starts_with("AWS_"))
-            .map(|(name, _)| format!("--unset={name}"));
-        let set = [
-            format!("AWS_ENDPOINT_URL={}", self.endpoint),
-            format!("AWS_ACCESS_KEY_ID={KEY_ID}"),
-            format!("AWS_SECRET_ACCESS_KEY={KEY}"),
-        ];
-        let runner: Vec<_> = ["env".to_owned()].into_iter().chain(unset).chain(set).collect();
-        for node in &mut nodes {
-            node.runner.clone_from(&runner);
-        }
-        nodes
-    }
-}
 
 /// Fills the table `blob` with one record for each megabyte.
 fn fill(node: &NodeProcess, megabytes: usize) {
@@ -136,10 +63,7 @@ fn kill_uploader(server: &S3Server, nodes: &mut Vec<NodeProcess>) -> usize {
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn backups_in_s3_outlast_their_uploader_and_restore_a_cluster_that_has_lost_every_disk() {
-    if !has_program("weed") || !has_program("curl") {
-        return;
-    }
-    let server = S3Server::start();
+    let Some(server) = S3Server::start() else { return };
     let mut nodes = server.nodes(3);
     let seeds = static_seeds(&nodes);
     for node in &mut nodes {
@@ -155,7 +79,7 @@ fn backups_in_s3_outlast_their_uploader_and_restore_a_cluster_that_has_lost_ever
     let before = digests(&nodes[0]);
     let said =
         nodes[0].done("support gather -") + &nodes[0].process().output() + &nodes[1].process().output();
-    assert!(![KEY_ID, KEY, &server.endpoint].iter().any(|secret| said.contains(secret)));
+    assert!(![S3Server::KEY_ID, S3Server::KEY, &server.endpoint].iter().any(|secret| said.contains(secret)));
     drop(nodes);
     let mut new = server.nodes(1).remove(0);
     new.restart(&[]);
@@ -173,11 +97,8 @@ fn backups_in_s3_outlast_their_uploader_and_restore_a_cluster_that_has_lost_ever
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn a_large_backup_to_s3_adds_at_most_128_mib() {
-    if !has_program("weed") || !has_program("curl") {
-        return;
-    }
     let megabytes = std::env::var("BACKUP_MB").map_or(200, |text| text.parse().unwrap());
-    let server = S3Server::start();
+    let Some(server) = S3Server::start() else { return };
     let mut node = server.nodes(1).remove(0);
     node.restart(&[]);
     fill(&node, megabytes);

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 
 use serde_json::Value;
+use tabularaft_processes::command_on;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
@@ -17,7 +18,10 @@ pub(crate) struct Ran {
 }
 
 pub(crate) fn command(program: PathBuf, line: &str) -> Command {
-    let mut command = Command::new(program);
+    with_line(Command::new(program), line)
+}
+
+fn with_line(mut command: Command, line: &str) -> Command {
     command.args(line.split(' ')).env_remove("STORE_SECRET_FILE").env_remove("STORE_TIMEOUT");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
     command
@@ -28,7 +32,8 @@ pub(crate) async fn ctl(broker: &Broker, line: &str) -> Ran {
 }
 
 pub(crate) async fn ctl_with(broker: &Broker, line: &str, stdin: &str) -> Ran {
-    run(command(broker.program.clone(), &format!("ctl {line}")), broker, stdin).await
+    let program = command_on(&broker.runner, &broker.program);
+    run(with_line(program.into(), &format!("ctl {line}")), broker, stdin).await
 }
 
 pub(crate) async fn run(mut command: Command, broker: &Broker, stdin: &str) -> Ran {

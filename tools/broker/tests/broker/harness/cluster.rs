@@ -4,6 +4,7 @@ use std::ops::{Deref, DerefMut};
 use std::path::Path;
 
 use tabularaft::admin::NodeRole;
+use tabularaft_processes::S3Server;
 use tabularaft_tests::network::namespaces::Machines;
 
 use super::Broker;
@@ -26,12 +27,17 @@ impl Cluster {
 
     /// As [`Cluster::start`], with this build of the broker.
     pub(crate) async fn start_of(program: &Path, settings: &str) -> Self {
-        Self::start_in(None, program, settings).await
+        Self::start_in(None, program, &[], settings).await
+    }
+
+    /// As [`Cluster::start`], with the address and the credentials of this server in the environment.
+    pub(crate) async fn start_with_s3(server: &S3Server, settings: &str) -> Self {
+        Self::start_in(None, &Broker::program(), &server.runner(), settings).await
     }
 
     /// Each broker has a network namespace, so that links can be cut. `None`: the test is reported as skipped.
     pub(crate) async fn start_on_machines(settings: &str) -> Option<Self> {
-        Some(Self::start_in(Some(Network::start()?), &Broker::program(), settings).await)
+        Some(Self::start_in(Some(Network::start()?), &Broker::program(), &[], settings).await)
     }
 
     /// They are numbered from 0, in the order in which their brokers were added.
@@ -39,11 +45,12 @@ impl Cluster {
         &self.network.as_ref().expect("it was started on machines").machines
     }
 
-    async fn start_in(network: Option<Network>, program: &Path, settings: &str) -> Self {
+    async fn start_in(network: Option<Network>, program: &Path, runner: &[String], settings: &str) -> Self {
         let mut cluster = Self { brokers: Vec::new(), settings: settings.to_owned(), network };
         for _ in 0..3 {
             let broker = cluster.add();
             broker.program = program.to_owned();
+            broker.runner = runner.to_vec();
             broker.restart().await;
         }
         cluster.ready().await;

@@ -37,6 +37,8 @@ pub(crate) struct Broker {
     pub(crate) dir: TempDir,
     /// The program of the next start, and of `broker ctl`.
     pub(crate) program: PathBuf,
+    /// The words before that program, which set its environment.
+    pub(crate) runner: Vec<String>,
     machine: Machine,
     settings: Table,
     child: Option<OwnedChild>,
@@ -114,6 +116,7 @@ impl Broker {
             http,
             dir,
             program,
+            runner: Vec::new(),
             machine,
             settings,
             child: None,
@@ -136,7 +139,7 @@ impl Broker {
         assert!(self.child.is_none(), "{} runs already", self.name);
         let dir = self.dir.path();
         fs::write(dir.join("broker.toml"), pairs(&self.settings).join("\n")).unwrap();
-        let mut command = command_on(&self.machine.runner, &self.program);
+        let mut command = command_on(&[&self.machine.runner[..], &self.runner].concat(), &self.program);
         command.args(["run", "--config", "broker.toml"]).current_dir(dir);
         // These files outlast the process.
         let stdout = File::create(dir.join("stdout")).unwrap();

@@ -2,9 +2,9 @@
 
 use std::cell::Cell;
 use std::fs;
-use std::path::Path;
 
 use futures::future::join_all;
+use tabularaft_processes::S3Server;
 use tabularaft_tests::retry;
 
 use super::scale::size;
@@ -15,6 +15,7 @@ use crate::harness::packets::Publish;
 use crate::harness::{Broker, Client, Cluster, Options, PATIENCE, message};
 
 const ADMINISTRATIVE_ACTION: u8 = 0x98;
+const LOCATION: &str = "s3://backups/broker";
 
 /// A durable session that subscribes to the topic of its own name.
 async fn subscriber(broker: &Broker, id: &str) -> Client {
@@ -136,9 +137,8 @@ async fn the_tables_of_the_sessions_are_neither_merged_nor_replaced_one_by_one()
 }
 
 /// Waits until the backup that a restore would choose has this many queued messages.
-async fn until_backed_up(broker: &Broker, location: &Path, queued: usize) {
-    let dry_run =
-        format!("store restore {} --table queue --into queue=copy --dry-run --json", location.display());
+async fn until_backed_up(broker: &Broker, queued: usize) {
+    let dry_run = format!("store restore {LOCATION} --table queue --into queue=copy --dry-run --json");
     let has_all = async || {
         let ran = ctl(broker, &dry_run).await;
         ran.code == Some(0) && ran.json()["tables"][0]["records"] == queued
@@ -173,10 +173,10 @@ async fn reconnect_pair(brokers: &[Broker], number: usize, is_restore_begun: &Ce
 
 #[tokio::test]
 #[ignore = "`cargo xtask broker` runs it"]
-async fn three_brokers_that_lose_all_disks_are_founded_from_a_backup_and_deliver_its_messages_in_order() {
-    let location = tempfile::tempdir().unwrap();
-    let schedule = format!("backup = {{ to = {:?}, every = '2s', guard_forming = true }}", location.path());
-    let mut cluster = Cluster::start(&schedule).await;
+async fn three_brokers_that_lose_all_disks_are_founded_from_s3_and_deliver_the_queued_messages_in_order() {
+    let Some(server) = S3Server::start() else { return };
+    let schedule = format!("backup = {{ to = '{LOCATION}', every = '2s', guard_forming = true }}");
+    let mut cluster = Cluster::start_with_s3(&server, &schedule).await;
     let devices = size(9, 90);
     let queued = numbers(size(40, 400));
     join_all((0..devices).map(async |number| {
@@ -185,7 +185,7 @@ async fn three_brokers_that_lose_all_disks_are_founded_from_a_backup_and_deliver
         publish(&cluster[number / 3 % 3], &id, &queued).await;
     }))
     .await;
-    until_backed_up(&cluster[0], location.path(), devices * queued.len()).await;
+    until_backed_up(&cluster[0], devices * queued.len()).await;
 
     cluster.iter_mut().for_each(Broker::kill);
     for broker in cluster.iter_mut() {
@@ -207,7 +207,7 @@ async fn three_brokers_that_lose_all_disks_are_founded_from_a_backup_and_deliver
             assert_eq!(broker.readyz().await, Some(503));
         }
         is_restore_begun.set(true);
-        ctl(&cluster[0], &format!("cluster form --from {}", location.path().display())).await.done();
+        ctl(&cluster[0], &format!("cluster form --from {LOCATION}")).await.done();
     };
     let clients = join_all((0..devices).map(|number| reconnect_pair(&cluster, number, &is_restore_begun)));
     for received in tokio::join!(operator, clients).1 {

@@ -1,5 +1,7 @@
 //! The long runs of `cargo xtask`, and their node processes. Each command parses the arguments after its name.
 
+mod billing;
+
 use std::process::ExitCode;
 
 use tabularaft_tests::{chains, chaos, fleet, services, sim};
@@ -11,6 +13,7 @@ fn main() -> ExitCode {
         Some("chaos") => chaos::command(),
         Some("form") => fleet::command(),
         Some("services") => services::command(),
+        Some("node") => billing::command(),
         _ => {
             eprintln!("usage: trial sim|chains|chaos|form|services [--help]");
             ExitCode::from(2)
