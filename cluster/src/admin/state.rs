@@ -11,6 +11,7 @@ use tabularaft_store::{BackupPart, BackupSource, View};
 use tokio::sync::watch;
 
 use super::handlers::operations::Operations;
+use super::scheduled::BackupSchedule;
 use crate::base::budget::Share;
 use crate::base::executor::Executor;
 use crate::base::runtime;
@@ -35,7 +36,7 @@ pub(crate) struct AdminState {
     writes: watch::Sender<bool>,
     /// When a request that was refused for its rights was last logged.
     pub(super) refusal_logged: Mutex<Option<Instant>>,
-    pub(super) has_backup_schedule: AtomicBool,
+    pub(super) backup_schedule: OnceLock<BackupSchedule>,
     /// By this node's schedule, no backup has been verified for two intervals.
     pub(super) is_backup_overdue: AtomicBool,
     /// The sets of tables that the program lets a restore replace only together.
@@ -50,7 +51,7 @@ impl AdminState {
             backups: ViewLeases::new(BACKUPS_MAX, executor.clone()),
             writes: watch::Sender::new(false),
             refusal_logged: Mutex::default(),
-            has_backup_schedule: AtomicBool::new(false),
+            backup_schedule: OnceLock::new(),
             is_backup_overdue: AtomicBool::new(false),
             restore_groups: Mutex::default(),
         }

@@ -61,7 +61,48 @@ pub(crate) struct NodeShared {
     pub(crate) listeners: Mutex<Vec<Listener>>,
 }
 
+/// The fields of [`NodeShared`] that have no default.
+pub(crate) struct NodeParts {
+    pub(crate) name: NodeName,
+    pub(crate) config: NodeConfig,
+    pub(crate) transport: TransportConfig,
+    pub(crate) listen_address: SocketAddr,
+    pub(crate) advertise: String,
+    pub(crate) storage: NodeStorage,
+    pub(crate) wiring: &'static Wiring,
+    pub(crate) membership: MembershipState,
+    pub(crate) coordination: Coordination,
+}
+
 impl NodeShared {
+    /// A node without a replica, listeners, hooks or record types.
+    pub(crate) fn new(parts: NodeParts) -> Self {
+        Self {
+            started: crate::base::runtime::now(),
+            tasks: Tasks::new(&parts.transport.runtimes),
+            admin: crate::admin::AdminState::new(&parts.transport.runtimes.own),
+            name: parts.name,
+            config: parts.config,
+            transport: parts.transport,
+            listen_address: parts.listen_address,
+            advertise: Mutex::new(parts.advertise),
+            storage: parts.storage,
+            wiring: parts.wiring,
+            membership: parts.membership,
+            coordination: parts.coordination,
+            hint: None,
+            lifecycle: LifecycleHub::new(),
+            cycle: Arc::default(),
+            stopping: watch::Sender::new(false),
+            stopped: watch::Sender::new(None),
+            record_types: Arc::default(),
+            replica: ArcSwapOption::empty(),
+            former_store: ArcSwapOption::empty(),
+            reopening_failure: Mutex::default(),
+            listeners: Mutex::default(),
+        }
+    }
+
     pub(crate) fn runtimes(&self) -> &Runtimes {
         &self.transport.runtimes
     }

@@ -37,12 +37,15 @@ struct BackupGuard {
 impl BackupGuard {
     async fn check(self: Arc<Self>) -> Result<(), String> {
         let Self { location, name, cluster } = &*self;
-        match location.has_backups_of(cluster).await {
-            Ok(false) => Ok(()),
-            Ok(true) => Err(format!("{name} has backups of the cluster {cluster}; {WAYS_TO_FORM}")),
-            Err(failure) => {
-                Err(format!("{name} may have backups, and cannot be listed: {failure}; {WAYS_TO_FORM}"))
+        match location.any_backup_of(cluster).await {
+            Ok(None) => Ok(()),
+            Ok(Some(file)) => {
+                Err(format!("{name} has backups of the cluster {cluster}, such as {file}; {WAYS_TO_FORM}"))
             }
+            Err(failure) => Err(format!(
+                "{name} may have backups: {failure}; mount that location before the node starts, or create it empty for a \
+                 first deployment; {WAYS_TO_FORM}"
+            )),
         }
     }
 }

@@ -3,16 +3,12 @@
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
-use arc_swap::ArcSwapOption;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_schema::NodeName;
 use tabularaft_store::feature_level;
-use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use crate::base::executor::Executor;
-use crate::base::runtime;
-use crate::base::runtimes::Tasks;
 use crate::coordination::services::server::ServicesSession;
 use crate::coordination::state::Coordination;
 use crate::engine::error::StartError;
@@ -25,7 +21,7 @@ use crate::membership::formation::restraint::FoundingRestore;
 use crate::membership::formation::state::Formation;
 use crate::membership::state::MembershipState;
 use crate::node::handle::Node;
-use crate::node::shared::NodeShared;
+use crate::node::shared::{NodeParts, NodeShared};
 use crate::node::storage::NodeStorage;
 use crate::server::advertise::to_advertise;
 use crate::server::background::WIRING;
@@ -59,29 +55,22 @@ pub(crate) async fn listen(
         Listener::bind(&builder.listen, transport.clone(), admission.clone(), admission.clone()).await?;
     let listen_address = listener.local_addr();
     let advertise = to_advertise(builder.advertise.as_deref(), &name, listen_address)?;
-    let inner = Arc::new(NodeShared {
+    let parts = NodeParts {
         name,
-        started: runtime::now(),
-        config: builder.config.clone(),
+        config: config.clone(),
         transport,
         listen_address,
-        advertise: Mutex::new(advertise),
+        advertise,
+        storage,
         wiring: &WIRING,
         membership: MembershipState::new(formation, join_checks, builder.held_tables.clone()),
         coordination,
-        stopped: watch::Sender::new(None),
-        tasks: Tasks::new(runtimes),
+    };
+    let inner = Arc::new(NodeShared {
         hint: join.as_deref().map(|peer| JoinPeer::of(peer).address.to_owned()),
-        storage,
         lifecycle: builder.lifecycle.clone(),
-        cycle: Arc::new(AsyncMutex::new(())),
-        stopping: watch::Sender::new(false),
-        admin: crate::admin::AdminState::new(&runtimes.own),
-        record_types: Arc::default(),
-        replica: ArcSwapOption::empty(),
-        former_store: ArcSwapOption::empty(),
-        reopening_failure: Default::default(),
         listeners: Mutex::new(vec![listener]),
+        ..NodeShared::new(parts)
     });
     *admission.node.lock() = Arc::downgrade(&inner);
     Ok(inner)

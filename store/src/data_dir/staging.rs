@@ -47,12 +47,15 @@ impl DataDir {
     }
 
     /// Makes the staged data, whose node has stopped, the data of this directory. After a crash, the next open finds all of
-    /// that data in place, or none.
+    /// that data in place, or none. After an error, the same call may be made again.
     ///
     /// # Errors
     /// [`DataDirError::Io`].
     pub fn adopt_staged(&self) -> Result<(), DataDirError> {
-        self.take_in(&self.staged_dir())
+        match self.kind(&self.staged_dir())? {
+            Some(_) => self.take_in(&self.staged_dir()),
+            None => self.resolve_interrupted_retirement(),
+        }
     }
 
     /// Deletes the marker with its content, once the node has a cluster.

@@ -1,12 +1,19 @@
-//! Clusters that are formed from a backup.
+//! Clusters that continue a lost cluster: formed from a backup, or recovered from a survivor.
 
 use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tabularaft::discovery::Form;
-use tabularaft::{BackupOptions, BackupSchedule, FoundingOptions, Node, NodeBuilder, Record};
+use tabularaft::recover::Survivor;
+use tabularaft::schema::TableOption;
+use tabularaft::{
+    BackupOptions, BackupSchedule, FoundingOptions, Node, NodeBuilder, Record, RestoreOptions,
+    RestoreSettings,
+};
 use tabularaft_tests::{PATIENCE, eventually};
+
+use crate::records::support::{def_of, says};
 
 const ORDERS: u64 = 3_000;
 
@@ -60,6 +67,35 @@ async fn lost_cluster(dir: &Path) -> (FoundingOptions, u64) {
     let version = orders.get_versioned(1).unwrap().unwrap().version;
     node.shutdown().await;
     (FoundingOptions::new(file.to_string_lossy()), version)
+}
+
+/// The backup that is under way may lack records, so this waits for the backup after that.
+async fn until_backed_up(node: &Node) {
+    let mut seen = std::collections::BTreeSet::from([node.metrics().last_backup_unix_ms]);
+    eventually("two more backups are verified", PATIENCE, || {
+        seen.insert(node.metrics().last_backup_unix_ms);
+        seen.len() > 2
+    })
+    .await;
+}
+
+fn each_second(folder: &Path) -> BackupSchedule {
+    let mut schedule = BackupSchedule::new(folder.to_string_lossy());
+    schedule.every = Duration::from_secs(1);
+    schedule
+}
+
+/// Stops a node whose data is in `dir`, and starts it as the survivor of its cluster.
+async fn recovered(node: Node, dir: &Path) -> Node {
+    let name = node.name().clone();
+    node.shutdown().await;
+    let survivor = Survivor::open(&dir.join(name.to_string())).unwrap();
+    let plan = survivor.plan(std::slice::from_ref(&name)).unwrap();
+    survivor.recover(&plan).unwrap();
+
+    let node = builder(name.as_ref(), Some(dir)).start().await.unwrap();
+    node.wait_for_tables(&[], PATIENCE).await.unwrap();
+    node
 }
 
 async fn why_not_ready(node: &Node) -> String {
@@ -135,19 +171,16 @@ async fn after_a_failed_restore_a_node_forms_no_empty_cluster_by_itself() {
 async fn the_guard_lets_only_the_first_cluster_of_a_name_form_by_itself() {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("backups");
-    let mut schedule = BackupSchedule::new(folder.to_string_lossy());
-    schedule.every = Duration::from_secs(1);
+    let mut schedule = each_second(&folder);
     schedule.guard_forming = true;
 
+    let unmounted = builder("n1@localhost", None).backups(schedule.clone()).start().await.unwrap();
+    says(why_not_ready(&unmounted).await, &["may have backups", "first deployment", "cluster form"]);
+    unmounted.shutdown().await;
+
+    std::fs::create_dir(&folder).unwrap();
     let first = filled(builder("n1@localhost", None).backups(schedule.clone())).await;
-    let filled_at = first.metrics().last_backup_unix_ms;
-    // The backup that was under way may lack records.
-    let mut seen = std::collections::BTreeSet::from([filled_at]);
-    eventually("two more backups are verified", PATIENCE, || {
-        seen.insert(first.metrics().last_backup_unix_ms);
-        seen.len() > 2
-    })
-    .await;
+    until_backed_up(&first).await;
     first.shutdown().await;
 
     let second = builder("n1@localhost", Some(dir.path())).backups(schedule.clone()).start().await.unwrap();
@@ -160,4 +193,75 @@ async fn the_guard_lets_only_the_first_cluster_of_a_name_form_by_itself() {
     empty.form_cluster().await.unwrap();
     empty.wait_for_tables(&[], PATIENCE).await.unwrap();
     empty.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founder_that_restarts_alone_names_the_restore_that_fills_its_ram_tables() {
+    let dir = tempfile::tempdir().unwrap();
+    let (options, _) = lost_cluster(dir.path()).await;
+    let founder = builder("n1@localhost", Some(dir.path())).form(Form::Never).start().await.unwrap();
+    founder.form_cluster_from(options.clone()).await.unwrap();
+    founder.shutdown().await;
+
+    let restarted = builder("n1@localhost", Some(dir.path())).start().await.unwrap();
+    let refused = restarted.form_cluster_from(options.clone()).await.unwrap_err();
+    says(refused, &["empty ram tables", "restore LOCATION --table"]);
+
+    let routes = RestoreOptions { tables: vec!["founded_route".parse().unwrap()], ..Default::default() };
+    restarted.restore(&options.location, &routes).await.unwrap();
+    assert!(restarted.table::<Route>().unwrap().contains(1).unwrap());
+    restarted.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founding_from_a_file_rises_above_the_backups_beside_it_and_in_the_scheduled_location() {
+    let dir = tempfile::tempdir().unwrap();
+    let (options, _) = lost_cluster(dir.path()).await;
+    let scheduled = tempfile::tempdir().unwrap();
+
+    // Each founder leaves a backup with its own epoch, which the next founder must find.
+    for (epoch, folder) in [(1, dir.path()), (2, scheduled.path()), (3, scheduled.path())] {
+        let founder = builder("n1@localhost", None).form(Form::Never);
+        let founder = if epoch == 3 { founder.backups(each_second(folder)) } else { founder };
+        let founder = founder.start().await.unwrap();
+        founder.form_cluster_from(options.clone()).await.unwrap();
+        assert_eq!(founder.epoch().unwrap(), epoch);
+
+        founder.backup(folder.join(format!("{epoch}.backup")), &BackupOptions::default()).await.unwrap();
+        founder.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_from_before_a_recovery_is_of_the_same_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("before.backup");
+    let orders = "founded_order".parse().unwrap();
+    let node = filled(builder("n1@localhost", Some(dir.path()))).await;
+    node.set_table_option(&orders, TableOption::TtlMs(Some(86_400_000))).await.unwrap();
+    node.backup(&file, &BackupOptions::default()).await.unwrap();
+
+    let node = recovered(node, dir.path()).await;
+    node.drop_table(&orders).await.unwrap();
+    let settings = RestoreSettings::from(RestoreOptions { tables: vec![orders], ..Default::default() });
+    let warnings = node.restore_with(&file, &settings).await.unwrap().warnings.join("\n");
+    assert!(!warnings.contains("may come again"), "{warnings}");
+    assert_eq!(def_of(&node, "founded_order").options.ttl_ms, None);
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_continue_after_a_recovery_and_warn_of_a_table_that_it_has_emptied() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut schedule = each_second(&dir.path().join("backups"));
+    schedule.keep = 1;
+    let node = filled(builder("n1@localhost", Some(dir.path())).backups(schedule.clone())).await;
+    until_backed_up(&node).await;
+
+    let node = recovered(node, dir.path()).await;
+    node.schedule_backups(schedule).unwrap();
+    until_backed_up(&node).await;
+    let warnings = node.status().await.unwrap().warnings.join("\n");
+    says(warnings, &["table founded_route has become empty"]);
+    node.shutdown().await;
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_store::BackupReader;
 
 use super::staged_node::StagedNode;
 use crate::admin::backup::feed::blocking;
@@ -18,7 +19,7 @@ use crate::admin::scheduled::{BackupLocation, ChosenBackup};
 use crate::admin::{AdminClient, AdminError, is_unknown_request};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
-use crate::membership::changes::incarnation::start_replica;
+use crate::membership::changes::incarnation::start_with_retries;
 use crate::membership::formation::autocluster::{check_founder, check_no_peer_has_cluster};
 use crate::membership::formation::restraint::FoundingRestore;
 use crate::node::handle::Node;
@@ -28,6 +29,9 @@ use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
 
 const STOPPED: &str = "this node was stopped";
+/// The founder alone has the ram tables until a peer has joined.
+const RAM_TABLES_WAY_OUT: &str = "a founder that restarts after its restore and before a peer has joined has empty ram tables; \
+    `store-admin restore LOCATION --table TABLE` fills such a table from the backup";
 
 /// # Forming a cluster from a backup
 impl Node {
@@ -41,7 +45,8 @@ impl Node {
     /// # Errors
     ///
     /// Refused if this node or one of its peers is or was in a cluster. After a restore that has failed, or whose
-    /// process has ended, the node forms no cluster by itself: call this again, or [`Node::form_cluster`].
+    /// process has ended, the node forms no cluster by itself: call this again, or [`Node::form_cluster`]. If the process
+    /// ends after the restore and before a peer has joined, the ram tables are empty; [`Node::restore`] fills them.
     ///
     /// # Cancel safety
     ///
@@ -123,7 +128,11 @@ impl Founding {
     }
 
     async fn prepare(&self) -> Result<Source, BackupFailure> {
-        check_founder(&self.node).map_err(AdminError::refused)?;
+        // The caller may be repeating a command whose answer it has never got.
+        check_founder(&self.node).map_err(|why| match self.node.storage.identity() {
+            Some(_) => AdminError::refused(format!("{why}; {RAM_TABLES_WAY_OUT}")),
+            None => AdminError::refused(why),
+        })?;
         check_no_peer_has_cluster(&self.node).await.map_err(AdminError::refused)?;
 
         let FoundingOptions { location, cluster, until_unix_ms, instance_credentials, .. } = &self.options;
@@ -170,10 +179,10 @@ impl Founding {
         let former = staged.stop().await;
 
         match restored {
-            Ok(outcome) => {
-                staged.hand_over(&self.node).await.map_err(AdminError::internal)?;
-                Ok((outcome, former))
-            }
+            Ok(outcome) => match staged.hand_over(&self.node).await {
+                true => Ok((outcome, former)),
+                false => Err(AdminError::refused(STOPPED).into()),
+            },
             Err(failure) => {
                 staged.discard(&self.node).await;
                 Err(failure)
@@ -186,12 +195,10 @@ impl Founding {
         staged: &StagedNode,
         source: Source,
     ) -> Result<RestoreOutcome, BackupFailure> {
-        let mut settings = RestoreSettings::from(RestoreOptions::default());
-        settings.skip_ids = self.options.skip_ids;
-        settings.epoch = self.options.epoch;
-
         let (location, chosen) = match source {
-            Source::File(file) => return staged.restore(&file, &settings).await,
+            Source::File(file) => {
+                return self.restore_file(staged, &file, &BackupLocation::beside(&file), 0).await;
+            }
             Source::Scheduled(location, chosen) => (location, chosen),
         };
         tracing::info!(name = chosen.backup.name, "this node forms a cluster from a backup");
@@ -200,8 +207,8 @@ impl Founding {
             None => Path::new(&self.options.location).join(&chosen.backup.name),
         };
 
-        settings.highest_backup_epoch = chosen.highest_epoch;
-        let mut outcome = staged.restore(&file, &settings).await.map_err(|failure| match failure {
+        let restored = self.restore_file(staged, &file, &location, chosen.highest_epoch).await;
+        let mut outcome = restored.map_err(|failure| match failure {
             BackupFailure::File(error) => {
                 BackupFailure::Location(format!("{error}; --at chooses an earlier backup"))
             }
@@ -211,22 +218,47 @@ impl Founding {
         Ok(outcome)
     }
 
+    /// The file's cluster may have been recovered or restored later. So the epoch rises above that of each backup with the same
+    /// cluster name, in the location that the file is from and in the location of this node's schedule.
+    async fn restore_file(
+        &self,
+        staged: &StagedNode,
+        file: &Path,
+        origin: &BackupLocation,
+        known_epoch: u16,
+    ) -> Result<RestoreOutcome, BackupFailure> {
+        let path = file.to_owned();
+        let header =
+            blocking(move || BackupReader::open(&path).map(|reader| reader.header().clone())).await??;
+
+        let mut settings = RestoreSettings::from(RestoreOptions::default());
+        settings.skip_ids = self.options.skip_ids;
+        settings.epoch = self.options.epoch;
+        settings.highest_backup_epoch = known_epoch;
+
+        let schedule = self.node.admin.backup_schedule.get().filter(|it| it.to != self.options.location);
+        let scheduled =
+            schedule.map(|it| BackupLocation::open(&it.to, it.instance_credentials)).transpose()?;
+        let mut warnings = Vec::new();
+        for location in std::iter::once(origin).chain(&scheduled) {
+            let found = location.highest_epoch_of(&header.cluster_name).await;
+            settings.highest_backup_epoch = settings.highest_backup_epoch.max(found.epoch);
+            warnings.extend(found.warning);
+        }
+
+        let mut outcome = staged.restore(file, &settings).await?;
+        outcome.warnings.extend(warnings);
+        Ok(outcome)
+    }
+
     /// Starts the founder on the restored data.
     async fn serve(&self, former: Option<Arc<Replica>>) -> Result<(), BackupFailure> {
         let node = &self.node;
-        let start = || -> BoxFuture<'_, _> {
-            Box::pin(async {
-                // A failed attempt may have left a replica.
-                if node.replica().is_some() {
-                    node.suspend_replica().await;
-                }
-                let replica = start_replica(node, former.as_deref()).await?;
-                readiness::settle_alone(node, &replica, true).await;
-                Ok(())
-            })
-        };
-        if !node.persist("starting on the restored data", start).await {
-            return Err(AdminError::refused(STOPPED).into());
+        if !start_with_retries(node, former.as_deref()).await {
+            return Err(AdminError::refused(format!("{STOPPED}; {RAM_TABLES_WAY_OUT}")).into());
+        }
+        if let Some(replica) = node.replica() {
+            readiness::settle_alone(node, &replica, true).await;
         }
 
         node.membership.formation.wake.notify_one();

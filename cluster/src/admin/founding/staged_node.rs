@@ -6,13 +6,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use arc_swap::ArcSwapOption;
-use parking_lot::Mutex;
-use tokio::sync::watch;
+use futures::future::BoxFuture;
 
+use crate::admin::AdminError;
 use crate::admin::backup::{BackupFailure, RestoreOutcome, RestoreSettings, restore_file};
-use crate::admin::{AdminError, AdminState};
-use crate::base::runtimes::Tasks;
 use crate::coordination::state::Coordination;
 use crate::data::ddl::boot_tables;
 use crate::engine::config::node::NodeConfig;
@@ -22,9 +19,8 @@ use crate::membership::changes::incarnation::found;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::formation::state::Formation;
 use crate::membership::state::MembershipState;
-use crate::node::lifecycle::LifecycleHub;
 use crate::node::running::on_disk;
-use crate::node::shared::NodeShared;
+use crate::node::shared::{NodeParts, NodeShared};
 
 pub(super) struct StagedNode(Arc<NodeShared>);
 
@@ -38,30 +34,19 @@ impl StagedNode {
             Formation::new(&founder.name, &config, None, false).map_err(StartError::Configuration)?;
         let join_checks = JoinChecks::new(&config, &transport, &[]).map_err(StartError::Configuration)?;
 
-        Ok(Self(Arc::new(NodeShared {
+        let parts = NodeParts {
             name: founder.name.clone(),
-            started: founder.started,
             listen_address: founder.listen_address,
-            advertise: Mutex::new(founder.advertise()),
+            advertise: founder.advertise(),
             wiring: founder.wiring,
-            record_types: Arc::clone(&founder.record_types),
             membership: MembershipState::new(formation, join_checks, None),
             coordination: Coordination::new(&founder.name, &config, &transport),
-            admin: AdminState::new(&founder.executor()),
-            tasks: Tasks::new(founder.runtimes()),
-            lifecycle: LifecycleHub::new(),
-            hint: None,
-            cycle: Arc::default(),
-            stopping: watch::Sender::new(false),
-            stopped: watch::Sender::new(None),
-            replica: ArcSwapOption::empty(),
-            former_store: ArcSwapOption::empty(),
-            reopening_failure: Mutex::default(),
-            listeners: Mutex::default(),
             storage,
             config,
             transport,
-        })))
+        };
+        let record_types = Arc::clone(&founder.record_types);
+        Ok(Self(Arc::new(NodeShared { record_types, ..NodeShared::new(parts) })))
     }
 
     /// Founds a cluster of one node, and restores the backup there.
@@ -96,8 +81,14 @@ impl StagedNode {
         }
     }
 
-    /// Makes the data of this stopped node the founder's.
-    pub(super) async fn hand_over(self, founder: &Arc<NodeShared>) -> Result<(), StartError> {
-        on_disk(founder, move |founder| founder.storage.adopt(&self.0.storage)).await
+    /// Makes the data of this stopped node the founder's. Returns false if the founder is stopped before that.
+    ///
+    /// A failed attempt is repeated, since it may have moved some files: no other founding and no join may begin on those.
+    pub(super) async fn hand_over(self, founder: &Arc<NodeShared>) -> bool {
+        let adopt = || -> BoxFuture<'_, _> {
+            let staged = Arc::clone(&self.0);
+            Box::pin(on_disk(founder, move |founder| founder.storage.adopt(&staged.storage)))
+        };
+        founder.persist("taking over the restored data", adopt).await
     }
 }

@@ -30,18 +30,22 @@ impl Folder {
 }
 
 impl BackupStorage for Folder {
-    fn exists(&self) -> Done<'_, bool> {
-        Box::pin(self.with("list", |folder| folder.try_exists()))
-    }
-
     fn list(&self) -> Done<'_, Vec<(String, u64)>> {
         Box::pin(self.with("list", |folder| {
-            let entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
-            // Another cluster may delete one of its files meanwhile.
-            let sized = |entry: &fs::DirEntry| {
-                Some((entry.file_name().into_string().ok()?, entry.path().metadata().ok()?.len()))
-            };
-            Ok(entries.iter().filter_map(sized).collect())
+            let mut files = Vec::new();
+            for entry in fs::read_dir(folder)? {
+                let entry = entry?;
+                let Ok(name) = entry.file_name().into_string() else { continue };
+                match entry.path().metadata() {
+                    Ok(metadata) if metadata.is_file() => files.push((name, metadata.len())),
+                    // Left out, a backup would count as deleted. Another cluster may really delete a file meanwhile.
+                    Err(error) if error.kind() != io::ErrorKind::NotFound && name.contains(".backup") => {
+                        return Err(io::Error::new(error.kind(), format!("{name}: {error}")));
+                    }
+                    _ => {}
+                }
+            }
+            Ok(files)
         }))
     }
 

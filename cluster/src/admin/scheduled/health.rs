@@ -19,8 +19,9 @@ pub(crate) fn problem(node: &NodeShared, view: &View) -> Option<String> {
     BackupRecord::of(view).problem.or_else(|| {
         node.admin.is_backup_overdue.load(Ordering::Relaxed).then(|| {
             format!(
-                "no scheduled backup has been verified in the last two intervals; the job {BACKUP_JOB} needs a quorum, and a \
-                 member that has the schedule and holds all tables; see `store-admin singletons list`"
+                "no scheduled backup has been verified in the last two intervals; if the cluster was down, the next backup \
+                 follows by itself; otherwise check with `store-admin singletons list` that a member with the schedule and \
+                 all tables runs the job {BACKUP_JOB}"
             )
         })
     })
@@ -34,7 +35,7 @@ pub(crate) fn warnings(node: &NodeShared, view: &View) -> Vec<String> {
 
 /// A node with a schedule is no candidate while it lacks a table.
 fn is_scheduled(node: &NodeShared, view: &View) -> bool {
-    node.admin.has_backup_schedule.load(Ordering::Relaxed) || BackupRecord::has_candidate(view)
+    node.admin.backup_schedule.get().is_some() || BackupRecord::has_candidate(view)
 }
 
 /// Before the first good backup, the time counts for which this node has been a member with a schedule.

@@ -55,7 +55,7 @@ impl Node {
             ));
         }
         let location = BackupLocation::open(&schedule.to, schedule.instance_credentials)?;
-        if self.inner.admin.has_backup_schedule.swap(true, Ordering::Relaxed) {
+        if self.inner.admin.backup_schedule.set(schedule.clone()).is_err() {
             return Err(BackupFailure::Setting("this node has a schedule for backups already".to_owned()));
         }
         let job = Arc::new(Job { schedule, rotation: Rotation::new(location) });
@@ -163,7 +163,10 @@ impl Job {
             "a scheduled backup is stored and verified"
         );
 
-        let pruned = runtime::unless(context.stopping(), self.rotation.prune(&backup, &self.schedule)).await;
+        let former_ids: Vec<_> =
+            store_view(node)?.system().recoveries.iter().map(|it| it.former_id).collect();
+        let pruning = self.rotation.prune(&backup, &former_ids, &self.schedule);
+        let pruned = runtime::unless(context.stopping(), pruning).await;
         record.good_unix_ms = Some(now_ms);
         record.problem = None;
         match pruned {

@@ -13,7 +13,7 @@ use super::listing::{Listing, in_order};
 use super::place::Place;
 use super::retention::HistoryEntry;
 use super::storage::BackupStorage;
-use super::stored::{StoredBackup, plain};
+use super::stored::StoredBackup;
 use super::verification::read_header;
 use crate::admin::backup::BackupFailure;
 use crate::base::debug::impl_debug;
@@ -78,13 +78,10 @@ impl BackupLocation {
         Ok(in_order(backups))
     }
 
-    /// Whether there is a backup of a cluster with this name, verified or not.
-    pub(crate) async fn has_backups_of(&self, cluster_name: &str) -> Result<bool, BackupFailure> {
-        if !self.storage.exists().await? {
-            return Ok(false);
-        }
-        let cluster = plain(cluster_name);
-        Ok(self.listing().await?.backups.iter().any(|backup| backup.cluster == cluster))
+    /// The folder that has this file.
+    pub(crate) fn beside(file: &Path) -> Self {
+        let folder = file.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
+        Self { text: folder.display().to_string(), storage: Arc::new(Folder(folder.to_owned())), named: None }
     }
 
     /// Copies a backup into a folder, for [`Node::restore`](crate::Node::restore), and returns the path of the copy.

@@ -10,6 +10,7 @@ pub(crate) mod health;
 mod job;
 mod listing;
 mod location;
+mod namesakes;
 mod place;
 mod retention;
 mod rotation;

@@ -89,14 +89,16 @@ impl Rotation {
     }
 
     /// Deletes those backups of the new backup's cluster that the schedule does not keep. Returns a warning for the status.
+    /// `former_ids` are the ids that the cluster had before its recoveries, the oldest first.
     pub(super) async fn prune(
         &self,
         new: &StoredBackup,
+        former_ids: &[u128],
         schedule: &BackupSchedule,
     ) -> Result<Option<String>, BackupFailure> {
         let mut listing = self.location.listing().await?;
-        let known = std::mem::take(&mut *self.history.lock());
-        let (known, damaged_markers) = self.location.history(&listing, new, &known).await?;
+        let cached = std::mem::take(&mut *self.history.lock());
+        let (known, damaged_markers) = self.location.history(&listing, new, &cached).await?;
         if !damaged_markers.is_empty() {
             for name in &damaged_markers {
                 self.location.storage.delete(name).await?;
@@ -115,8 +117,31 @@ impl Rotation {
                 failures.extend(self.delete_unless_kept(entry, place, &retention).await.err());
             }
         }
-        *self.history.lock() = history;
-        failures.into_iter().chain(unverifiable).next().map_or(Ok(retention.warning), Err)
+
+        // After the deletions: the backups of former ids count for the warning, and are never deleted.
+        let mut whole = self.former_history(&listing, former_ids, &cached).await?;
+        whole.extend(history);
+        let warning = Retention::of(&whole, schedule).warning;
+        *self.history.lock() = whole;
+        failures.into_iter().chain(unverifiable).next().map_or(Ok(warning), Err)
+    }
+
+    /// The histories of these cluster ids, one after the other.
+    async fn former_history(
+        &self,
+        listing: &Listing,
+        former_ids: &[u128],
+        known: &[HistoryEntry],
+    ) -> Result<Vec<HistoryEntry>, BackupFailure> {
+        let mut history = Vec::new();
+        for id in former_ids {
+            let id = format!("{id:032x}");
+            let verified = listing.backups.iter().filter(|it| it.verified && it.cluster_id == id);
+            if let Some(last) = verified.max_by_key(|it| it.order_key()) {
+                history.extend(self.location.history(listing, last, known).await?.0);
+            }
+        }
+        Ok(history)
     }
 
     /// Marks each whole backup of this cluster that has no marker, and deletes each damaged one. A backup that cannot be read

@@ -86,7 +86,7 @@ impl Site {
         let pieces = stream::iter([Ok(Bytes::from(file(&header, is_damaged)))]).boxed();
         let new =
             self.rotation.store(&before, StoredBackup::new(&header, unix_ms, 1), &header, pieces).await?;
-        self.rotation.prune(&new, &BackupSchedule { keep: 3, ..BackupSchedule::new("") }).await.map(drop)
+        self.rotation.prune(&new, &[], &BackupSchedule { keep: 3, ..BackupSchedule::new("") }).await.map(drop)
     }
 
     /// As release 0.1.2 has stored a backup. Returns its name.
@@ -205,16 +205,36 @@ async fn another_cluster_of_the_name_keeps_its_backups_and_counts_for_the_epoch(
 }
 
 #[tokio::test]
-async fn a_missing_folder_has_no_backups_and_one_that_cannot_be_listed_is_a_failure() {
+async fn scheduled_and_manual_backups_of_a_name_are_found_and_a_missing_folder_is_a_failure() {
     let site = Site::new();
-    let name = site.put_unmarked(&header(1), 1, false);
-    assert!(site.rotation.location.has_backups_of("shop").await.unwrap());
-    assert!(!site.rotation.location.has_backups_of("mail").await.unwrap());
+    let location = &site.rotation.location;
+    let scheduled = site.put_unmarked(&BackupHeader { recoveries: 2, ..header(1) }, 1, false);
+    let mail = BackupHeader { cluster_name: "mail".into(), recoveries: 7, ..header(1) };
+    fs::write(site.dir.path().join("monday.backup"), file(&mail, false)).unwrap();
+    fs::write(site.dir.path().join("notes.backup"), "this is no backup of any cluster").unwrap();
+    fs::create_dir(site.dir.path().join("old.backup")).unwrap();
 
-    let missing = BackupLocation::open(&site.dir.path().join("missing").to_string_lossy(), false).unwrap();
-    assert!(!missing.has_backups_of("shop").await.unwrap());
-    fs::rename(site.dir.path().join(name), site.dir.path().join("missing")).unwrap();
-    missing.has_backups_of("shop").await.unwrap_err();
+    for (cluster, name, epoch) in
+        [("shop", Some(&*scheduled), 2), ("mail", Some("monday.backup"), 7), ("blog", None, 0)]
+    {
+        assert_eq!(location.any_backup_of(cluster).await.unwrap().as_deref(), name);
+        let highest = location.highest_epoch_of(cluster).await;
+        assert_eq!((highest.epoch, highest.warning), (epoch, None));
+    }
+
+    site.refuse(true, false);
+    location.any_backup_of("blog").await.unwrap_err();
+    assert!(location.highest_epoch_of("blog").await.warning.is_some());
+    let missing = BackupLocation::beside(&site.dir.path().join("missing/monday.backup"));
+    missing.any_backup_of("shop").await.unwrap_err();
+}
+
+#[tokio::test]
+async fn a_backup_whose_size_cannot_be_read_does_not_count_as_absent() {
+    let site = Site::new();
+    let path = site.dir.path().join(StoredBackup::new(&header(1), 1, 1).name);
+    std::os::unix::fs::symlink(&path, &path).unwrap();
+    site.rotation.location.any_backup_of("shop").await.unwrap_err();
 }
 
 #[tokio::test]

@@ -36,8 +36,9 @@ pub struct BackupSchedule {
     /// At most this many older backups are kept because a table became empty after them. Default 10.
     #[serde(default = "emptied_max")]
     pub keep_emptied: u32,
-    /// A new node forms no cluster by itself while the location has backups of this cluster's name, or cannot be listed. So a
-    /// cluster that has lost all its disks waits for an operator, and does not serve empty tables. Default false.
+    /// A new node forms no cluster by itself while the location has backups of this cluster's name, is missing, or cannot be
+    /// listed. So a cluster that has lost all its disks waits for an operator, and does not serve empty tables. For a first
+    /// deployment, create the folder empty. Default false.
     #[serde(default)]
     pub guard_forming: bool,
 }

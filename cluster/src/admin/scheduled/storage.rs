@@ -11,11 +11,6 @@ pub(super) type Done<'a, T = ()> = BoxFuture<'a, Result<T, BackupFailure>>;
 
 /// Files by their names.
 pub(super) trait BackupStorage: Send + Sync {
-    /// False for a folder that the first write will create.
-    fn exists(&self) -> Done<'_, bool> {
-        Box::pin(async { Ok(true) })
-    }
-
     /// Each name, with the size of its file.
     fn list(&self) -> Done<'_, Vec<(String, u64)>>;
 

@@ -101,13 +101,18 @@ pub(crate) fn start_replica<'a>(
 /// Stops the replica and starts another one on the same data.
 pub(crate) async fn run_again(node: &Arc<NodeShared>) -> bool {
     let former = node.suspend_replica().await;
+    start_with_retries(node, former.as_deref()).await
+}
+
+/// As [`start_replica`], until it succeeds. Returns false if the node is stopped before that.
+pub(crate) async fn start_with_retries(node: &Arc<NodeShared>, former: Option<&Replica>) -> bool {
     let start = || -> BoxFuture<'_, _> {
         Box::pin(async {
             // A failed attempt may have left a replica.
             if node.replica().is_some() {
                 node.suspend_replica().await;
             }
-            start_replica(node, former.as_deref()).await.map(drop)
+            start_replica(node, former).await.map(drop)
         })
     };
     node.persist("starting the node again", start).await

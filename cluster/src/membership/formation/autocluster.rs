@@ -230,7 +230,11 @@ impl Attempt<'_> {
         }
         failure.map_or(Ok(()), Err)?;
         let may_form = || round.may_form(formation.form, &formation.known.lock());
-        // First, so that each waiting node names the commands that end the wait.
+        // The guard lists the location, so only a candidate asks it. A candidate asks even while it waits for its peers, so
+        // that its status names the commands that end the wait.
+        if !round.is_candidate() && formation.restraint.why_restoring().is_none() {
+            may_form()?;
+        }
         formation.restraint.check().await?;
         may_form()?;
         let cycle = Arc::clone(&node.cycle).try_lock_owned().map_err(|_| JoinError::Busy.to_string())?;

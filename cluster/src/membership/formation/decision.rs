@@ -35,6 +35,11 @@ impl Round {
         self.listed.first().is_some_and(|first| self.is_own(first))
     }
 
+    /// Whether this node's rule lets it form a cluster once its peers have answered.
+    pub(super) fn is_candidate(&self) -> bool {
+        self.own.state == (ProbedState::NoCluster { is_candidate: true })
+    }
+
     /// The other nodes that answered, with the addresses at which they did.
     pub(super) fn others(&self) -> impl Iterator<Item = (&String, &NodeProbe)> {
         let answered =
@@ -95,7 +100,7 @@ impl Round {
         if let Some(lower) = &known.lower_candidate {
             return Err(format!("{lower} forms the cluster"));
         }
-        if self.own.state != (ProbedState::NoCluster { is_candidate: true }) {
+        if !self.is_candidate() {
             return Err("no cluster was found, and this node is no candidate to form one".to_owned());
         }
         match known.nodes.iter().find(|(name, _)| !unformed.contains(name)) {

@@ -7,11 +7,14 @@ use tokio::net::TcpListener;
 
 use super::bucket::Bucket;
 use super::cause::TlsFailure;
+use super::connector::SILENCE_MAX;
 use crate::admin::scheduled::storage::BackupStorage as _;
 use crate::base::runtime;
 
 const KEY_ID: &str = "the-key-id";
 const KEY: &str = "the-secret";
+/// In place of an answer: the connection stays open and silent.
+const STALL: &str = "";
 
 fn answer(status: u16, headers: &str, body: &str) -> String {
     format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n{headers}\r\n{body}", body.len())
@@ -23,6 +26,7 @@ fn error(status: u16, code: &str, message: &str) -> String {
 
 /// Gives one answer on each connection, and notes the head of each request.
 async fn serve(listener: TcpListener, answers: &[String], heads: &mut Vec<String>) {
+    let mut stalled = Vec::new();
     for answer in answers {
         let mut connection = BufReader::new(listener.accept().await.unwrap().0);
         let mut head = String::new();
@@ -32,6 +36,13 @@ async fn serve(listener: TcpListener, answers: &[String], heads: &mut Vec<String
         connection.read_exact(&mut body).await.unwrap();
         heads.push(head);
         connection.write_all(answer.as_bytes()).await.unwrap();
+        if answer == STALL {
+            stalled.push(connection);
+            // A clock that stayed paused would also skip the waits for real sockets.
+            tokio::time::pause();
+            tokio::time::advance(SILENCE_MAX).await;
+            tokio::time::resume();
+        }
     }
     drop(listener);
     std::future::pending().await
@@ -66,6 +77,18 @@ async fn a_download_continues_after_any_number_of_breaks() {
         against(&answers, async |bucket| bucket.read("f").await?.try_collect::<Vec<_>>().await).await;
     assert_eq!(pieces.unwrap().concat(), text.as_bytes());
     assert!(heads[9].contains("range: bytes=9-"), "{heads:?}");
+}
+
+#[tokio::test]
+async fn a_request_that_gets_no_answer_is_sent_again() {
+    let answers = [STALL.to_owned(), answer(200, "", "<ListBucketResult></ListBucketResult>")];
+    let (listed, heads) = against(&answers, async |bucket| bucket.list().await).await;
+    assert_eq!((listed.unwrap().len(), heads.len()), (0, 2));
+
+    let answers = [STALL.to_owned(), answer(204, "", "")];
+    let (deleted, heads) = against(&answers, async |bucket| bucket.delete("f").await).await;
+    deleted.unwrap();
+    assert_eq!(heads.len(), 2);
 }
 
 #[tokio::test]

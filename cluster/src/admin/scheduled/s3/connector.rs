@@ -67,10 +67,10 @@ impl HttpService for Connector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let limit = answer_timeout(&request);
         let is_write = !request.method().is_safe();
-        // The library repeats a request after this kind of error.
+        // Each of our requests may be repeated. After the kind `Timeout` the library would not repeat a deletion.
         let response = runtime::within(limit, self.send(request)).await.ok_or_else(|| {
             let why = format!("the store has not answered within {} s", limit.as_secs());
-            HttpError::new_boxed(HttpErrorKind::Timeout, why.into())
+            HttpError::new_boxed(HttpErrorKind::Request, why.into())
         })??;
 
         let status = response.status();
