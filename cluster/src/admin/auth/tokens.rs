@@ -1,13 +1,9 @@
 //! Tokens for HTTP. The cluster keeps their hashes in a system table.
 
-use std::time::Duration;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use blake2::{Blake2s256, Digest as _};
-use futures::future::join_all;
 use tabularaft_schema::{Record, TableName};
-use tabularaft_store::LogIndex;
 
 use super::caller::Caller;
 use crate::admin::handlers::records;
@@ -20,8 +16,8 @@ use crate::admin::protocol::{
 use crate::base::text::hex;
 use crate::base::{runtime, simulation};
 use crate::coordination::registry::access::{create_system_table, store_view};
+use crate::data::ddl::spread::await_members;
 use crate::engine::error::WriteError;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::system::op::SystemOp;
 use crate::engine::system::read;
 use crate::engine::system::token_record::TokenRecord;
@@ -34,8 +30,6 @@ const PREFIX: &str = "trt1.";
 const TOKEN_NAME_BYTES_MAX: usize = 64;
 const TOKENS_MAX: usize = 1_000;
 const TOKEN_TABLES_MAX: usize = 256;
-/// How long a change waits until the other members have applied it.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl TokenRecord {
     /// `None`: its role or its scope is of a later release.
@@ -177,7 +171,8 @@ async fn create(
     let is_new = Guard::Version { table, key: record.key().into_bytes().into(), version: 0 };
     let request = Request::guarded(is_new, Op::System(SystemOp::put(&record)));
     match node.write(request, runtime::after(node.config.write_timeout())).await {
-        Ok(committed) => spread(node, committed.index).await,
+        // Tokens are checked by local reads.
+        Ok(committed) => await_members(node, committed.index).await,
         Err(WriteError::Rejected(Rejection::VersionDiffers { .. })) => {
             let name = record.name;
             return Err(AdminError::refused(format!(
@@ -197,22 +192,8 @@ async fn revoke(node: &NodeShared, name: &str) -> Result<(), AdminError> {
             "there is no token {name}; `store-admin token list` lists them"
         )));
     }
-    spread(node, committed.index).await;
+    await_members(node, committed.index).await;
     Ok(())
-}
-
-/// Tokens are checked by local reads, so a change waits until each member that answers has applied it.
-async fn spread(node: &NodeShared, index: LogIndex) {
-    let Some(replica) = &node.replica() else { return };
-    let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
-    let applied = others.map(|member| async move {
-        while let Ok(Answer::Describe(it)) = replica.peers.call(&member.address, &Call::Describe).await
-            && it.applied < index
-        {
-            runtime::sleep(runtime::ms(10)).await;
-        }
-    });
-    runtime::within(node.config.patience(SPREAD_TIMEOUT), join_all(applied)).await;
 }
 
 fn random_part() -> Result<Vec<u8>, AdminError> {

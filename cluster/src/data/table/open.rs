@@ -6,6 +6,7 @@ use tabularaft_schema::{Record, TableName};
 
 use crate::base::example::example;
 use crate::data::ddl::declare::ensure;
+use crate::data::ddl::spread::await_members;
 use crate::data::ddl::wanted::Wanted;
 use crate::data::table::Table;
 use crate::engine::error::{ReadError, TableError};
@@ -20,6 +21,8 @@ impl Node {
     /// one until [`Node::contract`]. A higher record version also brings its changed copy mode, time to live and limits:
     /// at once if that can lose nothing, and otherwise at the contraction. What an operator has set stays unless the
     /// declaration changes it. Any other difference is a warning in the log and in the status.
+    ///
+    /// A call that creates the table also waits, for up to two seconds, until the other members can open the table.
     ///
     #[doc = example!(
         "node.create_table::<User>().await?;"
@@ -77,8 +80,16 @@ impl Node {
     /// As [`Node::create_table`].
     pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
         let own = R::declaration();
+        let store_view = self.inner.replica().map(|replica| replica.store.view());
+        let is_new = store_view.is_some_and(|view| view.schema().table(table.as_str()).is_none());
+
         let attempt = ensure(&self.inner, &Wanted::named(table, own)).await?;
         self.inner.record_types.note(table, own, attempt);
+
+        let applied = self.inner.replica().map(|replica| replica.store.view().applied_index());
+        if is_new && let Some(applied) = applied {
+            await_members(&self.inner, applied).await;
+        }
         Ok(())
     }
 

@@ -16,6 +16,7 @@ mod many_learners;
 mod missing_files;
 pub(crate) mod narrow_links;
 pub(crate) mod new_addresses;
+mod new_tables;
 pub(crate) mod paused_leader;
 pub(crate) mod record_ends;
 mod stalled_leaders;

@@ -1,0 +1,35 @@
+//! Waits until the other members have applied a change that they look up without asking the leader.
+
+use std::time::Duration;
+
+use futures::future::{BoxFuture, join_all};
+use tabularaft_store::LogIndex;
+
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::node::shared::NodeShared;
+
+/// A member that hangs, or is far behind, delays the caller by this much.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_MS: u64 = 10;
+
+/// Returns when each member that answers has applied the log up to `index`, or after [`SPREAD_TIMEOUT`].
+pub(crate) fn await_members(node: &NodeShared, index: LogIndex) -> BoxFuture<'_, ()> {
+    Box::pin(async move {
+        let Some(replica) = node.replica() else { return };
+        let mut others = replica.peers.members();
+        others.retain(|member| member.id != replica.node());
+
+        let applied = others.iter().map(|member| await_member(&replica, &member.address, index));
+        runtime::within(node.config.patience(SPREAD_TIMEOUT), join_all(applied)).await;
+    })
+}
+
+async fn await_member(replica: &Replica, address: &str, index: LogIndex) {
+    while let Ok(Answer::Describe(member)) = replica.peers.call(address, &Call::Describe).await
+        && member.applied < index
+    {
+        runtime::sleep(runtime::ms(POLL_MS)).await;
+    }
+}
