@@ -2,7 +2,8 @@
 //!
 //! [`settle`](super::declared::settle) takes settings from remembered declarations, and cannot change. But a remembered
 //! declaration may have been withdrawn, so it authorizes nothing: the plan is that outcome with only the settings that the
-//! running program declares. Feature level 4 logs the plan. Below it, a change is possible only if the two are the same.
+//! running program declares. Feature level 4 logs the plan. Below it, a change is possible only if the two are the same,
+//! except that going back still applies the limits that the running program declares, as release 0.1.2 does.
 
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ pub struct PlannedTable {
     pub def: TableDef,
     /// Its layout, with all that the table remembers then.
     pub layout: Layout,
-    /// The settings that the change applies unless it is logged as planned, as flags of `store-admin table set`.
+    /// The settings that forbid the change unless it is logged as planned, as flags of `store-admin table set`.
     pub withheld: Vec<String>,
 }
 
@@ -43,7 +44,11 @@ impl PlannedTable {
             }
             now.apply(&mut self.def);
             self.layout.history.note_withheld(wanted, now);
-            self.withheld.push(format!("--{} {}", settled.name(), settled.value()));
+
+            // A declared limit destroys nothing, so it is no reason to refuse a rollback.
+            if settled != wanted || !settled.is_limit() {
+                self.withheld.push(format!("--{} {}", settled.name(), settled.value()));
+            }
         }
     }
 }

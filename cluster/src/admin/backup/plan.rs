@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft_schema::__private::Fit;
-use tabularaft_schema::{Layout, TableDef, TableId, TableName};
+use tabularaft_schema::{Layout, Record, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
 
 use super::counters::Counters;
@@ -12,6 +12,7 @@ use super::error::BackupFailure;
 use super::options::{OnExisting, RestoreOptions};
 use crate::admin::AdminError;
 use crate::base::text::joined;
+use crate::data::ddl::sequence::Counter;
 
 /// The tables in which sharding records who owns each slot.
 const SHARD_TABLES: [&str; 4] = ["shards.catalog", "shards.holding", "shards.import", "shards.report"];
@@ -172,6 +173,19 @@ fn control_table(
         ))
         .into());
     }
+    // `Node::sequence` could not open such a table. A cluster that has one already has given the name another use.
+    if def.name == Counter::TABLE && live.is_none() && !Counter::fits(def) {
+        let differences = def.record_differences(&Counter::declaration().def);
+        return Err(AdminError::refused(format!(
+            "table {0} is for the counters of sequences, and table {1} of the backup has another definition: {2}; correct \
+             the definition in the dump, or restore the table under another name with --into {1}=NEW",
+            def.name,
+            table.def.name,
+            joined(differences, "; ")
+        ))
+        .into());
+    }
+
     let is_in_use =
         SHARD_TABLES.iter().filter_map(|name| existing.get(*name)).any(|live| live.records != Some(0));
     let is_kept = is_in_use && live.is_some() && SHARD_TABLES.contains(&def.name.as_str());
@@ -238,7 +252,7 @@ fn holds_records(existing: &Existing, def: &TableDef, layout: &Layout) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use tabularaft_schema::{CopyMode, FieldType};
+    use tabularaft_schema::{CopyMode, FieldType, TableKind};
 
     use super::*;
 
@@ -322,6 +336,19 @@ mod tests {
         let refused =
             plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert!(matches!(refused, BackupFailure::SameName { table } if table == name("b")));
+    }
+
+    #[test]
+    fn the_name_of_the_counters_is_refused_to_a_table_of_another_kind() {
+        let mut tables = backed_up(&[Counter::TABLE]);
+        tables[0].def = Arc::new(TableDef { kind: TableKind::Bag, ..Counter::table_def() });
+        let mut options = RestoreOptions::default();
+        let refused = plan(&tables, &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err().to_string();
+        assert!(refused.contains("kind is bag") && refused.contains("--into"), "{refused}");
+
+        options.into.insert(name(Counter::TABLE), name("beside"));
+        let planned = plan(&tables, &BTreeMap::new(), &BTreeMap::new(), &options).unwrap();
+        assert_eq!(planned[0].how, How::Load { replaces: None });
     }
 
     #[test]

@@ -364,6 +364,9 @@ impl<'a> Restore<'a> {
         }
         for planned in self.merged() {
             warnings.extend(warnings::of_merge(&planned.def, destination));
+            if settings.dry_run {
+                warnings.extend(warnings::of_unchecked_merge(&planned.def.name, destination));
+            }
         }
 
         let report = RestoreReport {

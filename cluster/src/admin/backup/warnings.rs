@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tabularaft_schema::__private::{Fit, LossKind, losses};
-use tabularaft_schema::TableDef;
+use tabularaft_schema::{TableDef, TableName};
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
 use super::counters::Counters;
@@ -83,6 +83,23 @@ pub(super) fn of_merge(saved: &TableDef, destination: &Destination) -> Vec<Strin
     let live = destination.definition(&saved.name);
     let rules = live.iter().flat_map(|live| kept_rules(live, saved));
     rules.map(|what| format!("table {}: {what}", saved.name)).collect()
+}
+
+/// What may stop a merge into the cluster's table although its dry run has passed.
+pub(super) fn of_unchecked_merge(table: &TableName, destination: &Destination) -> Option<String> {
+    let live = &destination.tables.get(table)?.def;
+    let unique = live.indexes.iter().filter(|index| index.unique);
+    let mut unchecked: Vec<String> = unique.map(|index| format!("the unique index {}", index.name)).collect();
+    unchecked.extend(live.options.records_max.map(|most| format!("the limit of {most} records")));
+    unchecked.extend(live.options.bytes_max.map(|most| format!("the limit of {most} bytes")));
+    if unchecked.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "table {table}: a dry run does not check the backup's records against {}; a record that the table refuses stops \
+         the merge, and the records written until then stay; to compare first, restore with --into {table}=NEW",
+        joined(unchecked, " or ")
+    ))
 }
 
 /// The rules of a table that stay, and delete records which the backup has.

@@ -89,6 +89,9 @@ impl AdminClient {
 
     /// Writes encoded records, all of them or none.
     ///
+    /// The counters of [sequences](crate::table::Sequence) are only raised, 500 at a time, because older clients merge backups with
+    /// this request. [`AdminClient::put_records`] sets a counter to any value.
+    ///
     /// # Cancel safety
     ///
     /// If the future is dropped the node may carry the request out all the same.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 
@@ -148,12 +149,7 @@ impl AdminClient {
         table: &TableName,
         version: u32,
     ) -> Result<Option<Vec<String>>, AdminError> {
-        match self.ask(&AdminRequest::Layouts(LayoutRequest::Losses(table.clone(), version))).await {
-            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => Ok(None),
-            Err(error) => Err(error),
-        }
+        self.ask_json(LayoutRequest::Losses(table.clone(), version)).await
     }
 
     /// What a change would lose; `None` if the node's release has no such check.
@@ -167,7 +163,12 @@ impl AdminClient {
         table: &TableName,
         change: &TableChange,
     ) -> Result<Option<Vec<Loss>>, AdminError> {
-        match self.ask(&AdminRequest::Layouts(LayoutRequest::Check(table.clone(), change.clone()))).await {
+        self.ask_json(LayoutRequest::Check(table.clone(), change.clone())).await
+    }
+
+    /// The document with which the node answers; `None` if its release does not know the request.
+    async fn ask_json<T: DeserializeOwned>(&self, request: LayoutRequest) -> Result<Option<T>, AdminError> {
+        match self.ask(&AdminRequest::Layouts(request)).await {
             Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
             Ok(other) => Err(self.unexpected(&other)),
             Err(error) if is_unknown_request(&error) => Ok(None),

@@ -106,7 +106,7 @@ impl AdminClient {
         self.write(&AdminRequest::TableRename { table: table.clone(), to: to.clone() }).await
     }
 
-    /// Changes options of a table, one after the other.
+    /// Changes options of a table, all of them or none. A node of a release up to 0.1.2 sets them one after the other.
     ///
     /// # Cancel safety
     ///

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tabularaft_schema::{Record, SchemaChange, TableId, TableName};
+use tabularaft_schema::{SchemaChange, TableId, TableName};
 use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError};
 
 use super::records;
@@ -14,7 +14,6 @@ use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
 use crate::admin::state::HeldBackup;
 use crate::base::runtime;
-use crate::data::ddl::sequence::{Counter, raise_counters};
 use crate::engine::replica::Replica;
 use crate::engine::transfer::stride::Stride;
 use crate::engine::write::{Guard, Op, Request};
@@ -142,57 +141,6 @@ pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> 
 }
 
 /// Renames tables, all at one log index, provided that the tables in `empty` hold no record at that index.
-///
-/// Only clients up to release 0.1.2 send this. They would replace the counters of sequences, which are raised instead.
-pub(crate) async fn swap(
-    node: &Arc<NodeShared>,
-    swaps: &[TableSwap],
-    mut empty: Vec<TableId>,
-) -> AdminResult {
-    let replica = replica(node)?;
-    let (counters, others): (Vec<TableSwap>, Vec<TableSwap>) =
-        swaps.iter().cloned().partition(|swap| replaces_counters(&replica, swap));
-    empty.retain(|table| counters.iter().all(|swap| swap.replaces != Some(*table)));
-
-    let mut request = swap_request(&replica, &others, empty)?;
-    for swap in counters {
-        raise_counters_to(node, &replica, &swap.table).await?;
-        request.ops.push(Op::Schema(SchemaChange::DropTable(swap.table.name)));
-    }
-    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
-    Ok(AdminReply::Written { records: swaps.len() as u64, log_index: committed.index.0 })
-}
-
-fn replaces_counters(replica: &Replica, swap: &TableSwap) -> bool {
-    let has_counters =
-        |table: &TableRef| same_table(replica, table).is_ok_and(|found| Counter::fits(&found.def));
-    let live = swap.replaces.map(|id| TableRef { name: swap.takes.clone(), id });
-    swap.takes == Counter::TABLE && has_counters(&swap.table) && live.as_ref().is_some_and(has_counters)
-}
-
-/// Raises the cluster's counters to those in a hidden table.
-async fn raise_counters_to(
-    node: &Arc<NodeShared>,
-    replica: &Replica,
-    hidden: &TableRef,
-) -> Result<(), AdminError> {
-    let copy = Arc::clone(records::copy(&replica.store.view(), hidden)?);
-    let reading = runtime::blocking(move || {
-        let mut counters = Vec::new();
-        for stored in copy.rows() {
-            let stored = stored.map_err(AdminError::internal)?;
-            counters.push(Counter::decode(stored.value()).map_err(AdminError::internal)?);
-        }
-        Ok::<_, AdminError>(counters)
-    });
-    let mut counters = reading.await.map_err(AdminError::internal)??;
-    while !counters.is_empty() {
-        let batch = counters.split_off(counters.len().saturating_sub(Counter::PER_REQUEST));
-        raise_counters(node, batch, 0).await?;
-    }
-    Ok(())
-}
-
 pub(super) fn swap_request(
     replica: &Replica,
     swaps: &[TableSwap],

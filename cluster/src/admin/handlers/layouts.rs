@@ -89,7 +89,7 @@ fn start_change(
         // On a stale view the change could look as if it had been made already.
         catch_up(&node).await?;
         let change = CheckedChange::new(&node, &table, &*planner).accepting(&accepted);
-        change.commit(on_progress).await.map_err(TableError::from)
+        change.commit(on_progress).await.map(drop).map_err(TableError::from)
     })
 }
 

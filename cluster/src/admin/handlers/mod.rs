@@ -4,6 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod coordination;
 pub(crate) mod indexes;
 pub(crate) mod layouts;
+mod legacy_restores;
 pub(crate) mod listings;
 mod member_notes;
 pub(crate) mod members;

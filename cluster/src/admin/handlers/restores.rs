@@ -233,7 +233,11 @@ async fn prepare_elsewhere(
 }
 
 /// Makes the records of a hidden table expire by this field, or by none. No record expires before the swap.
-async fn set_expiry(node: &NodeShared, hidden: &TableRef, field: Option<&str>) -> Result<(), AdminError> {
+pub(super) async fn set_expiry(
+    node: &NodeShared,
+    hidden: &TableRef,
+    field: Option<&str>,
+) -> Result<(), AdminError> {
     let replica = replica(node)?;
     check_hidden(&replica, hidden)?;
     let table = same_table(&replica, hidden)?;

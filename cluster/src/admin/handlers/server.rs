@@ -8,7 +8,8 @@ use tabularaft_schema::SchemaChange;
 use super::table_changes::{self, changed};
 use super::watch::Form;
 use super::{
-    backups, coordination, indexes, layouts, members, records, scans, status, verify, watch_elsewhere,
+    backups, coordination, indexes, layouts, legacy_restores, members, records, scans, status, verify,
+    watch_elsewhere,
 };
 use crate::admin::auth::tokens;
 use crate::admin::monitoring::reports;
@@ -71,7 +72,7 @@ pub(crate) fn answer<'a>(
             Ask::IndexAdd { table, index } => indexes::add(node, table, index),
             Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
             Ask::IndexList { table } => indexes::list(node, &table),
-            Ask::PutMany { table, records } => records::put_many(node, &table, None, records).await,
+            Ask::PutMany { table, records } => legacy_restores::put_many(node, &table, records).await,
             Ask::Get { table, key, read } => scans::get(node, &table, &key, read, share).await,
             Ask::Delete { table, key } => records::delete(node, &table, vec![key]).await,
             Ask::Scan(scan) => scans::scan(node, scan, Vec::new(), share).await,
@@ -85,7 +86,7 @@ pub(crate) fn answer<'a>(
             Ask::BackupRead { backup, part } => backups::read(node, backup, part).await,
             Ask::BackupEnd { backup } => backups::end(node, backup),
             Ask::ContentDigest { table } => backups::content_digest(node, &table).await,
-            Ask::SwapTables { swaps, empty } => backups::swap(node, &swaps, empty).await,
+            Ask::SwapTables { swaps, empty } => legacy_restores::swap(node, swaps, empty).await,
         }
     })
 }

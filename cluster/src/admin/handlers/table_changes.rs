@@ -10,22 +10,18 @@ use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::base::progress::OnProgress;
 use crate::data::ddl::copies::{self, Copied};
-use crate::data::ddl::transform;
+use crate::data::ddl::{settings, transform};
 use crate::engine::error::TableError;
 use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
 
-/// Sets the options one after the other. If one is refused, those before it stay changed, and the error names it.
 pub(super) async fn set_options(
-    node: &NodeShared,
+    node: &Arc<NodeShared>,
     table: TableName,
     options: Vec<TableOption>,
 ) -> AdminResult {
-    let mut answer = AdminReply::Written { records: 0, log_index: 0 };
-    for option in options {
-        answer = changed(node, SchemaChange::SetOption { table: table.clone(), option }).await?;
-    }
-    Ok(answer)
+    let index = settings::set_options(node, &table, options).await?;
+    Ok(AdminReply::Written { records: 0, log_index: index.0 })
 }
 
 pub(crate) async fn create(node: &NodeShared, def: TableDef) -> AdminResult {

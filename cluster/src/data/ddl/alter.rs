@@ -3,7 +3,7 @@
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName, TableOption};
 use tabularaft_store::LogIndex;
 
-use super::copies;
+use super::{copies, settings};
 use crate::engine::error::TableError;
 use crate::node::handle::Node;
 
@@ -26,7 +26,8 @@ impl Node {
         self.inner.change_schema(change).await
     }
 
-    /// Changes an option of a table.
+    /// Changes an option of a table, as `store-admin table set --yes` does: a shorter time to live deletes the older records
+    /// at once. The node logs what the change loses.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -55,7 +56,7 @@ impl Node {
         table: &TableName,
         option: TableOption,
     ) -> Result<LogIndex, TableError> {
-        self.inner.change_schema(SchemaChange::SetOption { table: table.clone(), option }).await
+        settings::set_options(&self.inner, table, vec![option]).await
     }
 
     /// Sets the copy mode of a table on all nodes, including those with a mode of their own; a node without a copy

@@ -106,3 +106,60 @@ async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted<'static>>)
 fn failed(wanted: &Wanted<'static>, why: &str) -> StartError {
     StartError::Boot { module: format!("table {}", wanted.def.name), why: why.to_owned() }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde::{Deserialize, Serialize};
+    use tabularaft_schema::{Record, register_migration};
+
+    use super::*;
+    use crate::node::handle::Node;
+
+    /// A migration is linked into the whole test program, so the types of `plain_boot_fee` stand for the builds without it.
+    macro_rules! fee {
+        ($name:ident, $($option:tt)*) => {
+            #[derive(Record, Serialize, Deserialize)]
+            #[record($($option)*, crate = "tabularaft_schema")]
+            struct $name {
+                #[key]
+                id: u8,
+                price: u64,
+            }
+        };
+    }
+    fee!(PlainEuros, table = "plain_boot_fee");
+    fee!(PlainCents, table = "plain_boot_fee", version = 2);
+    fee!(Euros, table = "boot_fee");
+    fee!(Cents, table = "boot_fee", version = 2);
+    fee!(Later, table = "boot_fee", version = 3);
+
+    impl From<Euros> for Cents {
+        fn from(old: Euros) -> Self {
+            Self { id: old.id, price: old.price * 100 }
+        }
+    }
+    register_migration!(Euros => Cents);
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_hook_whose_migration_was_skipped_lets_its_node_start_but_not_use_or_expand_the_table() {
+        for own in [Cents::declaration(), Later::declaration()] {
+            let name = &own.def.name;
+            let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await.unwrap();
+            node.create_table_named::<PlainEuros>(name).await.unwrap();
+            node.create_table_named::<PlainCents>(name).await.unwrap();
+
+            // The steps of a start. A module cannot be linked here, since every other test's nodes would run its hook.
+            node.inner.record_types.declare(name, own);
+            let wanted = vec![Wanted::named(name, own)];
+            check_tables(&node.inner, &wanted).await.unwrap();
+            update_until_done(Arc::downgrade(&node.inner), wanted).await.unwrap();
+
+            let schema = Arc::clone(view_of(&node.inner).unwrap().schema());
+            assert_eq!(schema.layout(schema.require(name).unwrap()).version(), 2);
+            let warnings = node.status().await.unwrap().warnings.join("\n");
+            assert!(warnings.contains("migration from record version 1 to 2"), "{warnings}");
+            assert!(node.table::<Cents>().is_err() && node.table::<Later>().is_err());
+            node.shutdown().await;
+        }
+    }
+}

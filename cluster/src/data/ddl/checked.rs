@@ -8,9 +8,9 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, SchemaChange, TableName};
-use tabularaft_store::Effect;
+use tabularaft_store::{Effect, LogIndex};
 
-use super::declare::{catch_up, follow_copy_mode, refused};
+use super::declare::{catch_up, follow_copy_mode, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback, Trial};
 use super::trial::{count_ends, try_elsewhere, try_here};
 use super::versions::{self, MemberVersions};
@@ -49,7 +49,11 @@ impl<'a> CheckedChange<'a> {
         Ok(self.plan().await?.map(|(_, plan)| plan.losses).unwrap_or_default())
     }
 
-    pub(crate) fn commit(self, on_progress: Arc<OnProgress<'static>>) -> BoxFuture<'a, Result<(), Setback>> {
+    /// Returns the log index of the change, or an index at which the table needed none.
+    pub(crate) fn commit(
+        self,
+        on_progress: Arc<OnProgress<'static>>,
+    ) -> BoxFuture<'a, Result<LogIndex, Setback>> {
         Box::pin(async move {
             for _ in 1..ATTEMPTS {
                 match self.attempt(&on_progress).await {
@@ -62,14 +66,14 @@ impl<'a> CheckedChange<'a> {
         })
     }
 
-    async fn attempt(&self, on_progress: &Arc<OnProgress<'static>>) -> Result<(), Setback> {
-        let Some((basis, plan)) = self.plan().await? else { return Ok(()) };
+    async fn attempt(&self, on_progress: &Arc<OnProgress<'static>>) -> Result<LogIndex, Setback> {
+        let Some((basis, plan)) = self.plan().await? else { return self.unchanged() };
         let tried = (basis.table.id, basis.digest(), plan.effects);
         let checked = self.try_records(basis, plan.trial, on_progress).await?;
 
         // A leader of release 0.1.2 does not compare the definition, so this node does too, as late as it can.
         catch_up(self.node).await?;
-        let Some((basis, plan)) = self.plan().await? else { return Ok(()) };
+        let Some((basis, plan)) = self.plan().await? else { return self.unchanged() };
         let (id, digest, effects) = tried;
         if (id, digest, &effects) != (basis.table.id, basis.digest(), &plan.effects) {
             return Err(WriteError::Rejected(redefined()).into());
@@ -78,13 +82,19 @@ impl<'a> CheckedChange<'a> {
 
         let ops = effects.into_iter().map(|effect| op_for(effect, checked)).collect();
         let request = Request::transaction(Vec::new(), ops, None).if_defined_as(id, digest);
-        self.node.write(request, runtime::after(self.node.config.write_timeout())).await?;
+        let committed = self.node.write(request, runtime::after(self.node.config.write_timeout())).await?;
 
         let losses = joined(plan.losses.iter().map(|loss| &loss.what), ", ");
         tracing::info!(table = %self.table, losses, "a table has another definition");
-        let Some(trial) = plan.trial else { return Ok(()) };
-        self.warn_of_broken(&basis.members, &trial.next.layout);
-        Ok(follow_copy_mode(self.node, &basis.table).await?)
+        if let Some(trial) = plan.trial {
+            self.warn_of_broken(&basis.members, &trial.next.layout);
+            follow_copy_mode(self.node, &basis.table).await?;
+        }
+        Ok(committed.index)
+    }
+
+    fn unchanged(&self) -> Result<LogIndex, Setback> {
+        Ok(view_of(self.node)?.applied_index())
     }
 
     async fn plan(&self) -> Result<Option<(Basis, Plan)>, Setback> {

@@ -106,7 +106,8 @@ pub(crate) async fn contract(
     target: Target<'_>,
     on_progress: Arc<OnProgress<'static>>,
 ) -> Result<(), TableError> {
-    Ok(CheckedChange::new(node, table, &target).commit(on_progress).await?)
+    CheckedChange::new(node, table, &target).commit(on_progress).await?;
+    Ok(())
 }
 
 /// For the record type of a client, which has tried the records itself.

@@ -1,14 +1,44 @@
 //! An operator's change of a table's options and copy mode.
 
-use tabularaft_schema::__private::{Loss, LossKind};
-use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableOption};
-use tabularaft_store::Effect;
+use std::sync::Arc;
 
+use tabularaft_schema::__private::{Loss, LossKind};
+use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableName, TableOption};
+use tabularaft_store::{Effect, LogIndex};
+
+use super::checked::CheckedChange;
 use super::copies::refuse_waiting;
-use super::declare::refused;
+use super::declare::{catch_up, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback};
-use crate::engine::error::WriteError;
+use crate::base::runtime;
+use crate::engine::error::{TableError, WriteError};
+use crate::engine::write::as_checked::is_redefined;
 use crate::node::shared::NodeShared;
+
+/// The pause before options are set again, after other changes of the table have come first.
+const RETRY_MS: u64 = 10;
+
+/// Sets options for a caller that has seen no dry run. To name a value is to accept what that value loses.
+pub(crate) async fn set_options(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    options: Vec<TableOption>,
+) -> Result<LogIndex, TableError> {
+    // On a stale view the table could be missing, or look as if it had the options already.
+    catch_up(node).await?;
+    // Callers match a missing table as this refusal, which the other changes of the schema also give.
+    view_of(node)?.schema().require(table).map_err(refused)?;
+
+    // No record is tried, so any number of concurrent callers may take turns until the timeout.
+    let settings = Settings { options, copy: None };
+    let give_up = runtime::after(node.config.write_timeout());
+    let attempt = || CheckedChange::new(node, table, &settings).commit(Arc::new(|_| {}));
+    Ok(runtime::retry_until(give_up, runtime::ms(RETRY_MS), is_overtaken, attempt).await?)
+}
+
+fn is_overtaken(setback: &Setback) -> bool {
+    matches!(setback, Setback::Failed(TableError::Write(error)) if is_redefined(error))
+}
 
 /// All of them are set at one log index, or none.
 pub(crate) struct Settings {

@@ -33,7 +33,8 @@ pub(crate) async fn transform_shape(
     shape: &RecordShape,
     on_progress: Arc<OnProgress<'static>>,
 ) -> Result<(), TableError> {
-    Ok(CheckedChange::new(node, table, shape).commit(on_progress).await?)
+    CheckedChange::new(node, table, shape).commit(on_progress).await?;
+    Ok(())
 }
 
 /// Transforms a table to a layout. One of the version to which the table is expanded contracts it.
@@ -75,7 +76,7 @@ pub(crate) fn transform<'a>(
                 node.record_types.note_left_expanded(table, layout.version());
                 Ok(())
             }
-            outcome => Ok(outcome?),
+            outcome => outcome.map(drop).map_err(TableError::from),
         }
     })
 }

@@ -26,7 +26,7 @@ pub struct Plan {
     pub last: u64,
     /// The machine of this node crashed: acknowledged changes of ram tables may be missing in its log.
     pub after_crash: bool,
-    /// Ram tables: they start empty, as no running node has them.
+    /// The application's ram tables: they start empty, as no running node has them.
     pub ram_tables: Vec<TableName>,
 }
 
@@ -84,7 +84,11 @@ impl Plan {
             committed: known.committed.map_or(0, |at| at.index),
             last: known.last.map_or(0, |at| at.index),
             after_crash: known.after_crash,
-            ram_tables: known.ram_tables,
+            ram_tables: known
+                .ram_tables
+                .into_iter()
+                .filter(|name| name.check_not_reserved().is_ok())
+                .collect(),
         })
     }
 }
@@ -109,20 +113,15 @@ impl fmt::Display for Plan {
             "  - every write that was acknowledged after log index {}, the last one on this node",
             self.last
         )?;
-        if self.last > self.committed {
-            let first = self.committed + 1;
-            writeln!(
-                f,
-                "  - nothing from log index {first} to {}: these entries become committed, even those that \
-                 were never acknowledged",
-                self.last
-            )?;
-        }
         if self.after_crash {
             writeln!(f, "  - changes of ram tables: this machine crashed, and its log may lack some")?;
         }
         for table in &self.ram_tables {
             writeln!(f, "  - the content of ram table {table}, which starts empty")?;
+        }
+        if self.last > self.committed {
+            writeln!(f, "what takes effect, even if it was never acknowledged:")?;
+            writeln!(f, "  - the writes from log index {} to {}", self.committed + 1, self.last)?;
         }
         writeln!(f, "what may happen again, if writes are lost:")?;
         writeln!(
@@ -132,7 +131,7 @@ impl fmt::Display for Plan {
         )?;
         writeln!(f, "  - periodic jobs repeat their runs, and messages are delivered again")?;
         writeln!(f, "  - deleted records and revoked access tokens return")?;
-        writeln!(f, "if another surviving node has a later last index, run this there instead")
+        writeln!(f, "if another surviving node has a higher last log index, recover that node instead")
     }
 }
 
@@ -175,7 +174,7 @@ mod tests {
             committed: Some(Position::new(2, 10)),
             last: Some(Position::new(2, 12)),
             after_crash: true,
-            ram_tables: vec!["route".parse().unwrap()],
+            ram_tables: vec!["route".parse().unwrap(), "tabularaft_singleton".parse().unwrap()],
         };
         Plan::new(known, &keep.iter().map(|keep| name(keep)).collect::<Vec<_>>())
     }
@@ -187,6 +186,7 @@ mod tests {
             assert!(said.contains(part), "{part:?} in {said}");
         }
         assert!(said.contains("crashed") && said.contains("route"), "{said}");
+        assert!(!said.contains("tabularaft_singleton"), "{said}");
         assert!(said.contains("the same ids") && said.contains("jobs repeat"), "{said}");
     }
 

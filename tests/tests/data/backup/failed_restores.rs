@@ -1,6 +1,6 @@
 //! Restores that are refused or interrupted.
 
-use tabularaft::schema::IndexDef;
+use tabularaft::schema::{IndexDef, TableOption};
 
 use super::*;
 use crate::records::support::{node, says};
@@ -92,6 +92,12 @@ async fn a_merge_that_stops_says_how_many_records_it_has_written() {
     words.insert(&DiscWord::new("other", "word 1500")).await.unwrap();
 
     let merging = RestoreOptions { on_existing: OnExisting::Merge, ..defaults() };
+    node.set_table_option(&name("disc_word"), TableOption::RecordsMax(Some(9_000))).await.unwrap();
+    let mut dry_run = RestoreSettings::from(merging.clone());
+    dry_run.dry_run = true;
+    let warnings = node.restore_with(&backed_up.file, &dry_run).await.unwrap().warnings;
+    says(warnings.join("\n"), &["does not check", "the unique index word or the limit of 9000 records"]);
+
     let stopped = node.restore(&backed_up.file, &merging).await.unwrap_err();
     assert!(matches!(stopped, BackupFailure::PartlyMerged { .. }), "{stopped}");
     let written = format!("has written {} records to table disc_word", words.count().unwrap() - 1);

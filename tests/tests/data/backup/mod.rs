@@ -2,6 +2,7 @@
 
 mod definitions;
 mod failed_restores;
+mod legacy_clients;
 mod numbers;
 
 use std::collections::BTreeMap;

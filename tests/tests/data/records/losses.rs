@@ -3,7 +3,7 @@
 use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::TableChange;
 use tabularaft::schema::TableOption;
-use tabularaft::{CopyMode, Node};
+use tabularaft::{CopyMode, Node, Rejection, TableError, WriteError};
 
 use crate::records::support::{Admin, def_of, node, node_at_level_3, peer_of, record, says, warnings};
 
@@ -93,6 +93,41 @@ async fn going_back_keeps_a_longer_time_to_live_or_is_refused() {
         admin.done(&go_back);
         assert_eq!(warnings(&node, "visit").await, "");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_declared_limit_refuses_no_going_back_and_returns_only_at_level_3() {
+    record!(Small(table = "seat", records_max = 5) { #[key] id: u8 });
+    record!(Large(table = "seat", version = 2, records_max = 9) { #[key] id: u8, note: Option<u8> });
+    for (node, wanted) in [(node().await, 9), (node_at_level_3().await, 5)] {
+        node.create_table::<Small>().await.unwrap();
+        node.create_table::<Large>().await.unwrap();
+        node.create_table::<Small>().await.unwrap();
+        let plan = Admin::of(&node).line("table contract seat --to-version 1 --dry-run");
+        assert_eq!(plan.contains("sets records-max to 5"), wanted == 5, "{plan}");
+
+        Admin::of(&node).line("table contract seat --to-version 1 --yes");
+        assert_eq!(def_of(&node, "seat").options.records_max, Some(wanted));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn options_that_calls_set_change_together_and_for_any_number_of_callers() {
+    let node = node().await;
+    let client = AdminClient::connect(&Admin::of(&node).0, None, tabularaft_tests::PATIENCE).await.unwrap();
+    let name = "order".parse().unwrap();
+    let missing = node.set_table_option(&name, TableOption::ReadOnly(true)).await.unwrap_err();
+    assert!(matches!(missing, TableError::Write(WriteError::Rejected(Rejection::Schema(_)))), "{missing:?}");
+
+    node.create_table::<First>().await.unwrap();
+    let options = vec![TableOption::TtlMs(Some(1_000)), TableOption::RecordsMax(Some(0))];
+    says(client.set_table_options(&name, options).await.unwrap_err(), &["is 0"]);
+    assert!(has_first_settings(&node));
+
+    let calls = (1..=12).map(|most| node.set_table_option(&name, TableOption::RecordsMax(Some(most))));
+    let indexes = futures::future::try_join_all(calls).await.unwrap();
+    let last = indexes.into_iter().zip(1..).max().map(|(_, most)| most);
+    assert_eq!(def_of(&node, "order").options.records_max, last);
 }
 
 #[tokio::test(flavor = "multi_thread")]
