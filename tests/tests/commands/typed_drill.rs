@@ -118,12 +118,15 @@ fn assert_nobody_is_served(nodes: &[NodeProcess]) {
 }
 
 /// The founder hangs in the migration, so it has loaded the backup and cannot end the restore.
-fn kill_founder_in_its_restore(nodes: &mut [NodeProcess], form: &str) {
+fn restart_founder_in_its_restore(nodes: &mut [NodeProcess], form: &str) {
     let mut command = OwnedChild::spawn(&mut nodes[0].command(form)).unwrap();
     nodes[0].await_line("the migration hangs");
     assert_nobody_is_served(nodes);
 
+    // The command waits for its node, and learns from the next process that the restore is gone.
     nodes[0].kill();
+    nodes[0].flags.retain(|flag| !flag.starts_with("--hang-after"));
+    nodes[0].start();
     assert!(!command.await_exit().success());
 }
 
@@ -175,10 +178,8 @@ fn a_typed_program_that_loses_all_disks_is_founded_from_s3_although_its_founder_
     for peer in &nodes[1..] {
         peer.until_done("cluster status");
     }
-    kill_founder_in_its_restore(&mut nodes, &form);
+    restart_founder_in_its_restore(&mut nodes, &form);
 
-    nodes[0].flags.pop();
-    nodes[0].start();
     nodes[0].await_text("cluster status", "has not ended");
     let backed_up = backed_up_ids(&server);
     assert_nobody_is_served(&nodes);
