@@ -51,6 +51,26 @@ impl NameChanges {
         }
         false
     }
+
+    /// The table that had `name` just before the log index `first`. `present` has the name now.
+    pub(super) fn holder_before(
+        &self,
+        first: u64,
+        name: &TableName,
+        present: Option<TableId>,
+    ) -> Option<TableId> {
+        let start = self.0.partition_point(|change| change.index < first);
+
+        for change in self.0.range(start..) {
+            if change.from.as_ref() == Some(name) {
+                return Some(change.table);
+            }
+            if change.to.as_ref() == Some(name) {
+                return None;
+            }
+        }
+        present
+    }
 }
 
 #[cfg(test)]
@@ -84,5 +104,14 @@ mod tests {
         let swapped = changes(&[(1, "item", "former"), (2, "next", "item")]);
         assert_eq!([0, 1, 2].map(|first| is_taken_over(&swapped, first, 2)), [true, true, false]);
         assert!(!is_taken_over(&swapped, 0, 1));
+    }
+
+    #[test]
+    fn the_holder_of_a_name_is_known_at_each_position() {
+        let swapped =
+            changes(&[(1, "item", "former"), (2, "next", "item"), (2, "item", ""), (3, "", "item")]);
+        let name = "item".parse().unwrap();
+        let holders = [0, 1, 2, 3, 4].map(|first| swapped.holder_before(first, &name, Some(TableId(3))));
+        assert_eq!(holders, [Some(TableId(1)), None, Some(TableId(2)), None, Some(TableId(3))]);
     }
 }

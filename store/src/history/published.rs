@@ -132,14 +132,19 @@ impl History {
         Ok(HistoryPage { entries, upto })
     }
 
-    /// Whether `table` has got `name` after the position, so that records which were read under that name at the position
-    /// may be those of another table. A table that was created under a free name has not taken the name over.
+    /// Whether records that were read under `name` at the position may be those of another table than `table`: another table
+    /// had the name then, or `table` has got the name since. A later creation under a free name does not count.
     ///
-    /// The answer holds only if [`read`](Self::read) accepts the position afterwards.
+    /// `view` must include the position. The answer holds only if [`read`](Self::read) accepts the position afterwards.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_name_taken_over(&self, after: Position, table: TableId, name: &TableName) -> bool {
-        self.lock().names.is_taken_over(after.index.saturating_add(1), table, name)
+    pub fn may_name_other_table(&self, view: &View, at: Position, table: TableId, name: &TableName) -> bool {
+        let first = at.index.saturating_add(1);
+        let present = view.schema().table(name.as_str()).map(|table| table.id);
+        let ring = self.lock();
+
+        ring.names.holder_before(first, name, present).is_some_and(|holder| holder != table)
+            || ring.names.is_taken_over(first, table, name)
     }
 
     /// Saves the history for the next start. `last` is the view of a store that was closed without an error.

@@ -12,8 +12,8 @@ impl AdminClient {
     ///
     /// # Errors
     ///
-    /// [`Refused`](crate::admin::AdminErrorKind::Refused) when the changes are no longer kept, or the table has got its
-    /// name after the cursor.
+    /// [`Refused`](crate::admin::AdminErrorKind::Refused) when the changes are no longer kept, the table has got its
+    /// name after the cursor, or the table was renamed and another table has taken the name.
     ///
     /// # Cancel safety
     ///

@@ -205,6 +205,13 @@ async fn gather(
         }
         Some(filled) => filled?,
     }
+
+    // A watcher resumes by the name, so it must get no position at which the name means another table.
+    if let WatchScope::Table { table, .. } = scope
+        && !gathered.ended
+    {
+        feed.check_same_table(&table.name)?;
+    }
     Ok(gathered)
 }
 

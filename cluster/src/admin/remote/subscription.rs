@@ -186,13 +186,33 @@ impl<R: Record> RemoteSubscription<R> {
                 SubscribeError::OtherCluster(position)
             });
         }
+        let moves_ahead = position > self.position;
         self = Self::new(&self.source, &self.source.opened(), self.keys, position);
-        let fetched = self.fetch(false).await.map_err(|failure| match failure {
+        let fetched = self.fetch_first(moves_ahead).await.map_err(|failure| match failure {
             Failure::Cursor => SubscribeError::OtherTable { table: self.source.name.clone(), position },
             other => other.into(),
         })?;
         self.take(fetched);
         Ok(self)
+    }
+
+    /// The first changes after a stored position. Fails with [`Failure::Cursor`] unless the table had its name there.
+    async fn fetch_first(&self, moves_ahead: bool) -> Result<Changes, Failure> {
+        if moves_ahead {
+            // After this answer, only nodes that have reached the position serve the link.
+            self.fetch(false).await?;
+        }
+
+        // In this order: the table has its name now, and the node finds no rename between the position and the last request.
+        let open = Ask::Open { name: self.source.name.clone(), known: Some(self.table) };
+        match self.source.link.ask(&open, self.source.deadline()).await {
+            Ok((Outcome::Opened(present), _)) if present.shape.def.name != self.source.name => {
+                Err(Failure::Cursor)
+            }
+            // The changes report a table that was dropped.
+            Ok(_) | Err(Failure::NoSuchTable(_)) => self.fetch(false).await,
+            Err(failure) => Err(failure),
+        }
     }
 
     /// Begins again with the present records, as after [`SubscribeError::Compacted`].

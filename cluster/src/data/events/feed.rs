@@ -108,8 +108,9 @@ impl Feed {
     /// position. A position does not name its table, so whoever resumes from a stored position must call this.
     pub(crate) fn check_same_table(&self, name: &TableName) -> Result<(), SubscribeError> {
         let Some((table, after)) = self.selector.table().zip(self.after) else { return Ok(()) };
+        let store = self.store()?;
         // If the history has moved past the position meanwhile, the next read fails.
-        if self.store()?.history().is_name_taken_over(after, table, name) {
+        if store.history().may_name_other_table(&store.view(), after, table, name) {
             return Err(SubscribeError::OtherTable { table: name.clone(), position: self.position() });
         }
         Ok(())

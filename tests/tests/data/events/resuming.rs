@@ -65,9 +65,15 @@ async fn resume_remotely(node: &Node, position: ClusterPosition) -> Result<(), S
 }
 
 async fn resume_watch(node: &Node, position: ClusterPosition) -> Result<(), String> {
+    watch(node, present_table(node), position).await
+}
+
+fn present_table(node: &Node) -> TableRef {
+    TableRef { id: node.view().unwrap().table::<DiscWord>().unwrap().id(), name: DiscWord::table_def().name }
+}
+
+async fn watch(node: &Node, table: TableRef, position: ClusterPosition) -> Result<(), String> {
     let admin = AdminClient::connect(&node.listen_address().to_string(), None, PATIENCE).await.unwrap();
-    let name = DiscWord::table_def().name;
-    let table = TableRef { id: admin.table(&name).await.unwrap().id, name };
     let request = WatchRequest {
         scope: WatchScope::Table { table, records: WatchRecords::All },
         after: Some(WatchCursor { position, given: 0 }),
@@ -101,6 +107,37 @@ async fn no_subscriber_resumes_on_a_table_that_has_taken_over_the_name() {
         resume_remotely(node, after).await.unwrap();
         resume_watch(node, after).await.unwrap();
     }
+}
+
+/// A node that lags opens the table that had the name before the swap, as these subscribers have done.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_subscriber_resumes_on_a_table_that_had_lost_the_name_at_the_position() {
+    let cluster = TestCluster::start(1).await;
+    let node = cluster[0].node();
+    let name = DiscWord::table_def().name;
+    node.create_table::<DiscWord>().await.unwrap();
+    node.create_table_named::<DiscWord>(&named("next")).await.unwrap();
+
+    let client = Client::connect([node.listen_address()], None).await.unwrap();
+    let remote = client.table::<DiscWord>().await.unwrap();
+    let lagging = remote.changes().await.unwrap();
+    let local = node.table::<DiscWord>().unwrap();
+    let watched = present_table(node);
+    let before = present_position(node);
+
+    Replacement::TwoRenames.carry_out(node).await;
+    let position = present_position(node);
+    let refusal = SubscribeError::OtherTable { table: name.clone(), position };
+    assert_eq!(lagging.after(position).await.unwrap_err(), refusal);
+    let refused = watch(node, watched.clone(), before).await.unwrap_err();
+    assert!(refused.contains("was replaced or renamed"), "a watch has passed the swap: {refused}");
+
+    // The position stays that of the other table when the name is free again.
+    node.drop_table(&name).await.unwrap();
+    assert_eq!(remote.changes().await.unwrap().after(position).await.unwrap_err(), refusal);
+    assert_eq!(local.subscribe().unwrap().1.after(position).await.unwrap_err(), refusal);
+    let refused = watch(node, watched, position).await.unwrap_err();
+    assert!(refused.contains(&refusal.to_string()), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -59,7 +59,8 @@ fn the_saved_history_of_each_format_is_read_and_continued() {
     fs::copy(&fixture, &file).unwrap();
     let store = on_disk(dir.path());
     assert_eq!(described(&store), before);
-    assert!(store.history().is_name_taken_over(at(LogIndex(4)).unwrap(), TableId(1), &table_name("u")));
+    let position = at(LogIndex(4)).unwrap();
+    assert!(store.history().may_name_other_table(&store.view(), position, TableId(1), &table_name("u")));
     assert!(!file.try_exists().unwrap(), "deleted records do not stay on the disk");
 
     log.put(TableId(1), "b", "3");
