@@ -6,7 +6,7 @@ use tabularaft::{BackupFailure, BackupOptions, Node, OnExisting, RestoreOptions,
 
 use super::builds::Build;
 use super::clients::Activity;
-use super::history::History;
+use super::history::{History, Rules};
 use super::operator::{Backup, LEVEL_WITH_EPOCHS, Operator};
 use super::program::table_name;
 use super::site::admin_client;
@@ -65,12 +65,7 @@ impl Operator {
     /// Loses all machines, and restores a backup before any client writes to the new cluster.
     pub(super) fn restore_into_new_cluster(&mut self) -> Result<(), String> {
         let Some(backup) = self.site.random.pick(&self.backups).cloned() else { return Ok(()) };
-        let has_epochs = self.site.understood_level >= LEVEL_WITH_EPOCHS;
-        self.site.note("all machines are lost");
-        self.site.lose_everything();
-        self.leave_history(has_epochs);
-        self.site.outside.lock().ledger.history = History::default();
-        self.authorize(backup.seen.rules);
+        self.lose_all_but(&backup);
 
         let build = self.site.build(0);
         self.site.runs_application = backup.suits(build) && self.site.random.once_in(2);
@@ -83,15 +78,8 @@ impl Operator {
         })?;
 
         let mut settings = self.settings(OnExisting::Replace);
-        // The backup knows nothing of later epochs, so the operator has to name them.
-        if has_epochs && self.highest_epoch > backup.seen.epoch + 1 {
-            settings.epoch = Some(self.highest_epoch);
-        }
-        if !backup.ids.is_empty() && self.site.random.once_in(2) {
-            let mut outside = self.site.outside.lock();
-            settings.skip_ids = outside.ledger.ids.last().copied().unwrap_or(0);
-            outside.ledger.history.ids = outside.ledger.ids.clone();
-        }
+        settings.epoch = self.epoch_to_name(&backup);
+        settings.skip_ids = self.choose_gap(&backup);
         if !self.restore(0, &backup, settings)? {
             return Err("a new cluster refuses a backup".to_owned());
         }
@@ -100,6 +88,30 @@ impl Operator {
         self.seen = backup.seen;
         self.site.runs_application = true;
         self.site.join_others(0)
+    }
+
+    pub(super) fn lose_all_but(&mut self, backup: &Backup) {
+        self.site.note("all machines are lost");
+        self.site.lose_everything();
+        self.leave_history(self.site.understood_level >= LEVEL_WITH_EPOCHS);
+        self.site.outside.lock().ledger.history = History::default();
+        self.authorize(backup.seen.rules);
+    }
+
+    /// The backup knows nothing of later epochs, so the operator has to name them.
+    pub(super) fn epoch_to_name(&self, backup: &Backup) -> Option<u16> {
+        let has_epochs = self.site.understood_level >= LEVEL_WITH_EPOCHS;
+        (has_epochs && self.highest_epoch > backup.seen.epoch + 1).then_some(self.highest_epoch)
+    }
+
+    /// How many ids a new cluster skips: none, or so many that no id of any history comes again.
+    pub(super) fn choose_gap(&mut self, backup: &Backup) -> u64 {
+        if backup.ids.is_empty() || self.site.random.once_in(2) {
+            return 0;
+        }
+        let ledger = &mut self.site.outside.lock().ledger;
+        ledger.history.ids = ledger.ids.clone();
+        ledger.ids.last().copied().unwrap_or(0)
     }
 
     /// The counters must be raised also if only the orders are restored.
@@ -112,9 +124,6 @@ impl Operator {
     fn restore(&mut self, host: Host, backup: &Backup, settings: RestoreSettings) -> Result<bool, String> {
         let on_existing = settings.options.on_existing;
         let request = self.announce_restore(backup, on_existing);
-        for build in self.site.builds() {
-            self.authorize_start(build, backup.seen.record_version);
-        }
 
         let is_remote = self.site.random.once_in(2);
         let what = format!(
@@ -136,7 +145,12 @@ impl Operator {
         Ok(is_done)
     }
 
-    fn announce_restore(&self, backup: &Backup, on_existing: OnExisting) -> u64 {
+    /// Enters a restore in the ledger, and returns the number of its request.
+    pub(super) fn announce_restore(&self, backup: &Backup, on_existing: OnExisting) -> u64 {
+        for build in self.site.builds() {
+            self.authorize_start(build, backup.seen.record_version);
+        }
+
         let now_ms = self.site.world.now_ms();
         let ledger = &mut self.site.outside.lock().ledger;
         let request = ledger.next_request();
@@ -145,6 +159,8 @@ impl Operator {
         }
         if on_existing == OnExisting::Replace {
             ledger.history.send_replacement(request, now_ms);
+            // The backup's limit and copy mode return. Its expiry rules do not.
+            ledger.history.authorize(Rules { ttl_ms: None, by_field: false, ..backup.seen.rules });
         }
         request
     }

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 use tabularaft::Record;
 
-use super::history::ExpiryRules;
+use super::history::Rules;
 use super::program::{Order, Program};
 
 /// The first record version with the field `ends`.
@@ -16,7 +16,7 @@ pub(super) const VERSION_WITH_ENDS: u32 = 3;
 pub(super) struct Build {
     pub(super) name: &'static str,
     pub(super) version: u32,
-    pub(super) rules: ExpiryRules,
+    pub(super) rules: Rules,
     /// Whether the build has the migration from euros to cents, and runs it at its start.
     pub(super) has_cents: bool,
     pub(super) program: &'static dyn Program,
@@ -66,14 +66,20 @@ macro_rules! build {
     };
 }
 
-const LASTING: ExpiryRules = ExpiryRules { ttl_ms: None, by_field: false };
-const BRIEF: ExpiryRules = ExpiryRules { ttl_ms: Some(600), by_field: false };
-const BY_FIELD: ExpiryRules = ExpiryRules { ttl_ms: None, by_field: true };
+const LASTING: Rules = Rules::NONE;
+const BRIEF: Rules = Rules { ttl_ms: Some(600), ..Rules::NONE };
+const BY_FIELD: Rules = Rules { by_field: true, ..Rules::NONE };
+const LIMITED: Rules = Rules { records_max: Some(12), ..Rules::NONE };
+const IN_RAM: Rules = Rules { is_ram: true, ..Rules::NONE };
 
 build!(FIRST = First("order", 1) LASTING, cents: false, {});
 build!(FIRST_BRIEF = FirstBrief("order", 1, ttl_ms = 600) BRIEF, cents: false, {});
+build!(FIRST_IN_RAM = FirstInRam("order", 1, copy = "ram") IN_RAM, cents: false, {});
 build!(NOTED = Noted("order", 2) LASTING, cents: false, { note: Option<u64> });
 build!(NOTED_BRIEF = NotedBrief("order", 2, ttl_ms = 600) BRIEF, cents: false, { note: Option<u64> });
+build!(NOTED_LIMITED = NotedLimited("order", 2, records_max = 12) LIMITED, cents: false, { note: Option<u64> });
+build!(NOTED_IN_RAM = NotedInRam("order", 2, copy = "ram") IN_RAM, cents: false, { note: Option<u64> });
+build!(NOTED_DISC_ONLY = NotedDiscOnly("order", 2, copy = "disc-only") LASTING, cents: false, { note: Option<u64> });
 build!(ENDING = Ending("order", 3) BY_FIELD, cents: false,
     { note: Option<u64>, #[expires] ends: Option<SystemTime> } end: ends);
 build!(ENDLESS = Endless("order", 3) LASTING, cents: false,
@@ -102,12 +108,31 @@ impl From<LastInEuros> for Cents {
 tabularaft::schema::register_migration!(LastInEuros => Cents);
 
 /// The builds that may stay deployed. [`UNMIGRATED`] is always taken back: it would read cents as euros.
-pub(super) const BUILDS: [Build; 10] =
-    [FIRST, FIRST_BRIEF, NOTED, NOTED_BRIEF, ENDING, ENDLESS, LAST_IN_EUROS, CENTS, CENTS_BRIEF, NEWEST];
+pub(super) const BUILDS: [Build; 14] = [
+    FIRST,
+    FIRST_BRIEF,
+    FIRST_IN_RAM,
+    NOTED,
+    NOTED_BRIEF,
+    NOTED_LIMITED,
+    NOTED_IN_RAM,
+    NOTED_DISC_ONLY,
+    ENDING,
+    ENDLESS,
+    LAST_IN_EUROS,
+    CENTS,
+    CENTS_BRIEF,
+    NEWEST,
+];
 
 /// Builds with a rule by mistake, and their corrections under the same record version.
-pub(super) const CORRECTIONS: [(Build, Build); 3] =
-    [(NOTED_BRIEF, NOTED), (ENDING, ENDLESS), (CENTS_BRIEF, CENTS)];
+pub(super) const CORRECTIONS: [(Build, Build); 5] = [
+    (NOTED_BRIEF, NOTED),
+    (NOTED_LIMITED, NOTED),
+    (NOTED_IN_RAM, NOTED),
+    (ENDING, ENDLESS),
+    (CENTS_BRIEF, CENTS),
+];
 
 impl Build {
     /// The amount of the order that a write with this stamp has made, in the unit of this build.

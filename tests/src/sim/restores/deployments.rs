@@ -3,7 +3,7 @@
 use tabularaft::schema::TableOption;
 
 use super::builds::{BUILDS, Build, CENTS, CORRECTIONS, NEWEST, UNMIGRATED};
-use super::history::ExpiryRules;
+use super::history::Rules;
 use super::operator::{LEVEL_WITH_EPOCHS, Operator};
 use super::program::{Declare, table_name};
 use super::site::admin_client;
@@ -29,9 +29,12 @@ impl Operator {
 
     /// Deploys a build with a rule by mistake on one machine, and then its correction on all.
     pub(super) fn correct_mistake(&mut self) -> Result<(), String> {
-        let mut choices =
-            CORRECTIONS.iter().filter(|(mistake, _)| mistake.version >= self.seen.record_version);
-        let Some(&(mistake, correction)) = choices.next() else { return self.deploy_any() };
+        let versions = CORRECTIONS.iter().map(|(mistake, _)| mistake.version);
+        let nearest = versions.filter(|version| *version >= self.seen.record_version).min();
+        let mut choices = CORRECTIONS.to_vec();
+        choices.retain(|(mistake, _)| Some(mistake.version) == nearest);
+        let Some(&(mistake, correction)) = self.site.random.pick(&choices) else { return self.deploy_any() };
+
         self.deploy_or_take_back(0, mistake)?;
         self.site.pass_up_to(100)?;
         self.roll_out(correction)
@@ -103,7 +106,7 @@ impl Operator {
             None => [Some(300), Some(900), Some(60_000)],
         };
         let ttl_ms = *self.site.random.pick(&choices).expect("there are choices");
-        self.authorize(ExpiryRules { ttl_ms, by_field: false });
+        self.authorize(Rules { ttl_ms, ..Rules::NONE });
 
         let host = self.site.any_host();
         let outcome = self.site.run(host, |node| async move {

@@ -1,16 +1,23 @@
-//! Which records and expiry rules the table may have in one line of history. Every missing or returning record needs a cause.
+//! Which records and rules the table may have in one line of history. Every missing or returning record needs a cause.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of the write that gave a record its value. No two writes have the same stamp.
 pub(super) type Stamp = u64;
 
-/// The rules by which a table deletes records.
+/// The rules by which a table deletes, refuses or forgets records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct ExpiryRules {
+pub(super) struct Rules {
     pub(super) ttl_ms: Option<u64>,
     /// Whether a record is deleted at the time in its field `ends`.
     pub(super) by_field: bool,
+    pub(super) records_max: Option<u64>,
+    /// Whether the records end with the last process that holds them.
+    pub(super) is_ram: bool,
+}
+
+impl Rules {
+    pub(super) const NONE: Self = Self { ttl_ms: None, by_field: false, records_max: None, is_ram: false };
 }
 
 /// A write, a deletion or a restore of one key.
@@ -33,11 +40,13 @@ pub(super) struct History {
     replacements: Vec<Change>,
     /// When the last audit ended. What the audit has found counts as acknowledged then.
     audited_ms: u64,
-    pub(super) rules: ExpiryRules,
+    pub(super) rules: Rules,
     /// Since when `rules` are certainly replaced.
     rules_ended_ms: Option<u64>,
     /// The rules that the operator or a running program has asked for.
-    authorized: Vec<ExpiryRules>,
+    authorized: Vec<Rules>,
+    /// Whether a process has ended while no other node was ready. That may empty a ram table.
+    pub(super) has_lost_memory: bool,
     /// The ids that must not come again.
     pub(super) ids: BTreeSet<u64>,
     audited_ids: BTreeSet<u64>,
@@ -47,7 +56,7 @@ pub(super) struct History {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Found {
     pub(super) stamps: BTreeMap<u64, Stamp>,
-    pub(super) rules: ExpiryRules,
+    pub(super) rules: Rules,
     /// The keys that were ever given an end which has passed.
     pub(super) ended: BTreeSet<u64>,
     pub(super) now_ms: u64,
@@ -76,7 +85,7 @@ impl History {
         }
     }
 
-    pub(super) fn authorize(&mut self, rules: ExpiryRules) {
+    pub(super) fn authorize(&mut self, rules: Rules) {
         self.authorized.push(rules);
     }
 
@@ -110,6 +119,7 @@ impl History {
                 }
                 Some(_) => {}
                 None if stamp.is_none() && self.may_have_expired(key, &possible, found) => expired += 1,
+                None if stamp.is_none() && self.may_have_been_emptied() => {}
                 None => return Err(self.describe(key, &possible, found)),
             }
         }
@@ -120,19 +130,32 @@ impl History {
         Ok(expired)
     }
 
-    fn check_rules(&self, found: ExpiryRules) -> Result<(), String> {
+    fn check_rules(&self, found: Rules) -> Result<(), String> {
         let is_shorter = found.ttl_ms.unwrap_or(u64::MAX) < self.rules.ttl_ms.unwrap_or(u64::MAX);
         let has_unasked_ttl = is_shorter && self.authorized.iter().all(|rules| rules.ttl_ms != found.ttl_ms);
         let has_unasked_field =
             found.by_field && !self.rules.by_field && self.authorized.iter().all(|rules| !rules.by_field);
-        if has_unasked_ttl || has_unasked_field {
+        let is_smaller = found.records_max.unwrap_or(u64::MAX) < self.rules.records_max.unwrap_or(u64::MAX);
+        let has_unasked_limit =
+            is_smaller && self.authorized.iter().all(|rules| rules.records_max != found.records_max);
+        let has_unasked_ram = found.is_ram && !self.may_be_ram();
+
+        if has_unasked_ttl || has_unasked_field || has_unasked_limit || has_unasked_ram {
             return Err(format!(
-                "an expiry rule is in force that neither the operator nor a running program has asked for: the \
+                "a rule is in force that neither the operator nor a running program has asked for: the \
                  table went from {:?} to {found:?}, and only {:?} were asked for",
                 self.rules, self.authorized
             ));
         }
         Ok(())
+    }
+
+    fn may_be_ram(&self) -> bool {
+        self.rules.is_ram || self.authorized.iter().any(|rules| rules.is_ram)
+    }
+
+    fn may_have_been_emptied(&self) -> bool {
+        self.has_lost_memory && self.may_be_ram()
     }
 
     /// The changes of a key that no acknowledged change has certainly followed.
@@ -191,14 +214,16 @@ const AUDITED: u64 = 0;
 mod tests {
     use super::*;
 
-    const BRIEF: ExpiryRules = ExpiryRules { ttl_ms: Some(500), by_field: false };
+    const BRIEF: Rules = Rules { ttl_ms: Some(500), ..Rules::NONE };
+    const LIMITED: Rules = Rules { records_max: Some(5), ..Rules::NONE };
+    const IN_RAM: Rules = Rules { is_ram: true, ..Rules::NONE };
 
-    fn found(stamps: &[(u64, Stamp)], rules: ExpiryRules, now_ms: u64) -> Found {
+    fn found(stamps: &[(u64, Stamp)], rules: Rules, now_ms: u64) -> Found {
         Found { stamps: stamps.iter().copied().collect(), rules, ended: BTreeSet::new(), now_ms }
     }
 
     /// Record 7 was written at 100 ms with the stamp 1, and audited at 200 ms.
-    fn with_one_record(rules: ExpiryRules) -> History {
+    fn with_one_record(rules: Rules) -> History {
         let mut history = History { rules, ..History::default() };
         history.send(1, 7, Some(1), 100);
         history.acknowledge(1, 110);
@@ -213,22 +238,33 @@ mod tests {
         assert_eq!(history.clone().audit(&found(&[], BRIEF, 600)), Ok(1));
 
         history.end_rules(300);
-        assert!(history.audit(&found(&[], ExpiryRules::default(), 9_000)).is_err());
+        assert!(history.audit(&found(&[], Rules::default(), 9_000)).is_err());
     }
 
     #[test]
     fn a_stricter_rule_needs_somebody_who_asked_for_it() {
-        let mut history = with_one_record(ExpiryRules::default());
-        assert!(history.clone().audit(&found(&[(7, 1)], BRIEF, 300)).is_err());
+        for rules in [BRIEF, LIMITED, IN_RAM] {
+            let mut history = with_one_record(Rules::default());
+            assert!(history.clone().audit(&found(&[(7, 1)], rules, 300)).is_err());
 
-        history.authorize(BRIEF);
-        assert_eq!(history.audit(&found(&[(7, 1)], BRIEF, 300)), Ok(0));
+            history.authorize(rules);
+            assert_eq!(history.audit(&found(&[(7, 1)], rules, 300)), Ok(0));
+        }
+    }
+
+    #[test]
+    fn only_a_ram_table_loses_records_with_its_last_process() {
+        for (rules, has_lost_memory) in [(IN_RAM, true), (IN_RAM, false), (LIMITED, true)] {
+            let mut history = History { has_lost_memory, ..with_one_record(rules) };
+            let is_excused = history.audit(&found(&[], rules, 300)).is_ok();
+            assert_eq!(is_excused, rules.is_ram && has_lost_memory);
+        }
     }
 
     #[test]
     fn a_deleted_record_returns_only_by_a_restore_or_from_a_survivor() {
-        let returned = found(&[(7, 1)], ExpiryRules::default(), 500);
-        let mut history = with_one_record(ExpiryRules::default());
+        let returned = found(&[(7, 1)], Rules::default(), 500);
+        let mut history = with_one_record(Rules::default());
         history.send(2, 7, None, 300);
         history.acknowledge(2, 310);
         assert!(history.clone().audit(&returned).is_err());
@@ -243,10 +279,10 @@ mod tests {
 
     #[test]
     fn a_replacement_removes_the_records_that_its_backup_lacks() {
-        let mut history = with_one_record(ExpiryRules::default());
+        let mut history = with_one_record(Rules::default());
         history.send_replacement(2, 300);
         history.acknowledge(2, 310);
-        assert!(history.clone().audit(&found(&[(7, 1)], ExpiryRules::default(), 500)).is_err());
-        assert!(history.audit(&found(&[], ExpiryRules::default(), 500)).is_ok());
+        assert!(history.clone().audit(&found(&[(7, 1)], Rules::default(), 500)).is_err());
+        assert!(history.audit(&found(&[], Rules::default(), 500)).is_ok());
     }
 }

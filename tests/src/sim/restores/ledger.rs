@@ -1,4 +1,4 @@
-//! The numbers that clients were given. No restore or recovery resets the ledger, except where level 3 promises nothing.
+//! The numbers that clients were given. No restore or recovery resets the ledger, except where the levels below 4 promise nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +17,8 @@ pub(super) struct Ledger {
     pub(super) ids: BTreeSet<u64>,
     /// The earliest end that each key was given. A build without the field keeps the end of the record that it overwrites.
     ends_unix_ms: BTreeMap<u64, u64>,
+    /// How many records the founder's table must have when a client first reaches the founder.
+    pub(super) founding_records_min: u64,
     pub(super) violation: Option<String>,
 }
 
@@ -75,6 +77,16 @@ impl Ledger {
         }
     }
 
+    /// A client has reached a founder, whose table has these records. `None`: the founder has no table.
+    pub(super) fn note_founder(&mut self, records: Option<u64>) {
+        if records.is_none_or(|records| records < self.founding_records_min) {
+            self.violate(format!(
+                "a client has reached a founder with {records:?} records, and the backup has {} that last",
+                self.founding_records_min
+            ));
+        }
+    }
+
     pub(super) fn note_end(&mut self, key: u64, unix_ms: u64) {
         self.ends_unix_ms.entry(key).or_insert(unix_ms);
     }
@@ -83,7 +95,7 @@ impl Ledger {
         self.ends_unix_ms.iter().filter(|(_, end_ms)| **end_ms <= unix_ms).map(|(key, _)| *key).collect()
     }
 
-    /// At level 3, a new cluster and a second survivor may repeat versions and fencing numbers.
+    /// Below level 4, a new cluster and a second survivor may repeat versions and fencing numbers.
     pub(super) fn forget_versions(&mut self) {
         self.versions.clear();
         self.highest_version = 0;

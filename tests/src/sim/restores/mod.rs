@@ -5,7 +5,7 @@
 //! | file | holds |
 //! |---|---|
 //! | `trial.rs` | one run: the choice of events, and the tests |
-//! | `deployments.rs`, `backups.rs`, `recoveries.rs` | the operator's events |
+//! | `deployments.rs`, `backups.rs`, `foundings.rs`, `recoveries.rs` | the operator's events |
 //! | `operator.rs` | what the operator knows, and the audit after each event |
 //! | `site.rs` | the machines, their programs and their crashes |
 //! | `builds.rs`, `program.rs` | the builds of the application, and their calls of the store |
@@ -16,6 +16,7 @@ mod backups;
 mod builds;
 mod clients;
 mod deployments;
+mod foundings;
 mod history;
 mod ledger;
 mod operator;

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::path::PathBuf;
 
+use tabularaft::schema::CopyMode;
 use tabularaft::{Node, ReadError, SubscribeError};
 use tempfile::TempDir;
 
-use super::builds::{Build, LAST_IN_EUROS, NEWEST, VERSION_WITH_ENDS};
+use super::builds::{Build, CENTS, FIRST, LAST_IN_EUROS, NEWEST, VERSION_WITH_ENDS};
 use super::clients::Activity;
-use super::history::{ExpiryRules, Found, History, Stamp};
+use super::history::{Found, History, Rules, Stamp};
 use super::program::{Cache, Reading, Write, WriteKind, table_name};
 use super::site::Site;
 use crate::sim::disk::DiskCopy;
@@ -24,7 +25,7 @@ const READS_MAX: usize = 8;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Seen {
     pub(super) stamps: BTreeMap<u64, Stamp>,
-    pub(super) rules: ExpiryRules,
+    pub(super) rules: Rules,
     pub(super) record_version: u32,
     /// Whether the table is expanded to the version of the migration by a build without the migration.
     pub(super) lacks_migration: bool,
@@ -114,7 +115,7 @@ impl Operator {
         }
     }
 
-    pub(super) fn authorize(&self, rules: ExpiryRules) {
+    pub(super) fn authorize(&self, rules: Rules) {
         self.site.outside.lock().ledger.history.authorize(rules);
     }
 
@@ -122,7 +123,7 @@ impl Operator {
     pub(super) fn authorize_start(&self, build: Build, record_version: u32) {
         let ttl_ms = build.rules.ttl_ms.filter(|_| build.has_cents);
         let by_field = build.rules.by_field && record_version < VERSION_WITH_ENDS;
-        self.authorize(ExpiryRules { ttl_ms, by_field });
+        self.authorize(Rules { ttl_ms, by_field, ..Rules::NONE });
     }
 
     /// Restarts a machine with a build, and returns whether the build has started.
@@ -175,8 +176,8 @@ impl Operator {
         if self.can_use_table(host)? {
             return Ok(true);
         }
-        // Each table holds either euros or cents.
-        for build in [LAST_IN_EUROS, NEWEST, LAST_IN_EUROS, NEWEST] {
+        // Each table holds either euros or cents. At level 1, a build needs exactly the table's version.
+        for build in [LAST_IN_EUROS, NEWEST, LAST_IN_EUROS, NEWEST, CENTS, FIRST] {
             if self.deploy_on(host, build)? && self.can_use_table(host)? {
                 return Ok(false);
             }
@@ -269,7 +270,12 @@ async fn read_all(node: Node, build: Build, cache: Option<Cache>) -> Result<(Rea
     let layout = view.schema().layout(table);
     let seen = Seen {
         stamps: reading.fresh.stamps.clone(),
-        rules: ExpiryRules { ttl_ms: table.def.options.ttl_ms, by_field: layout.expires().is_some() },
+        rules: Rules {
+            ttl_ms: table.def.options.ttl_ms,
+            by_field: layout.expires().is_some(),
+            records_max: table.def.options.records_max,
+            is_ram: table.def.copy == CopyMode::Ram,
+        },
         record_version: layout.version(),
         lacks_migration: false,
         level: view.system().feature_level(),

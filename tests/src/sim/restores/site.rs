@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tabularaft::admin::gateway::Link;
 use tabularaft::admin::protocol::{AdminReply, AdminRequest};
 use tabularaft::admin::{AdminClient, AdminError};
+use tabularaft::discovery::Form;
 use tabularaft::{LocalData, Node, NodeConfig};
 
 use super::builds::Build;
@@ -108,7 +109,24 @@ impl Site {
         });
     }
 
+    /// Starts a node that forms a cluster only on a command.
+    pub(super) fn start_waiting(&mut self, host: Host) {
+        let level = self.understood_level;
+        self.world
+            .machine(host)
+            .start(u64::MAX, |builder| builder.config(config()).understands_level(level).form(Form::Never));
+    }
+
+    pub(super) fn cut_power(&mut self, host: Host) {
+        self.world.machine(host).lose_power();
+        self.world.machine(host).power_up();
+    }
+
     pub(super) fn kill(&mut self, host: Host) {
+        let has_ready_peer =
+            self.hosts().any(|peer| peer != host && self.look(peer, Node::is_ready) == Some(true));
+        self.outside.lock().ledger.history.has_lost_memory |= !has_ready_peer;
+
         self.world.machine(host).kill();
         self.seat(host).activity = None;
     }
@@ -172,8 +190,7 @@ impl Site {
         self.outside.lock().count("crashes", 1);
         for &host in &victims {
             if loses_power {
-                self.world.machine(host).lose_power();
-                self.world.machine(host).power_up();
+                self.cut_power(host);
             }
             self.kill(host);
         }

@@ -3,7 +3,7 @@
 use tabularaft::OnExisting;
 use tabularaft::simulation::{self, Mutation};
 
-use super::builds::{ENDING, FIRST, FIRST_BRIEF, LAST_IN_EUROS};
+use super::builds::{Build, ENDING, FIRST, FIRST_BRIEF, FIRST_IN_RAM, LAST_IN_EUROS};
 use super::operator::{LEVEL_WITH_EPOCHS, Operator};
 use super::program::Declare;
 use super::site::Site;
@@ -19,6 +19,8 @@ pub(in crate::sim) const BUGS: [Mutation; 4] = [
 ];
 
 const EVENTS_PER_RUN: usize = 6;
+/// The feature levels at which runs start, each as often as it is listed.
+const FIRST_LEVELS: [u8; 8] = [1, 2, 3, 3, 4, 4, 4, 4];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Event {
@@ -33,12 +35,13 @@ enum Event {
     Replace,
     Merge,
     NewCluster,
+    FoundFromBackup,
     Recover,
     RecoverFromSpare,
 }
 
 impl Event {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Deploy,
         Self::CorrectMistake,
         Self::ForgetMigration,
@@ -50,6 +53,7 @@ impl Event {
         Self::Replace,
         Self::Merge,
         Self::NewCluster,
+        Self::FoundFromBackup,
         Self::Recover,
         Self::RecoverFromSpare,
     ];
@@ -64,8 +68,12 @@ impl Event {
             Self::ForgetMigration => &[Self::Deploy],
             Self::Contract | Self::Transform | Self::ContractToRunning => &[Self::Deploy, Self::Replace],
             Self::SetTtl => &[Self::SetTtl, Self::Replace, Self::ContractToRunning],
-            Self::Upgrade | Self::Replace | Self::Merge => &[Self::Deploy, Self::Replace, Self::NewCluster],
-            Self::NewCluster => &[Self::NewCluster, Self::Recover, Self::Merge],
+            Self::Upgrade | Self::Replace | Self::Merge => {
+                &[Self::Deploy, Self::Replace, Self::NewCluster, Self::FoundFromBackup]
+            }
+            Self::NewCluster | Self::FoundFromBackup => {
+                &[Self::NewCluster, Self::FoundFromBackup, Self::Recover, Self::Merge]
+            }
             Self::Recover | Self::RecoverFromSpare => {
                 &[Self::RecoverFromSpare, Self::NewCluster, Self::Replace]
             }
@@ -74,7 +82,16 @@ impl Event {
 
     /// Whether the event loses machines by itself, so that no crash is added.
     fn loses_machines(self) -> bool {
-        matches!(self, Self::NewCluster | Self::Recover | Self::RecoverFromSpare)
+        matches!(self, Self::NewCluster | Self::FoundFromBackup | Self::Recover | Self::RecoverFromSpare)
+    }
+}
+
+/// The builds whose table a cluster of this level can create.
+fn first_builds(level: u8) -> &'static [Build] {
+    match level {
+        1 => &[FIRST, FIRST_BRIEF, FIRST_IN_RAM],
+        2 => &[FIRST, FIRST_BRIEF, FIRST_IN_RAM, LAST_IN_EUROS],
+        _ => &[FIRST, FIRST, FIRST_BRIEF, FIRST_IN_RAM, ENDING, LAST_IN_EUROS],
     }
 }
 
@@ -85,8 +102,8 @@ pub(in crate::sim) fn run(seed: u64) -> Result<Figures, String> {
 pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
     let mut random = Random::new(seed, "events");
     let machines = if random.once_in(2) { 1 } else { 3 };
-    let level = if random.once_in(3) { LEVEL_WITH_EPOCHS - 1 } else { LEVEL_WITH_EPOCHS };
-    let build = *random.pick(&[FIRST, FIRST, FIRST_BRIEF, ENDING, LAST_IN_EUROS]).expect("there are builds");
+    let level = *random.pick(&FIRST_LEVELS).expect("there are levels");
+    let build = *random.pick(first_builds(level)).expect("there are builds");
     let mut operator = Operator::new(Site::new(seed, machines, level, build));
     simulation::mutate(bug);
 
@@ -149,6 +166,7 @@ impl Operator {
             Event::Replace => self.restore_in_place(OnExisting::Replace),
             Event::Merge => self.restore_in_place(OnExisting::Merge),
             Event::NewCluster => self.restore_into_new_cluster(),
+            Event::FoundFromBackup => self.found_from_backup(),
             Event::Recover => self.recover(),
             Event::RecoverFromSpare => self.recover_from_spare(),
         }
