@@ -16,7 +16,7 @@ const FOUNDER: Host = 0;
 const RETRY: Duration = Duration::from_millis(1);
 const CRASHES_MAX: u64 = 2;
 /// A little longer than a founding takes, so that a crash may hit each of its steps.
-const CRASH_WITHIN_MS: u64 = 150;
+const CRASH_WITHIN_MS: u64 = 30;
 
 impl Operator {
     /// Loses all machines. The application and two eager clients run from the founder's start on.
