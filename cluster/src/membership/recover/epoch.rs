@@ -23,6 +23,19 @@ impl Node {
     pub fn epoch(&self) -> Result<u16, ReadError> {
         Ok(self.inner.replica().ok_or(ReadError::Stopped)?.store.view().system().epoch())
     }
+
+    /// The random id of the cluster. A local read.
+    ///
+    /// A cluster that is founded from a backup has a new id, and so has a [recovered](crate::recover) one. A restore or an
+    /// import into a running cluster keeps the id, although it may raise the [epoch](Self::epoch).
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
+    pub fn cluster_id(&self) -> Result<u128, ReadError> {
+        let view = self.inner.replica().ok_or(ReadError::Stopped)?.store.view();
+        view.system().cluster.as_ref().map(|cluster| cluster.id).ok_or(ReadError::Stopped)
+    }
 }
 
 /// Raises the epoch to `at_least`, unless it is higher, and returns it. Versions jump to the present time in any case, or
