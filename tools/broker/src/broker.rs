@@ -30,7 +30,7 @@ use crate::store::messages::{self, Write};
 use crate::store::routes::Routes;
 use crate::store::session_tables::SessionTables;
 use crate::store::sessions::Sessions;
-use crate::store::tables::{Channel, FilterRoute, InFlight, Queued, Route, Session, Subscription};
+use crate::store::tables::{Channel, FilterRoute, Queued, Route, Session, Subscription};
 use crate::trace::Tracer;
 use crate::{clock, store};
 
@@ -158,7 +158,7 @@ impl Broker {
             cluster_routes: self.count::<Route>() + self.count::<FilterRoute>(),
             cluster_retained: self.node.view().and_then(|view| store::retained::count(&view)).unwrap_or(0),
             cluster_queued: self.count::<Queued>(),
-            cluster_in_flight: self.count::<InFlight>(),
+            cluster_in_flight: store::messages::count_in_flight(&self.node).unwrap_or(0),
             applied_index: self.node.applied().0,
             ..Snapshot::of(&self.counters)
         }

@@ -43,7 +43,7 @@ impl Inbound {
         let generation = tables.generation(&of.broker.node)?;
 
         let mut unreleased = BTreeSet::new();
-        for packet in in_flight.iter().filter(|packet| packet.is_incoming) {
+        for packet in in_flight.iter().filter(|packet| packet.is_incoming && !packet.is_mark()) {
             if packet.order == generation || packet.order == 0 {
                 unreleased.insert(packet.id);
             } else {

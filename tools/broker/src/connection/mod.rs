@@ -10,6 +10,7 @@ mod release;
 mod round;
 pub(crate) mod session_rules;
 mod sources;
+mod stale_ids;
 mod subscriptions;
 mod task;
 pub(crate) mod wire;

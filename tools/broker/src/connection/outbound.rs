@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::attachment::Attachment;
+use super::stale_ids::StaleIds;
 use super::wire::Wire;
 use crate::clients::jobs::{Job, Loan};
 use crate::metrics::{Incident, Party};
@@ -23,12 +24,20 @@ pub(super) struct Outbound {
     to_resend: VecDeque<(u16, Option<Delivery>)>,
     /// The jobs of a transient session that wait for their first answer, each with its order.
     jobs: BTreeMap<u16, (u64, Job)>,
+    stale_ids: StaleIds,
     last_id: u16,
     last_order: u64,
 }
 
 impl Outbound {
-    pub(super) fn new(of: &Attachment<'_>, window: u16, mut in_flight: Vec<InFlight>) -> Self {
+    pub(super) fn new(
+        of: &Attachment<'_>,
+        window: u16,
+        mut in_flight: Vec<InFlight>,
+        writes: &mut Vec<Write>,
+    ) -> Result<Self, Reason> {
+        let stale_ids = StaleIds::new(of, &in_flight, writes)?;
+
         in_flight.retain(|packet| !packet.is_incoming);
         in_flight.sort_by_key(|packet| packet.order);
         // An answer that the client repeats after a reconnect should not meet a new message under its id.
@@ -44,7 +53,7 @@ impl Outbound {
             awaited.values().map(|(_, bytes)| bytes).sum(),
             of.broker.config.limits.queue_bytes_max as usize,
         );
-        Self {
+        Ok(Self {
             durable: of.durable,
             window: window.into(),
             bytes,
@@ -52,15 +61,33 @@ impl Outbound {
             awaited,
             to_resend,
             jobs: BTreeMap::new(),
+            stale_ids,
             last_id,
             last_order,
-        }
+        })
     }
 
     /// How many new messages may get a packet id.
     pub(super) fn room(&self) -> usize {
         let is_full = self.durable.is_some() && self.bytes > self.bytes_max;
-        if self.to_resend.is_empty() && !is_full { self.window.saturating_sub(self.awaited.len()) } else { 0 }
+        let window = self.window.min(self.stale_ids.id_max().into());
+        if self.to_resend.is_empty() && !is_full { window.saturating_sub(self.awaited.len()) } else { 0 }
+    }
+
+    /// Whether there is room for a message, but one of QoS 2 needs [`Self::release_stale_ids`] first.
+    pub(super) fn has_stale_ids(&self) -> bool {
+        self.stale_ids.are_unreleased() && self.room() > 0
+    }
+
+    /// There is no room until the client has answered.
+    pub(super) fn release_stale_ids(
+        &mut self,
+        of: &Attachment<'_>,
+        wire: &mut Wire<'_>,
+        writes: &mut Vec<Write>,
+    ) -> Result<(), Reason> {
+        let is_in_exchange = |id| matches!(self.awaited.get(&id), Some((Ack::Pubrec | Ack::Pubcomp, _)));
+        self.stale_ids.release(of, wire, is_in_exchange, writes)
     }
 
     pub(super) fn resend(
@@ -122,6 +149,10 @@ impl Outbound {
         is_failure: bool,
         writes: &mut Vec<Write>,
     ) -> Result<Option<Outgoing<'static>>, Reason> {
+        if kind == Ack::Pubcomp && self.stale_ids.complete(id, writes) {
+            return Ok(None);
+        }
+
         let pubrel = |code| {
             (kind == Ack::Pubrec && !is_failure).then_some(Outgoing::Ack { kind: Ack::Pubrel, id, code })
         };
@@ -135,9 +166,10 @@ impl Outbound {
         Ok(pubrel(0))
     }
 
+    /// There must be room.
     fn free_id(&mut self) -> u16 {
         loop {
-            self.last_id = self.last_id.checked_add(1).unwrap_or(1);
+            self.last_id = self.last_id % self.stale_ids.id_max() + 1;
             if !self.awaited.contains_key(&self.last_id) {
                 return self.last_id;
             }

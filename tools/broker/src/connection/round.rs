@@ -56,7 +56,7 @@ impl<'c, 'a> Connection<'c, 'a> {
         let mut writes = Vec::new();
         Ok(Self {
             inbound: Inbound::new(attachment, &in_flight, &mut writes)?,
-            outbound: Outbound::new(attachment, window, in_flight),
+            outbound: Outbound::new(attachment, window, in_flight, &mut writes)?,
             subscriptions: Subscriptions::new(attachment, subscriptions),
             attachment,
             wire,

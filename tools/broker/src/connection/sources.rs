@@ -43,6 +43,11 @@ impl Front {
     fn sent_below(&self) -> u64 {
         self.rows.front().map(|row| row.index).or(self.empty_below).unwrap_or(0)
     }
+
+    /// Of the first message.
+    fn qos(&self) -> Option<u8> {
+        Some(Delivery::from_field(&self.rows.front()?.delivery)?.terms.qos)
+    }
 }
 
 impl Sources {
@@ -69,6 +74,10 @@ impl Sources {
         for _ in 0..STEPS_MAX {
             if wire.is_backlogged() {
                 break;
+            }
+            // A durable session gets its messages of QoS 2 from these two sources only.
+            if outbound.has_stale_ids() && (queue.qos() == Some(2) || subscriptions.replay_qos() == Some(2)) {
+                outbound.release_stale_ids(of, wire, writes)?;
             }
             let (has_room, sent_below, replay) =
                 (outbound.room() > 0, queue.sent_below(), subscriptions.replay_mark());

@@ -164,6 +164,11 @@ impl Subscriptions {
         self.replays.front().map(|replay| replay.mark)
     }
 
+    /// The highest QoS that the next message of a replay can have.
+    pub(super) fn replay_qos(&self) -> Option<u8> {
+        self.replays.front().map(|replay| replay.options.qos)
+    }
+
     /// Looks at one retained message, and returns it if it matches. An `earlier` one of its topic takes its place.
     pub(super) fn replay_step(
         &mut self,

@@ -10,10 +10,9 @@ use crate::clock;
 use crate::listener::Listener;
 use crate::mqtt::message::{Message, Options, from_field};
 use crate::mqtt::packet::{NEVER, Version};
+use crate::store::messages::count_in_flight_of;
 use crate::store::routes::exact_routes;
-use crate::store::tables::{
-    Ban, Channel, FilterRoute, InFlight, Queued, Retained, Route, Session, Subscription, User,
-};
+use crate::store::tables::{Ban, Channel, FilterRoute, Queued, Retained, Route, Session, Subscription, User};
 
 /// Adds a row. The cells after the first are evaluated only if the listing wants it.
 macro_rules! row {
@@ -82,7 +81,7 @@ impl Scan<'_> {
                 offline_since_ms.map(seconds_since),
                 view.table::<Subscription>()?.index("session").value(id).count()?,
                 view.table::<Queued>()?.scan().leading(id..=id).count()?,
-                view.table::<InFlight>()?.scan().leading(id..=id).count()?,
+                count_in_flight_of(view, id)?,
                 will.is_some());
             Ok(())
         })

@@ -2,7 +2,7 @@
 
 use tabularaft::{Node, ReadError, ReadView, TransactionError, Tx, TxError};
 
-use super::session_tables::SessionTables;
+use super::session_tables::{SessionTables, may_be_restored};
 use super::tables::{Channel, InFlight, Queued, Subscription};
 use crate::mqtt::message::Delivery;
 
@@ -94,6 +94,22 @@ pub(crate) fn queued(
 /// In messages and in bytes.
 pub(crate) fn queue_size(node: &Node, session: u64) -> Result<(u64, u64), ReadError> {
     node.view()?.table::<Queued>()?.scan().leading(session..=session).size()
+}
+
+/// The packet ids that all sessions have in use. Only a table that may have marks is scanned.
+pub(crate) fn count_in_flight(node: &Node) -> Result<u64, ReadError> {
+    let view = node.view()?;
+    let table = view.table::<InFlight>()?;
+    if may_be_restored(node)? {
+        table.scan().fold(0, |count, packet| count + u64::from(!packet.is_mark()))
+    } else {
+        table.count()
+    }
+}
+
+pub(crate) fn count_in_flight_of(view: &ReadView, session: u64) -> Result<u64, ReadError> {
+    let table = view.table::<InFlight>()?;
+    table.scan().leading(session..=session).fold(0, |count, packet| count + u64::from(!packet.is_mark()))
 }
 
 pub(crate) fn has_queued(view: &ReadView, session: u64) -> Result<bool, ReadError> {

@@ -10,8 +10,16 @@
 
 use tabularaft::schema::TableId;
 use tabularaft::{Node, ReadError, ReadView, Record, Tx, TxError};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::tables::{InFlight, Queued, Session, Subscription};
+use super::tables::{FilterRoute, InFlight, Queued, Session, Subscription};
+
+/// False if the sessions have never gone back in time. A founding from a backup and a recovery raise the epoch. A restore gives
+/// `in_flight` a higher id than that of `route_filter`, which a new cluster creates later and no restore replaces.
+pub(crate) fn may_be_restored(node: &Node) -> Result<bool, ReadError> {
+    let view = node.view()?;
+    Ok(node.epoch()? > 0 || view.table::<InFlight>()?.id() > view.table::<FilterRoute>()?.id())
+}
 
 /// The ids of the tables in one view.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,10 +48,11 @@ impl SessionTables {
         node.view().and_then(|view| Self::of(&view)).is_ok_and(|present| present != self)
     }
 
-    /// A number that changes with each restore, and is never 0. Another cluster may use the same table ids, but has another epoch.
+    /// A number that changes with each restore of these tables and each recovery, and is never 0. Another cluster may use the
+    /// same table ids, but has another cluster id. The epoch would not do: the import of any table raises it.
     pub(crate) fn generation(self, node: &Node) -> Result<u64, ReadError> {
         let Self([.., in_flight]) = self;
-        Ok((u64::from(node.epoch()?) << 48) | in_flight.0)
+        Ok(xxh3_64_with_seed(&node.cluster_id()?.to_le_bytes(), in_flight.0).max(1))
     }
 
     /// Aborts a transaction that reads other tables. If the tables are replaced after this check, the leader rejects the

@@ -97,6 +97,18 @@ pub(crate) struct InFlight {
     pub(crate) delivery: Option<Bytes>,
 }
 
+impl InFlight {
+    /// What a session has done about the packet ids from before a restore; `connection/stale_ids.rs` defines the `order`.
+    /// No packet has the id 0, so brokers of older releases leave this record alone until the session ends.
+    pub(crate) fn mark(session: u64, order: u64) -> Self {
+        Self { session, is_incoming: true, id: 0, order, delivery: None }
+    }
+
+    pub(crate) fn is_mark(&self) -> bool {
+        self.id == 0
+    }
+}
+
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "retained", kind = "ordered-set", copy = "disc", bytes_max = 1073741824)]
 pub(crate) struct Retained {

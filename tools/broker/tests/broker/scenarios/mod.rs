@@ -26,6 +26,7 @@ mod order;
 mod other_clients;
 mod partitions;
 mod readiness;
+mod restored_packet_ids;
 mod restores;
 mod routing;
 pub(crate) mod scale;

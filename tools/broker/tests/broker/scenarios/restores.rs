@@ -44,7 +44,7 @@ async fn broker_with_queue() -> Broker {
 }
 
 /// Returns the path of the backup.
-async fn back_up(broker: &Broker) -> String {
+pub(super) async fn back_up(broker: &Broker) -> String {
     ctl(broker, "store backup saved").await.done();
     broker.dir.path().join("saved").display().to_string()
 }
