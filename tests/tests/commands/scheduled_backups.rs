@@ -71,8 +71,12 @@ fn the_backup_of_a_ram_table_outlasts_a_restart_and_the_status_names_it() {
     let status = node.await_text("cluster status", "table cart has become empty");
     let advice = status.split('`').find_map(|text| text.strip_prefix("store-admin ")).unwrap();
     let dry_run = node.admin("restore b --replace --dry-run");
-    assert!(String::from_utf8_lossy(&dry_run.stderr).contains(advice), "{dry_run:?}");
-    node.done(&advice.replace("LOCATION", "b"));
+    let choice = advice.split_once("--cluster").unwrap().1;
+    assert!(
+        String::from_utf8_lossy(&dry_run.stderr).contains(&format!("restore b --cluster{choice}")),
+        "{dry_run:?}"
+    );
+    node.done(advice);
     assert_eq!(node.done("scan cart").lines().count(), 2);
     node.await_json("cluster status", |status: &Value| {
         !status["warnings"].to_string().contains("become empty")

@@ -8,7 +8,7 @@ use tabularaft::discovery::Form;
 use tabularaft::recover::Survivor;
 use tabularaft::schema::TableOption;
 use tabularaft::{
-    BackupOptions, BackupSchedule, FoundingOptions, Node, NodeBuilder, Record, RestoreOptions,
+    BackupOptions, BackupSchedule, FoundingOptions, Node, NodeBuilder, NodeConfig, Record, RestoreOptions,
     RestoreSettings,
 };
 use tabularaft_tests::{PATIENCE, eventually};
@@ -153,9 +153,14 @@ async fn after_a_failed_restore_a_node_forms_no_empty_cluster_by_itself() {
     let dir = tempfile::tempdir().unwrap();
     let (options, _) = lost_cluster(dir.path()).await;
     let truncated = dir.path().join("truncated.backup");
-    std::fs::write(&truncated, &std::fs::read(&options.location).unwrap()[..5_000]).unwrap();
+    let whole = std::fs::read(&options.location).unwrap();
+    std::fs::write(&truncated, &whole[..whole.len() - 1]).unwrap();
+    let no_backup = dir.path().join("records.json");
+    std::fs::write(&no_backup, r#"{"id":1,"number":1}"#).unwrap();
 
     let node = builder("n1@localhost", Some(dir.path())).form(Form::Never).start().await.unwrap();
+    node.form_cluster_from(FoundingOptions::new(no_backup.to_string_lossy())).await.unwrap_err();
+    assert!(!why_not_ready(&node).await.contains("has not ended"), "no restore has begun");
     node.form_cluster_from(FoundingOptions::new(truncated.to_string_lossy())).await.unwrap_err();
     assert!(why_not_ready(&node).await.contains("has not ended"));
     node.shutdown().await;
@@ -228,6 +233,22 @@ async fn a_founding_from_a_file_rises_above_the_backups_beside_it_and_in_the_sch
         assert_eq!(founder.epoch().unwrap(), epoch);
 
         founder.backup(folder.join(format!("{epoch}.backup")), &BackupOptions::default()).await.unwrap();
+        founder.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founding_rises_above_the_backups_with_the_founders_own_cluster_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let (options, _) = lost_cluster(dir.path()).await;
+    for epoch in [1, 2] {
+        let config = NodeConfig { cluster_name: "renamed".to_owned(), ..NodeConfig::default() };
+        let founder = builder("n1@localhost", None).config(config).form(Form::Never);
+        let founder = founder.start().await.unwrap();
+        founder.form_cluster_from(options.clone()).await.unwrap();
+        assert_eq!(founder.epoch().unwrap(), epoch);
+
+        founder.backup(dir.path().join(format!("{epoch}.backup")), &BackupOptions::default()).await.unwrap();
         founder.shutdown().await;
     }
 }

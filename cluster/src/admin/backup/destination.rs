@@ -60,12 +60,15 @@ impl Destination {
     }
 
     /// The table whose expiry rules count for a table of the backup: the table that it replaces, or else the table from which
-    /// it was taken, even if that was renamed. So a copy beside a table is not emptied by a rule that the table has lost.
-    pub(super) fn successor(&self, saved: &BackupTable, takes: &TableName) -> Option<FullDefinition> {
-        let renamed = self.tables.values().find(|live| self.is_origin && live.id == saved.id);
-        let mut names =
-            [takes].into_iter().chain(renamed.map(|live| &live.def.name)).chain([&saved.def.name]);
-        names.find_map(|name| self.definition(name))
+    /// it was taken, even if that was renamed. A rule that the latter has lost counts in neither case, so a copy beside a table
+    /// is not emptied by that rule, even if an earlier copy has it. `saved` has the new name.
+    pub(super) fn successor(&self, table: &BackupTable, saved: &FullDefinition) -> Option<FullDefinition> {
+        let renamed = self.tables.values().find(|live| self.is_origin && live.id == table.id);
+        let source = self.definition(renamed.map_or(&table.def.name, |live| &live.def.name));
+        match (self.definition(&saved.def.name), source) {
+            (Some(replaced), Some(source)) => Some(replaced.without_rules_lost(saved, &source)),
+            (replaced, source) => replaced.or(source),
+        }
     }
 
     /// The record types with which running programs use a table, each with its members, the oldest record version first.

@@ -28,7 +28,7 @@ impl EpochStep {
         let has_id = destination.survey.as_ref().is_some_and(|survey| survey.cluster_id == header.cluster_id);
         let saved = header.recoveries.max(settings.highest_backup_epoch);
         let needed = match header.cluster_id {
-            // A text dump names neither its cluster nor its epoch.
+            // A text dump does not name its cluster, which may be this one. Within the epoch, the time lifts the versions.
             0 => Some(saved),
             // The cluster's own history is below its versions, unless another survivor's recovery has reached a higher epoch.
             _ if (has_id && saved == own) || (destination.is_origin && saved < own) => None,

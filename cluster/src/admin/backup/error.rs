@@ -31,8 +31,9 @@ pub enum BackupFailure {
     },
     /// A table exists with another definition.
     #[error(
-        "table {table} exists with another definition: {}; --replace replaces it with the backup's table",
-        joined(.differences, "; ")
+        "table {table} exists with another definition: {}; --into {table}=NEW restores the backup's table beside it, \
+         --replace replaces it with the backup's table",
+        differences_text(.differences)
     )]
     Definition {
         /// The table.
@@ -100,4 +101,11 @@ pub enum BackupFailure {
         /// How many records went into which table.
         written: String,
     },
+}
+
+fn differences_text(differences: &[Difference]) -> String {
+    let texts = differences
+        .iter()
+        .map(|it| format!("{} is {} in the backup and {} in the live table", it.field, it.ours, it.theirs));
+    joined(texts, "; ")
 }

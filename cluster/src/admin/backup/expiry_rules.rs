@@ -18,6 +18,22 @@ impl FullDefinition {
     pub(super) fn borrowed(&self) -> Definition<'_> {
         Definition { def: &self.def, layout: &self.layout }
     }
+
+    /// Relaxes the expiry rules as far as another table has relaxed its rules between `before` and `now`.
+    pub(super) fn without_rules_lost(mut self, before: &Self, now: &Self) -> Self {
+        if now.lifetime_ms() > before.lifetime_ms().max(self.lifetime_ms()) {
+            self.def.options.ttl_ms = now.def.options.ttl_ms;
+        }
+        if self.layout.expires().is_some() && now.layout.new_expiry_in(&before.layout).is_some() {
+            self.layout = Arc::new(self.layout.with_expiry(None));
+        }
+        self
+    }
+
+    /// The `ttl`, or `u64::MAX` for none.
+    fn lifetime_ms(&self) -> u64 {
+        self.def.options.ttl_ms.unwrap_or(u64::MAX)
+    }
 }
 
 /// What the cluster's table and the running programs say about the expiry of a restored table.
@@ -40,7 +56,7 @@ impl ExpiryRules {
             field.is_some() && field == program.layout.expires()
         };
         Self {
-            shortest_ttl_ms: live.def.options.ttl_ms.unwrap_or(u64::MAX),
+            shortest_ttl_ms: live.lifetime_ms(),
             declared_ttl_ms: programs.iter().filter_map(|it| it.def.options.ttl_ms).min().unwrap_or(u64::MAX),
             live: Arc::clone(&live.layout),
             is_field_declared: programs.iter().any(declares_field),

@@ -72,8 +72,8 @@ pub enum OnExisting {
     /// Puts the backup's table, with its definition, in its place. No expiry rule that has been removed or relaxed returns,
     /// and a rule that a running program declares stays. (Mnesia: `recreate_tables`, and `clear_tables`.)
     Replace,
-    /// Adds the backup's records to it; those under the same key are overwritten, others stay. Unlike the other
-    /// choices, this is visible while it runs, and an interrupted merge has written some of the records. (Mnesia:
-    /// `keep_tables`.)
+    /// Adds the backup's records to it; those under the same key are overwritten, others stay. A bag gets the union.
+    /// Unlike the other choices, this is visible while it runs, and an interrupted merge has written some of the
+    /// records. (Mnesia: `keep_tables`.)
     Merge,
 }

@@ -9,13 +9,11 @@ use tabularaft_store::{BackupRecord, BackupTable};
 
 use super::counters::Counters;
 use super::error::BackupFailure;
+use super::guarded_tables::{SHARD_TABLES, group_refusal};
 use super::options::{OnExisting, RestoreOptions};
 use crate::admin::AdminError;
 use crate::base::text::joined;
 use crate::data::ddl::sequence::Counter;
-
-/// The tables in which sharding records who owns each slot.
-const SHARD_TABLES: [&str; 4] = ["shards.catalog", "shards.holding", "shards.import", "shards.report"];
 
 /// A table of the cluster.
 #[derive(Debug, Clone)]
@@ -147,12 +145,7 @@ pub(super) fn check_group(planned: &[Planned], group: &BTreeSet<TableName>) -> R
         (None, Some(lacking)) if !members.is_empty() => format!("this restore leaves out table {lacking}"),
         (None, _) => return Ok(()),
     };
-    Err(AdminError::refused(format!(
-        "{problem}: a running program lets the tables {} be restored only together; replace all of them with --replace, \
-         choose other tables with --table, or restore beside them with --into T=NEW",
-        joined(group, ", ")
-    ))
-    .into())
+    Err(group_refusal(&problem, group).into())
 }
 
 /// What is done with a table that hands out ids or slots, whatever the options say. `def` has the new name.
@@ -311,7 +304,7 @@ mod tests {
         let mut existing = holding("t", 0);
         existing.get_mut("t").unwrap().def.copy = CopyMode::Ram;
         let refused = how_of(&existing, OnExisting::Refuse).unwrap_err().to_string();
-        assert!(refused.contains("copy is disc here and ram there"), "{refused}");
+        assert!(refused.contains("copy is disc in the backup and ram in the live table"), "{refused}");
         assert!(how_of(&existing, OnExisting::Merge).is_ok(), "a record is the same in every copy mode");
         let table = existing.get_mut("t").unwrap();
         table.def.shape.version = 2;

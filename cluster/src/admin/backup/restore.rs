@@ -130,7 +130,7 @@ fn new_table(
     let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
 
     let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
-    let rules = match destination.successor(table, &saved.def.name) {
+    let rules = match destination.successor(table, &saved) {
         _ if task.settings.exact_definition => None,
         Some(live) => Some(ExpiryRules::new(&live, &declared)),
         None => destination.is_origin.then(|| ExpiryRules::without_table(&saved, &declared)),
@@ -363,7 +363,7 @@ impl<'a> Restore<'a> {
             warnings.extend(warnings::of_table(table, destination));
         }
         for planned in self.merged() {
-            warnings.extend(warnings::of_merge(&planned.def, destination));
+            warnings.extend(warnings::of_merge(&planned.def.name, destination));
             if settings.dry_run {
                 warnings.extend(warnings::of_unchecked_merge(&planned.def.name, destination));
             }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tabularaft_schema::__private::{Fit, LossKind, losses};
-use tabularaft_schema::{TableDef, TableName};
+use tabularaft_schema::TableName;
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
 use super::counters::Counters;
@@ -57,7 +57,7 @@ pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<Strin
     let name = &table.result.def.name;
     let mut all = match destination.definition(name) {
         Some(live) => differences(&live, table),
-        None => rules_in_force(&table.result),
+        None => rules_in_force(&table.result, "backup's"),
     };
     all.extend(withheld_rules(table));
     for index in &table.unbuilt {
@@ -78,11 +78,11 @@ pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<Strin
     all.into_iter().map(|what| format!("table {name}: {what}")).collect()
 }
 
-/// The rules of the cluster's table that delete merged records. `saved` is the backup's definition under that table's name.
-pub(super) fn of_merge(saved: &TableDef, destination: &Destination) -> Vec<String> {
-    let live = destination.definition(&saved.name);
-    let rules = live.iter().flat_map(|live| kept_rules(live, saved));
-    rules.map(|what| format!("table {}: {what}", saved.name)).collect()
+/// The rules of the cluster's table that delete merged records.
+pub(super) fn of_merge(table: &TableName, destination: &Destination) -> Vec<String> {
+    let live = destination.definition(table);
+    let rules = live.iter().flat_map(|live| rules_in_force(live, "table's"));
+    rules.map(|what| format!("table {table}: {what}")).collect()
 }
 
 /// What may stop a merge into the cluster's table although its dry run has passed.
@@ -100,14 +100,6 @@ pub(super) fn of_unchecked_merge(table: &TableName, destination: &Destination) -
          the merge, and the records written until then stay; to compare first, restore with --into {table}=NEW",
         joined(unchecked, " or ")
     ))
-}
-
-/// The rules of a table that stay, and delete records which the backup has.
-fn kept_rules(table: &FullDefinition, saved: &TableDef) -> Vec<String> {
-    let is_stricter = |ttl_ms: &u64| saved.options.ttl_ms.is_none_or(|saved_ms| saved_ms > *ttl_ms);
-    let by_age =
-        table.def.options.ttl_ms.filter(is_stricter).map(|ttl_ms| ttl_warning(table, ttl_ms, "table's"));
-    by_age.into_iter().chain(table.layout.expires().map(field_warning)).collect()
 }
 
 fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
@@ -133,26 +125,25 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
         });
         all.push(format!("the restore {}{}", loss.what, undo.unwrap_or_default()));
     }
+
+    all.extend(ttl_warning(&table.result, "table's"));
     // A new expiring field is among the losses.
-    if live.layout.expires().is_some() || table.result.layout.expires().is_none() {
-        all.extend(kept_rules(&table.result, &table.saved.def));
-    }
+    all.extend(live.layout.expires().and(table.result.layout.expires()).map(field_warning));
     all
 }
 
-/// The rules by which a table that is new to the cluster deletes records.
-fn rules_in_force(table: &FullDefinition) -> Vec<String> {
-    let by_age = table.def.options.ttl_ms.map(|ttl_ms| ttl_warning(table, ttl_ms, "backup's"));
-    by_age.into_iter().chain(table.layout.expires().map(field_warning)).collect()
+/// The rules by which a table deletes the restored records.
+fn rules_in_force(table: &FullDefinition, whose: &str) -> Vec<String> {
+    ttl_warning(table, whose).into_iter().chain(table.layout.expires().map(field_warning)).collect()
 }
 
-fn ttl_warning(table: &FullDefinition, ttl_ms: u64, whose: &str) -> String {
-    format!(
+fn ttl_warning(table: &FullDefinition, whose: &str) -> Option<String> {
+    Some(format!(
         "the {whose} ttl deletes each record {} after the restore or its next write; to undo that, run `store-admin table \
          set {} --ttl none`",
-        ttl_text(ttl_ms),
+        ttl_text(table.def.options.ttl_ms?),
         table.def.name
-    )
+    ))
 }
 
 fn field_warning(field: &str) -> String {

@@ -5,11 +5,12 @@
 //! \________ nothing changed _______/    \__ a failure or a crash: wait for the command __/
 //! ```
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tabularaft_store::BackupReader;
+use tabularaft_store::{BackupHeader, BackupReader};
 
 use super::staged_node::StagedNode;
 use crate::admin::backup::feed::blocking;
@@ -92,6 +93,11 @@ pub(crate) fn form(
     Box::pin(async { task.await.unwrap_or(Err(BackupFailure::Panicked)) })
 }
 
+async fn read_header(file: &Path) -> Result<BackupHeader, BackupFailure> {
+    let path = file.to_owned();
+    Ok(blocking(move || BackupReader::open(&path).map(|reader| reader.header().clone())).await??)
+}
+
 /// The backup that is restored.
 enum Source {
     File(PathBuf),
@@ -142,6 +148,8 @@ impl Founding {
                     format!("--cluster and --at choose among scheduled backups, and {location} is one file");
                 return Err(BackupFailure::Setting(why));
             }
+            // Before the marker is set: a file that is no backup must not keep the peers waiting.
+            read_header(Path::new(location)).await?;
             return Ok(Source::File(location.into()));
         }
 
@@ -218,8 +226,8 @@ impl Founding {
         Ok(outcome)
     }
 
-    /// The file's cluster may have been recovered or restored later. So the epoch rises above that of each backup with the same
-    /// cluster name, in the location that the file is from and in the location of this node's schedule.
+    /// The file's cluster may have been recovered or restored later. So the epoch rises above that of each backup with the
+    /// file's or this node's cluster name, in the location that the file is from and in the location of this node's schedule.
     async fn restore_file(
         &self,
         staged: &StagedNode,
@@ -227,9 +235,7 @@ impl Founding {
         origin: &BackupLocation,
         known_epoch: u16,
     ) -> Result<RestoreOutcome, BackupFailure> {
-        let path = file.to_owned();
-        let header =
-            blocking(move || BackupReader::open(&path).map(|reader| reader.header().clone())).await??;
+        let header = read_header(file).await?;
 
         let mut settings = RestoreSettings::from(RestoreOptions::default());
         settings.skip_ids = self.options.skip_ids;
@@ -239,11 +245,14 @@ impl Founding {
         let schedule = self.node.admin.backup_schedule.get().filter(|it| it.to != self.options.location);
         let scheduled =
             schedule.map(|it| BackupLocation::open(&it.to, it.instance_credentials)).transpose()?;
-        let mut warnings = Vec::new();
+        let cluster_names = BTreeSet::from([&header.cluster_name, &self.node.config.cluster_name]);
+        let mut warnings = BTreeSet::new();
         for location in std::iter::once(origin).chain(&scheduled) {
-            let found = location.highest_epoch_of(&header.cluster_name).await;
-            settings.highest_backup_epoch = settings.highest_backup_epoch.max(found.epoch);
-            warnings.extend(found.warning);
+            for cluster_name in &cluster_names {
+                let found = location.highest_epoch_of(cluster_name).await;
+                settings.highest_backup_epoch = settings.highest_backup_epoch.max(found.epoch);
+                warnings.extend(found.warning);
+            }
         }
 
         let mut outcome = staged.restore(file, &settings).await?;

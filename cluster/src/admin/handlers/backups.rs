@@ -57,7 +57,12 @@ pub(crate) async fn source(
 }
 
 pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
-    let (_, source) = source(node, &tables, read).await?;
+    records::wait(node, &*replica(node)?, read).await.map_err(|error| {
+        let way_out = "without a quorum, `store-admin backup FILE --read local` saves what this node has";
+        AdminError::new(error.kind, format!("{error}; {way_out}"))
+    })?;
+
+    let (_, source) = source(node, &tables, ReadMode::Local).await?;
     let records_total = source.records_total();
     let held = Mutex::new(HeldBackup {
         source: Some(source),

@@ -1,19 +1,20 @@
 //! The requests with which clients up to release 0.1.2 restore.
 //!
-//! These clients take everything from the backup. So the node itself keeps sequences from falling, and keeps the expiry rules
-//! away that a replaced table has lost.
+//! These clients take everything from the backup. So the node itself keeps sequences from falling, keeps the shard tables
+//! that are in use, keeps the tables of a group together, and keeps the expiry rules away that a replaced table has lost.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{Record, Schema, SchemaChange, Table, TableId, TableOption};
-use tabularaft_store::RESTORING_PREFIX;
+use tabularaft_schema::{Record, Schema, SchemaChange, Table, TableId, TableName, TableOption};
+use tabularaft_store::{RESTORING_PREFIX, View};
 
 use super::backups::swap_request;
 use super::records;
 use super::response::{replica, same_table};
-use super::restores::set_expiry;
+use super::restores::{set_expiry, survey};
 use crate::admin::AdminError;
+use crate::admin::backup::guarded_tables::{SHARD_TABLES, group_refusal};
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, TableRef, TableSwap};
 use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
@@ -26,6 +27,8 @@ use crate::node::shared::NodeShared;
 pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: Vec<Bytes>) -> AdminResult {
     let replica = replica(node)?;
     let found = same_table(&replica, table)?;
+    check_merge(node, &found.def.name)?;
+
     let has_counters = found.def.name == Counter::TABLE && Counter::fits(&found.def);
     // The ordinary path also refuses a batch that is too large.
     if !has_counters || records.len() > BATCH_RECORDS_MAX {
@@ -40,8 +43,24 @@ pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: 
     })
 }
 
+/// Only this node's groups count: asking the other members for each batch would hold up writes while a member is silent.
+fn check_merge(node: &NodeShared, table: &TableName) -> Result<(), AdminError> {
+    let problem = || format!("a merge into table {table} is not possible");
+    if SHARD_TABLES.contains(&table.as_str()) {
+        return Err(AdminError::refused(format!(
+            "{}: the table says who owns each slot; choose other tables with --table, or use the newest store-admin",
+            problem()
+        )));
+    }
+
+    match node.admin.restore_groups.lock().iter().find(|group| group.contains(table)) {
+        Some(group) => Err(group_refusal(&problem(), group)),
+        None => Ok(()),
+    }
+}
+
 /// Gives the hidden tables their names, provided that the tables in `empty` hold no record. A hidden table of counters is
-/// dropped instead, after the cluster's counters have risen to it.
+/// dropped instead, after the cluster's counters have risen to it. So is a hidden shard table, if the cluster's are in use.
 pub(super) async fn swap(
     node: &Arc<NodeShared>,
     swaps: Vec<TableSwap>,
@@ -53,9 +72,13 @@ pub(super) async fn swap(
     let schema = Arc::clone(replica.store.view().schema());
     let records = swaps.len() as u64;
 
-    let (counters, mut others): (Vec<TableSwap>, Vec<TableSwap>) =
-        swaps.into_iter().partition(|swap| replaces_counters(&schema, swap));
-    empty.retain(|table| counters.iter().all(|swap| swap.replaces != Some(*table)));
+    check_groups(node, &schema, &swaps).await?;
+
+    let keeps_shards = has_shard_records(&replica.store.view());
+    let (kept, mut others): (Vec<TableSwap>, Vec<TableSwap>) = swaps.into_iter().partition(|swap| {
+        replaces_counters(&schema, swap) || (keeps_shards && replaces_shard_table(&schema, swap))
+    });
+    empty.retain(|table| kept.iter().all(|swap| swap.replaces != Some(*table)));
     for swap in &mut others {
         withhold_lost_rules(node, &schema, swap).await?;
     }
@@ -64,13 +87,48 @@ pub(super) async fn swap(
     for live in others.iter().filter_map(|swap| replaced(&schema, swap)) {
         request = request.if_defined_as(live.id, schema.digest(live));
     }
-    for swap in counters {
-        raise_in_batches(node, counters_in(&replica, &swap.table).await?).await?;
+    for swap in kept {
+        if replaces_counters(&schema, &swap) {
+            raise_in_batches(node, counters_in(&replica, &swap.table).await?).await?;
+        } else {
+            tracing::warn!(table = %swap.takes, "a restore does not replace a shard table that is in use");
+        }
         request.ops.push(Op::Schema(SchemaChange::DropTable(swap.table.name)));
     }
 
     let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
     Ok(AdminReply::Written { records, log_index: committed.index.0 })
+}
+
+/// Refuses to replace only some tables of a group that any member has marked.
+async fn check_groups(node: &NodeShared, schema: &Schema, swaps: &[TableSwap]) -> Result<(), AdminError> {
+    let is_swapped = |name: &TableName| swaps.iter().any(|swap| swap.takes == *name);
+    // No restore loads records that belong to nodes.
+    let is_never_loaded = |name: &TableName| {
+        schema
+            .table(name.as_str())
+            .is_some_and(|live| live.def.options.owned || live.def.options.local_content)
+    };
+
+    let programs = Box::pin(survey(node, Vec::new())).await?.programs;
+    for group in programs.iter().flat_map(|(program, _)| &program.groups) {
+        if group.iter().any(is_swapped)
+            && let Some(lacking) = group.iter().find(|name| !is_swapped(name) && !is_never_loaded(name))
+        {
+            return Err(group_refusal(&format!("this restore leaves out table {lacking}"), group));
+        }
+    }
+    Ok(())
+}
+
+/// Also true if this node cannot tell, for lack of a loaded copy.
+fn has_shard_records(view: &View) -> bool {
+    let mut tables = SHARD_TABLES.iter().filter_map(|name| view.schema().table(name));
+    tables.any(|table| view.table(table.id).is_none_or(|copy| !copy.is_ready() || !copy.is_empty()))
+}
+
+fn replaces_shard_table(schema: &Schema, swap: &TableSwap) -> bool {
+    SHARD_TABLES.contains(&swap.takes.as_str()) && replaced(schema, swap).is_some()
 }
 
 fn replaced<'s>(schema: &'s Schema, swap: &TableSwap) -> Option<&'s Arc<Table>> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::{CopyMode, NodeId, NodeName};
 use tabularaft_store::{Member, MemberStatus, SystemState};
 
 use crate::base::text::joined;
@@ -106,7 +106,8 @@ impl<'a> MemberNotes<'a> {
 
         let way_out = match kept.first() {
             Some((_, first)) => format!(
-                "stop {} and run `store-admin recover --data-dir DIR --keep {}` there",
+                "{}stop {} and run `store-admin recover --data-dir DIR --keep {}` there",
+                self.saving_ram_tables(&first.name).unwrap_or_default(),
                 first.name,
                 joined(kept.iter().map(|(_, member)| &member.name), " ")
             ),
@@ -117,6 +118,22 @@ impl<'a> MemberNotes<'a> {
             }
         };
         format!("only if the missing voters are permanently lost, {way_out}")
+    }
+
+    /// The step before a survivor is stopped, if the stop would lose records.
+    fn saving_ram_tables(&self, survivor: &NodeName) -> Option<String> {
+        let view = self.replica.store.view();
+        let has_ram_tables = view.schema().tables().any(|table| {
+            let is_ram = table.def.copy == CopyMode::Ram
+                || table.copies.iter().any(|(_, mode)| *mode == Some(CopyMode::Ram));
+            is_ram && !table.def.options.owned && !table.def.options.local_content
+        });
+        has_ram_tables.then(|| {
+            format!(
+                "first run `store-admin backup FILE --read local` at {survivor}, because a stop empties its ram tables, and \
+                 restore these tables after the recovery; then "
+            )
+        })
     }
 
     fn why_no_vote(&self, node: NodeId, member: &Member, answers: bool) -> String {

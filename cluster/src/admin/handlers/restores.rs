@@ -81,7 +81,7 @@ fn as_json(document: &impl serde::Serialize) -> AdminResult {
     serde_json::to_string(document).map(AdminReply::Json).map_err(AdminError::internal)
 }
 
-async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<Survey, AdminError> {
+pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<Survey, AdminError> {
     // A dry run also works without a leader. A restore that has planned with an old definition is refused at the swap.
     let _ = catch_up(node).await;
     let replica = replica(node)?;

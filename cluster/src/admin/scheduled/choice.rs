@@ -153,9 +153,9 @@ impl BackupLocation {
             }
         };
         let mut emptied = EmptiedTable::all_in(&history);
-        emptied.retain(|it| it.warning(&history).is_some());
+        emptied.retain(|it| it.warning(&history, &self.text).is_some());
         let latest = EmptiedTable::once_each(&emptied);
-        latest.iter().filter_map(|it| it.warning(&history)).take(EMPTIED_WARNINGS_MAX).collect()
+        latest.iter().filter_map(|it| it.warning(&history, &self.text)).take(EMPTIED_WARNINGS_MAX).collect()
     }
 }
 

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// A table that shrinks by more than this factor from one backup to the next counts as emptied.
+const STEEP_FALL_FACTOR: u64 = 10;
+
 /// Persistent, as JSON: add fields with a default, never change one.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BackupContents {
@@ -27,10 +30,12 @@ impl TableContents {
     }
 
     /// Whether the table has become empty before a later backup. A program may have begun to fill the table again, as after a
-    /// restart with ram tables: then the table is smaller, and none of its former records is left.
+    /// restart with ram tables: then the table is smaller, and none of its former records is left. A steep fall counts
+    /// too: a wrong `ttl` spares the records that were written last, until the next backup.
     pub(super) fn is_emptied_in(&self, later: Option<&Self>) -> bool {
         let later = later.copied().unwrap_or_default();
-        later.records < self.records && (later.records == 0 || later.lowest_version > self.highest_version)
+        let has_fallen_steeply = later.records.saturating_mul(STEEP_FALL_FACTOR) < self.records;
+        has_fallen_steeply || (later.records < self.records && later.lowest_version > self.highest_version)
     }
 }
 

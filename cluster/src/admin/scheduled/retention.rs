@@ -23,7 +23,7 @@ pub(super) struct HistoryEntry {
     pub(super) contents: Arc<BackupContents>,
 }
 
-/// A table that has become empty after a backup.
+/// A table that has become empty or nearly empty after a backup.
 #[derive(Clone, Copy)]
 pub(super) struct EmptiedTable<'h> {
     table: &'h str,
@@ -55,15 +55,15 @@ impl<'h> EmptiedTable<'h> {
     }
 
     /// `None` if the table was dropped, or has half as many records again at the end of the history.
-    pub(super) fn warning(&self, history: &[HistoryEntry]) -> Option<String> {
+    pub(super) fn warning(&self, history: &[HistoryEntry], location: &str) -> Option<String> {
         let now = history.last()?.contents.tables.get(self.table)?.records;
         let Self { table, records, .. } = *self;
         let cluster_id = &self.backup.cluster_id;
         let time = time_text(self.backup.created_unix_ms);
         (now < records.div_ceil(2)).then(|| {
             format!(
-                "table {table} has become empty after the scheduled backup of {time}, which has {records} of its records; \
-                 `store-admin restore LOCATION --cluster {cluster_id} --at {time} --table {table}` reads that backup"
+                "table {table} has become empty or nearly empty after the scheduled backup of {time}, which has {records} of its \
+                 records; `store-admin restore {location} --cluster {cluster_id} --at {time} --table {table}` reads that backup"
             )
         })
     }
@@ -101,7 +101,7 @@ impl Retention {
         let recent_since_ms = oldest_recent.map_or(0, |entry| entry.backup.created_unix_ms);
         emptied.retain(|it| recent_since_ms.saturating_sub(it.backup.created_unix_ms) <= WARN_FOR_MS);
         emptied.sort_by_key(|it| Reverse(it.records));
-        Self { backups, markers, warning: emptied.iter().find_map(|it| it.warning(history)) }
+        Self { backups, markers, warning: emptied.iter().find_map(|it| it.warning(history, &schedule.to)) }
     }
 }
 
@@ -203,6 +203,18 @@ mod tests {
             assert_eq!(archive.take(time, &[2_000, 1, 20_000]), None);
         }
         assert_eq!(archive.kept(), [0, 97, 98, 102, 103]);
+    }
+
+    #[test]
+    fn the_full_backup_outlasts_a_loss_in_two_steps() {
+        for (left, kept) in [(1, [0, 1, 9].as_slice()), (99, &[0, 1, 9]), (100, &[1, 9])] {
+            let mut archive = Archive::new(1);
+            archive.take(0, &[1_000, 1]);
+            archive.take(1, &[left, 1]);
+            let warning = (2..10).filter_map(|time| archive.take(time, &[0, 1])).last().unwrap();
+            assert_eq!(archive.kept(), kept);
+            assert_eq!(warning.contains("has 1000 of its records"), kept.contains(&0), "{warning}");
+        }
     }
 
     #[test]

@@ -61,6 +61,25 @@ async fn a_removed_ttl_returns_only_with_the_exact_definition() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_ttl_in_force_is_named_and_an_earlier_copy_does_not_bring_it_back() {
+    let node = node().await;
+    node.create_table::<DiscWord>().await.unwrap();
+    set_ttl(&node, "disc_word", Some(HOUR_MS)).await;
+    let saved = Saved::of(&node).await;
+    let admin = Admin::of(&node);
+    let restore = format!("restore {} --json", saved.file.display());
+    for flags in ["--replace --dry-run", "--replace", "--merge", "--into disc_word=beside"] {
+        says(admin.line(&format!("{restore} {flags}")), &["ttl deletes each record 1h after"]);
+    }
+
+    for ttl_ms in [Some(2 * HOUR_MS), None] {
+        set_ttl(&node, "disc_word", ttl_ms).await;
+        says(admin.line(&format!("{restore} --into disc_word=beside --replace")), &["does not return"]);
+        assert_eq!(def_of(&node, "beside").options.ttl_ms, ttl_ms);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_ttl_that_is_removed_during_the_restore_refuses_the_swap() {
     let cluster = TestCluster::start(1).await;
     cluster.create::<DiscWord>().await;
@@ -91,11 +110,16 @@ async fn an_expiring_field_follows_the_running_program() {
     let ends = SystemTime::now() + Duration::from_millis(HOUR_MS);
     node.table().unwrap().insert(&Expiring { id: 1, ends }).await.unwrap();
     let with_rule = Saved::of(&node).await;
+    let copy = format!("restore {} --into ticket=beside --replace", with_rule.file.display());
+    Admin::of(&node).line(&copy);
 
     node.create_table::<Lasting>().await.unwrap();
     let without_rule = Saved::of(&node).await;
     says(replace(&node, &with_rule).await.warnings.join("\n"), &["field ends has been removed since"]);
     assert!(!expires());
+    Admin::of(&node).line(&copy);
+    assert_eq!(node.store_view().unwrap().table_named(&name("beside")).unwrap().layout().expires(), None);
+    node.drop_table(&name("beside")).await.unwrap();
 
     node.create_table::<Again>().await.unwrap();
     node.contract::<Again>().await.unwrap();

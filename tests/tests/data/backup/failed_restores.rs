@@ -125,3 +125,20 @@ async fn tables_that_any_member_marks_are_replaced_only_together_and_never_merge
         node.restore(&saved.file, &allowed).await.unwrap();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_quorum_the_status_and_a_refused_backup_name_the_backup_that_saves_ram_tables() {
+    let mut cluster = TestCluster::start(3).await;
+    cluster.create::<RamWord>().await;
+    cluster[0].node().table::<RamWord>().unwrap().insert(&RamWord::new("a", "b")).await.unwrap();
+    let all_vote = || cluster.handles().iter().all(|node| node.voters().len() == 3);
+    eventually("all vote", PATIENCE, all_vote).await;
+    cluster.kill(1).await;
+    cluster.kill(2).await;
+
+    let node = cluster[0].node();
+    let newest = BackupOptions { read: tabularaft::admin::protocol::ReadMode::Linearizable, ..all() };
+    says(node.backup_to(Vec::new(), &newest).await.unwrap_err(), &["--read local"]);
+    says(format!("{:?}", node.status().await.unwrap()), &["--read local` at n1", "store-admin recover"]);
+    assert_eq!(node.backup_to(Vec::new(), &all()).await.unwrap().1.records, 1);
+}

@@ -1,4 +1,5 @@
-//! The requests with which the `store-admin` of release 0.1.2 restores lower no sequence and revive no expiry rule.
+//! The requests with which the `store-admin` of release 0.1.2 restores take no sequence, slot or expiry rule back, and
+//! separate no tables of a group.
 
 use std::time::SystemTime;
 
@@ -111,4 +112,58 @@ async fn a_replace_brings_an_expiring_field_only_while_the_live_table_has_it() {
         let view = node.store_view().unwrap();
         assert_eq!(view.table_named(&name("coupon")).unwrap().layout().expires().is_none(), is_removed);
     }
+}
+
+async fn merge(node: &Node, table: &str, record: &impl Record) -> Result<(), AdminError> {
+    let records = vec![record.encode().unwrap().into()];
+    node.administer(&AdminRequest::PutMany { table: live(node, table), records }).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_tables_of_a_group_are_replaced_only_together_and_never_merged() {
+    let node = node().await;
+    node.create_table::<DiscWord>().await.unwrap();
+    node.create_table::<RamWord>().await.unwrap();
+    let tables = [DiscWord::TABLE, RamWord::TABLE];
+    let program = peer_of(&node).await;
+    program.restore_only_together(&tables.map(name));
+
+    let mut swaps = Vec::new();
+    for table in tables {
+        let hidden = create_hidden(&node, TableDef::clone(&def_of(&node, table))).await;
+        says(
+            swap(&node, hidden.clone(), table, Vec::new()).await.unwrap_err(),
+            &["leaves out", "only together"],
+        );
+        let replaces = Some(live(&node, table).id);
+        swaps.push(TableSwap { table: hidden, takes: name(table), replaces, options: Vec::new() });
+    }
+    node.administer(&AdminRequest::SwapTables { swaps, empty: Vec::new() }).await.unwrap();
+
+    let word = DiscWord::new("a", "b");
+    merge(&node, DiscWord::TABLE, &word).await.unwrap();
+    node.restore_only_together(&tables.map(name));
+    says(merge(&node, DiscWord::TABLE, &word).await.unwrap_err(), &["a merge into", "only together"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shard_table_is_replaced_only_while_it_is_not_in_use_and_never_merged() {
+    let node = node().await;
+    let table = "shards.holding";
+    let admin = Admin::of(&node);
+    admin.line(&format!("table create {table} --kind set --copy disc --field slot:u64 --key slot"));
+    for is_in_use in [false, true] {
+        if is_in_use {
+            admin.line(r#"put shards.holding {"slot":1}"#);
+        }
+        let before = live(&node, table).id;
+        let hidden = create_hidden(&node, TableDef::clone(&def_of(&node, table))).await;
+        swap(&node, hidden, table, Vec::new()).await.unwrap();
+        assert_eq!(live(&node, table).id == before, is_in_use);
+        assert_eq!(node.store_view().unwrap().schema().tables().count(), 1, "nothing is left behind");
+    }
+    says(
+        merge(&node, table, &DiscWord::new("a", "b")).await.unwrap_err(),
+        &["who owns each slot", "--table"],
+    );
 }

@@ -78,3 +78,17 @@ async fn the_epoch_rises_above_that_of_later_backups_of_the_lost_cluster() {
     assert_eq!(node.epoch().unwrap(), 5);
     says(outcome.warnings.join("\n"), &["may come again", "--skip-ids"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_text_dump_carries_the_epoch() {
+    let saved = Saved::of(&shop().await).await;
+    let file = saved.file.display();
+    let source = node().await;
+    Admin::of(&source).line(&format!("restore {file} --epoch 3"));
+    Admin::of(&source).line(&format!("dump --all {file}.ndjson"));
+
+    let node = node().await;
+    Admin::of(&node).line(&format!("load --all {file}.ndjson"));
+    assert_eq!(node.epoch().unwrap(), 3);
+    assert!(version(&node) > version(&source));
+}

@@ -114,7 +114,7 @@ pub(crate) struct ExistingFlags {
     /// Replace an existing table with the restored one
     #[arg(long)]
     pub(crate) replace: bool,
-    /// Add the records to a table that exists, overwriting those under the same key
+    /// Add the records to a table that exists, overwriting those under the same key; a bag gets the union
     #[arg(long, conflicts_with = "replace")]
     pub(crate) merge: bool,
 }

@@ -121,7 +121,7 @@ pub(crate) struct ExistingTables {
     /// With --all: replace an existing table with the loaded one
     #[arg(long, conflicts_with = "table")]
     pub(crate) replace: bool,
-    /// With --all: add the records to a table that exists, overwriting those under the same key
+    /// With --all: add the records to a table that exists, overwriting those under the same key; a bag gets the union
     #[arg(long, conflicts_with_all = ["table", "replace"])]
     pub(crate) merge: bool,
     /// With --all: load table T of the file under the name NEW; repeat for several tables

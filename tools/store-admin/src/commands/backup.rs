@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
-use tabularaft::{BackupLocation, BackupOptions, BackupReport};
+use tabularaft::{BackupLocation, BackupOptions, BackupReader, BackupReport};
 
 use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
 use crate::failure::{Context as _, Failure, Outcome};
@@ -79,5 +79,10 @@ pub(super) async fn info(args: &BackupInfoArgs) -> Outcome {
     let file = source.file.clone();
     let read = tokio::task::spawn_blocking(move || BackupReport::of_file(&file)).await;
     let report = read.map_err(Failure::new)?.map_err(|failure| source.failure(&failure))?;
-    if args.output.json { output::print_json(&report) } else { output::print(&output::backup_text(&report)) }
+    if args.output.json {
+        return output::print_json(&report);
+    }
+
+    let reader = BackupReader::open(&source.file).map_err(|error| Failure::of(&error))?;
+    output::print(&output::backup_text(&report, reader.header().recoveries))
 }

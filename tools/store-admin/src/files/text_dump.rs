@@ -10,7 +10,8 @@
 //! ```
 //!
 //! Format 2 differs in the property `layout` of a definition. Format 3 adds `details` and `history` to it.
-//! A dump has the oldest format that holds its tables.
+//! A dump has the oldest format that holds its tables. In any format, the first line has `epoch` if the cluster's epoch is
+//! above 0; releases up to 0.1.2 ignore that property.
 //!
 //! Persistent: add, never change or reuse.
 
@@ -49,6 +50,8 @@ struct Head {
     log_index: u64,
     created_unix_ms: u64,
     written_by: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    epoch: Option<u16>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -229,6 +232,7 @@ impl Head {
             log_index: header.log_index.0,
             created_unix_ms: header.created_unix_ms,
             written_by: header.written_by.clone(),
+            epoch: Some(header.recoveries).filter(|epoch| *epoch > 0),
         }
     }
 
@@ -239,6 +243,7 @@ impl Head {
             log_index: LogIndex(self.log_index),
             created_unix_ms: self.created_unix_ms,
             written_by: self.written_by.clone(),
+            recoveries: self.epoch.unwrap_or(0),
             ..BackupHeader::default()
         }
     }

@@ -7,9 +7,10 @@ use super::status::word;
 use super::{Columns, bytes, count};
 
 /// The origin of a backup, and its tables.
-pub(crate) fn backup_text(report: &BackupReport) -> String {
+pub(crate) fn backup_text(report: &BackupReport, epoch: u16) -> String {
     let mut head = Columns::new(["cluster", &report.cluster]);
     head.row(["node".into(), report.node.clone()]);
+    head.row(["epoch".into(), epoch.to_string()]);
     head.row(["log index".into(), report.log_index.to_string()]);
     head.row(["written by".into(), report.written_by.clone()]);
     head.row(["records".into(), count(report.records)]);
@@ -89,6 +90,7 @@ mod tests {
         let wanted = "\
 cluster     demo
 node        n1@h
+epoch       2
 log index   42
 written by  tabularaft 0.1.0
 records     1,200
@@ -98,6 +100,6 @@ TABLE    RECORDS    BYTES  CONTENT
 word       1,200  2.0 KiB  abababababababababababababababab
 private        -  2.0 KiB  definition only
 ";
-        assert_eq!(backup_text(&report), wanted);
+        assert_eq!(backup_text(&report, 2), wanted);
     }
 }
