@@ -33,9 +33,14 @@ impl TableContents {
     /// restart with ram tables: then the table is smaller, and none of its former records is left. A steep fall counts
     /// too: a wrong `ttl` spares the records that were written last, until the next backup.
     pub(super) fn is_emptied_in(&self, later: Option<&Self>) -> bool {
+        let records_left = later.map_or(0, |later| later.records);
+        records_left.saturating_mul(STEEP_FALL_FACTOR) < self.records || self.has_no_record_in(later)
+    }
+
+    /// Whether the table is smaller in a later backup, and has none of its former records there.
+    pub(super) fn has_no_record_in(&self, later: Option<&Self>) -> bool {
         let later = later.copied().unwrap_or_default();
-        let has_fallen_steeply = later.records.saturating_mul(STEEP_FALL_FACTOR) < self.records;
-        has_fallen_steeply || (later.records < self.records && later.lowest_version > self.highest_version)
+        later.records < self.records && (later.records == 0 || later.lowest_version > self.highest_version)
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) struct HistoryEntry {
 pub(super) struct EmptiedTable<'h> {
     table: &'h str,
     records: u64,
+    /// No former record is left. Otherwise the table has fallen steeply, as after a purge on purpose.
+    is_total: bool,
     /// The last backup with the records, and its place in the history.
     backup: &'h StoredBackup,
     place: usize,
@@ -40,8 +42,16 @@ impl<'h> EmptiedTable<'h> {
         for (place, pair) in history.windows(2).enumerate().rev() {
             let [before, after] = pair else { continue };
             for (table, contents) in &before.contents.tables {
-                if before.is_present && contents.is_emptied_in(after.contents.tables.get(table)) {
-                    all.push(Self { table, records: contents.records, backup: &before.backup, place });
+                let later = after.contents.tables.get(table);
+                if before.is_present && contents.is_emptied_in(later) {
+                    let is_total = contents.has_no_record_in(later);
+                    all.push(Self {
+                        table,
+                        records: contents.records,
+                        is_total,
+                        backup: &before.backup,
+                        place,
+                    });
                 }
             }
         }
@@ -54,13 +64,16 @@ impl<'h> EmptiedTable<'h> {
         emptied.iter().filter(|it| seen.insert(it.table)).copied().collect()
     }
 
-    /// `None` if the table was dropped, or has half as many records again at the end of the history.
+    /// `None` if the table was dropped, or has half as many records again in a later backup.
     pub(super) fn warning(&self, history: &[HistoryEntry], location: &str) -> Option<String> {
-        let now = history.last()?.contents.tables.get(self.table)?.records;
+        history.last()?.contents.tables.get(self.table)?;
+        let later =
+            history.iter().skip(self.place + 1).filter_map(|entry| entry.contents.tables.get(self.table));
+        let most = later.map(|contents| contents.records).max()?;
         let Self { table, records, .. } = *self;
         let cluster_id = &self.backup.cluster_id;
         let time = time_text(self.backup.created_unix_ms);
-        (now < records.div_ceil(2)).then(|| {
+        (most < records.div_ceil(2)).then(|| {
             format!(
                 "table {table} has become empty or nearly empty after the scheduled backup of {time}, which has {records} of its \
                  records; `store-admin restore {location} --cluster {cluster_id} --at {time} --table {table}` reads that backup"
@@ -116,8 +129,9 @@ fn last_of_periods(newest_first: &[(usize, &StoredBackup)], days: u64, count: u3
 
 /// The losses for which backups beyond the recent backups are kept; they name at most `count` backups.
 ///
-/// The largest and the latest losses take turns, and a table stands once in each of the two rows. So a queue that runs empty
-/// again and again displaces neither another table's backup nor its own fullest backup.
+/// The largest total losses, the latest losses and the largest steep falls take turns, and a table stands once in each of the
+/// three rows. So a queue that runs empty again and again displaces neither another table's backup nor its own fullest backup,
+/// and a purge on purpose does not displace the backup from before an accident.
 fn kept_for_emptied_tables<'h>(
     history: &'h [HistoryEntry],
     recent: &BTreeSet<usize>,
@@ -126,11 +140,15 @@ fn kept_for_emptied_tables<'h>(
     let mut all = EmptiedTable::all_in(history);
     let latest = EmptiedTable::once_each(&all);
     all.sort_by_key(|it| Reverse(it.records));
-    let largest = EmptiedTable::once_each(&all);
+    let (total, steep): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it.is_total);
+    let rows = [EmptiedTable::once_each(&total), latest, EmptiedTable::once_each(&steep)];
+
+    let turns = rows.iter().map(Vec::len).max().unwrap_or(0);
+    let in_turns = (0..turns).flat_map(|turn| rows.iter().filter_map(move |row| row.get(turn).copied()));
 
     let mut places = BTreeSet::new();
     let mut kept = Vec::new();
-    for emptied in largest.into_iter().zip(latest).flat_map(|(large, late)| [large, late]) {
+    for emptied in in_turns {
         let has_room = places.len() < count as usize || places.contains(&emptied.place);
         if has_room && !recent.contains(&emptied.place) {
             places.insert(emptied.place);
@@ -215,6 +233,18 @@ mod tests {
             assert_eq!(archive.kept(), kept);
             assert_eq!(warning.contains("has 1000 of its records"), kept.contains(&0), "{warning}");
         }
+    }
+
+    #[test]
+    fn a_purge_does_not_displace_the_backup_from_before_a_later_accident() {
+        let mut archive = Archive::new(1);
+        let mut warning = None;
+        for (time, records) in (0..).zip([2_000, 100, 100, 1_100, 0, 0, 5, 0, 0]) {
+            warning = archive.take(time, &[records, 1]);
+        }
+
+        assert_eq!(archive.kept(), [0, 3, 6, 8]);
+        assert!(warning.unwrap().contains("has 1100 of its records"));
     }
 
     #[test]
