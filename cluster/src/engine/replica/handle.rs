@@ -17,7 +17,6 @@ use super::progress::{Loading, Rewriting};
 use crate::base::handover::chained;
 use crate::base::runtime;
 use crate::base::runtimes::Tasks;
-use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::{StartError, WriteError};
 use crate::engine::raft::{AppliedSignals, Decisions, Hearing, Leadership, Offering, RaftHandle, RaftParts};
@@ -32,7 +31,7 @@ use crate::engine::transfer::Digests;
 use crate::engine::transfer::view_leases::ViewLeases;
 use crate::engine::write::hot::HotRecords;
 use crate::engine::write::{
-    Committed, EFFECTS_BYTES_MAX, Guard, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
+    Committed, EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
     SharedVoterSpace, Submitted, Unconfirmed, Work, is_local, write_local,
 };
 
@@ -40,7 +39,6 @@ use crate::engine::write::{
 const WORK_WAITING_MAX: usize = 1_024;
 /// Views that are held for copies at once.
 const COPIES_MAX: usize = 8;
-const TASK_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a majority may take to confirm its leader.
 const PROOF_TIMEOUT: Duration = Duration::from_millis(700);
 /// How long a stopping leader waits until another leads.
@@ -345,28 +343,6 @@ impl Replica {
         }
         let submitted = self.submit(request, true, deadline).await?;
         submitted.outcome().await.map_err(|error| self.explain(error))
-    }
-
-    /// As [`Replica::write`], for a background task, which tries again at its next run.
-    pub(crate) async fn write_for_task(&self, request: Request) -> Result<Committed, WriteError> {
-        self.write(request, runtime::now() + self.config.patience(TASK_WRITE_TIMEOUT)).await
-    }
-
-    /// As [`Replica::write_for_task`], for what this node has decided because it leads. Writes are forwarded, and the
-    /// reason may not hold under the next leader: that one may have given a vote to the member that this one removes.
-    pub(crate) async fn write_as_leader(&self, request: Request) -> Result<Committed, WriteError> {
-        self.write_for_task(self.in_this_term(request)?).await
-    }
-
-    /// Makes a request fail under any later leader.
-    pub(crate) fn in_this_term(&self, mut request: Request) -> Result<Request, WriteError> {
-        let Leadership::Leading { term } = *self.leadership.borrow() else {
-            return Err(WriteError::NoLeader);
-        };
-        if !simulation::has(Mutation::TermUnchecked) {
-            request.guards.push(Guard::Term(term));
-        }
-        Ok(request)
     }
 
     /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.

@@ -69,7 +69,7 @@ async fn rewrite(
         if !records.is_empty() {
             found = true;
             let count = records.len() as u64;
-            replica.write_for_task(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
+            replica.write_patiently(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
             replica.rewriting.add(id, count);
             runtime::sleep(runtime::ms(PAUSE_MS)).await;
         }
@@ -90,7 +90,7 @@ async fn rewrite(
     }
     replica.rewriting.forget(id);
     let forget = Op::Schema(SchemaChange::ForgetFormerShapes { table: name });
-    replica.write_for_task(Request::one(forget).with_record_version(id, record_version)).await?;
+    replica.write_patiently(Request::one(forget).with_record_version(id, record_version)).await?;
     Ok(())
 }
 

@@ -24,6 +24,7 @@ pub(crate) mod readable;
 pub(crate) mod reconcile;
 pub(crate) mod record_ends;
 pub(crate) mod supervisor;
+mod task_writes;
 pub(crate) mod ttl;
 pub(crate) mod view_ages;
 

@@ -87,7 +87,9 @@ async fn announce(replica: Weak<Replica>) {
             if replica.config.membership.has_minimum(&after) {
                 changes.push(MemberChange::Status { of: replica.incarnation, status: MemberStatus::Up });
             }
-            if let Err(error) = replica.change_members(changes).await {
+            let request =
+                Request::transaction(Vec::new(), changes.into_iter().map(Op::Member).collect(), None);
+            if let Err(error) = replica.write_patiently(request).await {
                 tracing::debug!(%error, "this incarnation is not announced yet");
             }
         }

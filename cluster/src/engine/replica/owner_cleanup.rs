@@ -43,7 +43,8 @@ impl Reconcile for OwnerCleanup {
             simulation::mark!("look for records that outlived their owners");
             self.clean = (ended.is_empty() && owners.is_all_there).then_some(owners);
             for request in ended {
-                if let Err(error) = replica.write_as_leader(request).await {
+                let deleted = async { replica.write_patiently(replica.in_this_term(request)?).await };
+                if let Err(error) = deleted.await {
                     tracing::debug!(%error, "owned records of an ended incarnation are not deleted yet");
                 }
             }

@@ -148,7 +148,7 @@ async fn log_time(
         return Ok(());
     }
     let op = Op::Clock { at_ms, upto: view.last_version(), after_ms: time.logged_ms() };
-    if replica.write_for_task(Request::one(op)).await?.had_effect()
+    if replica.write_patiently(Request::one(op)).await?.had_effect()
         && replica.store.view().logged_ms() == Some(at_ms)
     {
         time.logged(at_ms, now);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -148,6 +148,16 @@ impl Submitted<'_> {
         counters.write_times.note(runtime::now() - self.began);
         Ok(committed)
     }
+
+    /// As [`outcome`](Self::outcome), but a request that was sent by its deadline gets `extension` more for its answer.
+    pub(crate) async fn outcome_after_deadline(
+        mut self,
+        extension: Duration,
+    ) -> Result<Committed, WriteError> {
+        // The proposer keeps its own copy of the deadline, and fails the request if it comes to send the request later.
+        self.deadline += extension;
+        self.outcome().await
+    }
 }
 
 /// Counts a write that has failed.
@@ -165,4 +175,30 @@ fn count(counters: &Counters, error: WriteError) -> WriteError {
 
 pub(super) fn unknown(why: &str) -> WriteError {
     WriteError::Unknown { why: why.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_store::LogIndex;
+
+    use super::*;
+    use crate::engine::write::Op;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_extension_lets_a_late_answer_arrive_and_does_not_delay_the_sending() {
+        let (proposer, mut submissions) = Proposer::channel(Arc::default());
+        let deadline = runtime::after(Duration::from_secs(5));
+        let submitted = proposer.submit(Request::one(Op::Nothing), true, deadline).await.unwrap();
+
+        let leader = async {
+            let submission = submissions.recv().await.unwrap();
+            assert_eq!(submission.deadline, deadline);
+            assert!(submission.state.mark_sent());
+            runtime::sleep(Duration::from_secs(20)).await;
+            let _ = submission.reply.send(Ok(Committed { index: LogIndex(7), results: Vec::new() }));
+        };
+        let (outcome, ()) = tokio::join!(submitted.outcome_after_deadline(Duration::from_secs(30)), leader);
+
+        assert_eq!(outcome.unwrap().index, LogIndex(7));
+    }
 }
