@@ -10,7 +10,6 @@ RUN TABULARAFT_COMMIT="$COMMIT" cargo build --release --locked --package store-a
 FROM debian:bookworm-slim
 ARG COMMIT=""
 LABEL org.opencontainers.image.title="Tabularaft" \
-      org.opencontainers.image.source="https://github.com/tabularaft/tabularaft" \
       org.opencontainers.image.licenses="MIT OR Apache-2.0" \
       org.opencontainers.image.revision="$COMMIT"
 COPY --from=build /source/target/release/store-admin /usr/local/bin/store-admin

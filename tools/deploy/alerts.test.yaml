@@ -12,7 +12,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "n1 does not answer its scrapes."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftnodedown
+              runbook_url: docs/guide/alerts.md#tabularaftnodedown
   - interval: 10s
     input_series:
       - {series: 'tabularaft_quorum_reachable{job="tabularaft",instance="n1"}', values: 1x5 0x60}
@@ -23,7 +23,7 @@ tests:
           - exp_labels: {severity: critical, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "n1 has no leader with a quorum."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftnoquorum
+              runbook_url: docs/guide/alerts.md#tabularaftnoquorum
   - interval: 10s
     input_series:
       - {series: 'tabularaft_failures_tolerated{job="tabularaft",instance="n1"}', values: 1x5 0x60}
@@ -35,7 +35,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "By the view of n1, the loss of one more voter stops writes."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftnofailuretolerated
+              runbook_url: docs/guide/alerts.md#tabularaftnofailuretolerated
   - interval: 10s
     input_series:
       - {series: 'tabularaft_members{job="tabularaft",instance="n1"}', values: 3x60}
@@ -47,7 +47,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft}
             exp_annotations:
               summary: "The nodes count different numbers of members."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftmembersdisagree
+              runbook_url: docs/guide/alerts.md#tabularaftmembersdisagree
   - interval: 10s
     input_series:
       - {series: 'tabularaft_raft_leader_changes_total{job="tabularaft",instance="n1"}', values: 0+1x60}
@@ -58,7 +58,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "n1 has seen more than three changes of the leader in 15 minutes."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftleaderchangesoften
+              runbook_url: docs/guide/alerts.md#tabularaftleaderchangesoften
   - interval: 10s
     input_series:
       - {series: 'tabularaft_replication_lag_entries{job="tabularaft",instance="n1",peer="n2@b"}', values: 0+500x60}
@@ -69,7 +69,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1, peer: n2@b}
             exp_annotations:
               summary: "n2@b falls further behind its leader."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftlaggrows
+              runbook_url: docs/guide/alerts.md#tabularaftlaggrows
   - interval: 10s
     input_series:
       - {series: 'tabularaft_log_sync_duration_seconds_bucket{job="tabularaft",instance="n1",le="0.0512"}', values: 0+50x60}
@@ -82,7 +82,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "The p99 of the log's fsync on n1 is above 50 ms."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftslowfsync
+              runbook_url: docs/guide/alerts.md#tabularaftslowfsync
   - interval: 10s
     input_series:
       - {series: 'tabularaft_disk_failed{job="tabularaft",instance="n1"}', values: 0x60}
@@ -94,7 +94,7 @@ tests:
           - exp_labels: {severity: critical, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "The disk of n1 has failed or hangs."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdiskfailed
+              runbook_url: docs/guide/alerts.md#tabularaftdiskfailed
   - interval: 10s
     input_series:
       - {series: 'tabularaft_disk_free_bytes{job="tabularaft",instance="n1"}', values: 1000000000-1000000x120}
@@ -105,7 +105,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "At the present rate the volume of n1 is full within four hours."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdiskfillsup
+              runbook_url: docs/guide/alerts.md#tabularaftdiskfillsup
   - interval: 10s
     input_series:
       - {series: 'tabularaft_write_queue_bytes{job="tabularaft",instance="n1"}', values: 90x60}
@@ -117,7 +117,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "The write queue of n1 is more than 80 % full."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftwritequeuefull
+              runbook_url: docs/guide/alerts.md#tabularaftwritequeuefull
   - interval: 10s
     input_series:
       - {series: 'tabularaft_table_limit_ratio{job="tabularaft",instance="n1",table="user"}', values: 0.95x60}
@@ -128,7 +128,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1, table: user}
             exp_annotations:
               summary: "Table user has reached 90 % of its limit."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularafttablenearlimit
+              runbook_url: docs/guide/alerts.md#tabularafttablenearlimit
   - interval: 10s
     input_series:
       - {series: 'tabularaft_oldest_view_seconds{job="tabularaft",instance="n1"}', values: 1700+10x60}
@@ -139,7 +139,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "n1 has held a view for more than half an hour."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftviewheld
+              runbook_url: docs/guide/alerts.md#tabularaftviewheld
   - interval: 10s
     input_series:
       - {series: 'tabularaft_verify_mismatches_total{job="tabularaft",instance="n1"}', values: 0x5 1x60}
@@ -150,7 +150,7 @@ tests:
           - exp_labels: {severity: critical, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "A verify on n1 has found copies that differ."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftcopiesdiffer
+              runbook_url: docs/guide/alerts.md#tabularaftcopiesdiffer
   - interval: 10s
     input_series:
       - {series: 'tabularaft_last_backup_timestamp_seconds{job="tabularaft",instance="n1"}', values: -93590x60}
@@ -161,7 +161,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft}
             exp_annotations:
               summary: "The last backup is more than 26 hours old."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftbackupold
+              runbook_url: docs/guide/alerts.md#tabularaftbackupold
   - interval: 10s
     input_series:
       - {series: 'tabularaft_draining{job="tabularaft",instance="n1"}', values: 1x400}
@@ -172,7 +172,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "n1 has been drained for an hour."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftdrainedforlong
+              runbook_url: docs/guide/alerts.md#tabularaftdrainedforlong
   - interval: 10s
     input_series:
       - {series: 'tabularaft_quorum_reachable{job="tabularaft",instance="n1"}', values: 1x5 stale}
@@ -183,7 +183,7 @@ tests:
           - exp_labels: {severity: critical}
             exp_annotations:
               summary: "No node of the cluster reports a quorum."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftclusterdown
+              runbook_url: docs/guide/alerts.md#tabularaftclusterdown
   - interval: 10s
     input_series:
       - {series: 'tabularaft_backup_failing{job="tabularaft",instance="n1"}', values: 1x200}
@@ -194,7 +194,7 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft}
             exp_annotations:
               summary: "Scheduled backups fail."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftbackupfails
+              runbook_url: docs/guide/alerts.md#tabularaftbackupfails
   - interval: 10s
     input_series:
       - {series: 'tabularaft_http_certificate_expiry_timestamp_seconds{job="tabularaft",instance="n1"}', values: 86400x200}
@@ -205,4 +205,4 @@ tests:
           - exp_labels: {severity: warning, job: tabularaft, instance: n1}
             exp_annotations:
               summary: "The certificate of n1 ends within a week."
-              runbook_url: https://github.com/tabularaft/tabularaft/blob/main/docs/guide/alerts.md#tabularaftcertificateexpires
+              runbook_url: docs/guide/alerts.md#tabularaftcertificateexpires

@@ -73,6 +73,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: tabularaft}
       containers:
         - name: node
+          # No image is published. Build the Dockerfile, push the image to your own registry, and write its name here.
           image: tabularaft
           imagePullPolicy: IfNotPresent
           env:
