@@ -1,12 +1,12 @@
 //! A replicated, embedded table store for Rust services, in the tradition of Mnesia. Tables live inside your process,
 //! reads are local, and Raft orders the writes.
 //!
-//! This page is a tour. The [`guide`] has a chapter on each topic, with programs that run.
+//! This page is a tour. The [`guide`] has a tutorial and a chapter on each topic, with programs that run.
 //!
 //! # Tables
 //!
 //! A struct that derives [`Record`](derive@Record) declares a table. Its [`CopyMode`] says how a node holds it: `ram`,
-//! `disc` (in memory and on disk), or `disc-only`. A [`Node`] opens a [`Table`], and runs transactions over several.
+//! `disc` (in memory and on disk), or `disc-only`. A [`Node`] opens a [`Table`], and runs transactions over several tables.
 //!
 //! ```
 //! use serde::{Deserialize, Serialize};
@@ -68,15 +68,19 @@
 //!
 //! * An acknowledged write survives the loss of any minority of the voters. By default, a write to a table on disk also
 //!   survives a power failure of all nodes. A `ram` table is empty once all processes have ended.
-//! * A write is committed, rejected, or reported as unknown. Internal retries never apply it twice.
+//! * A write is committed, rejected, or reported as unknown. Internal retries never apply a write twice.
 //! * Transactions are strictly serializable. A local read may lag behind other nodes' writes, unless
 //!   [`Table::linearize`] precedes it.
-//! * A minority accepts no writes, so a partition leaves nothing to repair.
+//! * A minority accepts no writes, so a network partition causes no split brain and leaves nothing to repair.
 //!
 //! # Limits
 //!
-//! Each voter holds every table, so the data must fit on one machine. One leader orders all writes, so more nodes add no
-//! write throughput. A read of a large table in memory takes about a microsecond.
+//! Each voter holds every table of its cluster, so a cluster's data must fit on one machine. One leader orders all
+//! writes, so more nodes add no write throughput. The crate `tabularaft-shards` lifts both limits by spreading a table
+//! over several clusters, but no transaction spans two shards. A program that should hold no data uses a
+//! [`remote::Client`]. A read of a large table in memory takes about a microsecond.
+//!
+//! Tabularaft is young: nobody is known to run it in production.
 //!
 //! # Cargo features
 //!
