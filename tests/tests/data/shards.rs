@@ -10,6 +10,7 @@ use tabularaft_tests::PATIENCE;
 use tabularaft_tests::tables::RamWord;
 
 use crate::remote::errors::says;
+use crate::transactions::taken_keys::refusal;
 
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[record(table = "shard_seat", copy = "ram", index(name = "guest", unique, fields(room, guest)))]
@@ -203,4 +204,29 @@ async fn tables_change_on_every_shard_and_shards_that_differ_are_reported() {
     shards.drain("a").await.unwrap();
     shards.moved().await.unwrap();
     assert_eq!(shards.table::<NotedSeat>().await.unwrap().count().await, Ok(20));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_taken_key_fails_a_sharded_transaction_only_with_insert_or_fail() {
+    let (_nodes, shards) = start().await;
+    let seats = shards.table::<Seat>().await.unwrap();
+    let room = seats.partition((1,)).unwrap();
+    let [seated, rival, neighbour] =
+        [(0, 7), (0, 8), (1, 9)].map(|(number, guest)| Seat { room: 1, number, guest });
+    seats.insert(&seated).await.unwrap();
+
+    let failed = seats.transaction(&room, async |tx| {
+        let seats = tx.open(&seats).await?;
+        seats.insert_or_fail(&neighbour).await?;
+        seats.insert_or_fail(&rival).await
+    });
+    assert_eq!(refusal(failed.await), seats.insert_new(&rival).await.unwrap_err());
+    assert_eq!(seats.count().await, Ok(1));
+
+    let inserted = seats.transaction(&room, async |tx| {
+        let seats = tx.open(&seats).await?;
+        Ok([seats.insert_if_absent(&rival).await?, seats.insert_if_absent(&neighbour).await?])
+    });
+    assert_eq!(inserted.await.unwrap(), [false, true]);
+    assert_eq!(seats.query().records().await, Ok(vec![seated, neighbour]));
 }

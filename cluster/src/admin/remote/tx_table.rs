@@ -11,14 +11,15 @@ use tabularaft_store::{IndexBounds, OpResult};
 use super::attempt::{Attempt, key_of};
 use super::message::Opened;
 use super::reader::RemoteReader;
-use super::source::Source;
+use super::source::{Row, Source};
 use crate::base::debug::impl_debug;
+use crate::base::example::example;
 use crate::data::table::changes::{Checker, call, checker, computed, typed};
 use crate::data::table::write::bytes;
 use crate::data::transaction::TxError;
 use crate::engine::error::ReadError;
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Op, Update};
+use crate::engine::write::{Op, Rejection, Update};
 
 /// A remote table in a transaction. Writes happen at the end, and the transaction's own reads see them before. A write reads first
 /// if the table has fields that the record type does not know, so that these are kept.
@@ -59,15 +60,69 @@ impl<R: Record> RemoteTxTable<R> {
         self.push(Op::Put { table: self.table.known.id, key, value: value.into() })
     }
 
-    /// As [`TxTable::insert_new`](crate::TxTable::insert_new).
+    /// Inserts the record, and fails if its key is taken, as [`RemoteTable::insert_new`](super::RemoteTable::insert_new)
+    /// does outside a transaction. When the closure returns that error, none of the transaction's writes happen.
+    ///
+    #[doc = example!(
+        "use tabularaft::{Rejection, TransactionError, TxError};"
+        ""
+        "let client = node.client();"
+        "let users = client.table::<User>().await?;"
+        "let outcome = client.transaction(async |tx| {"
+        "    let users = tx.open(&users)?;"
+        r#"    users.insert_or_fail(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
+        r#"    users.insert_or_fail(&User { id: 1, name: "eve".into(), visits: 0 }).await // Ann has this id."#
+        "})"
+        ".await;"
+        "assert!(matches!(outcome, Err(TransactionError::Closure(TxError::Refused(Rejection::KeyExists { .. })))));"
+        r#"assert_eq!(users.get(2).await?, None, "Bob was not inserted either");"#
+    )]
+    ///
+    /// # Errors
+    /// [`TxError::Refused`] with [`Rejection::KeyExists`] if the key is taken; see
+    /// [`TxTable::insert_or_fail`](crate::TxTable::insert_or_fail).
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
-    pub async fn insert_new(&self, record: &R) -> Result<bool, TxError> {
+    pub async fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
+        if let Some((_, version)) = self.row(&bytes(record.key())).await? {
+            let table = self.table.shape.def.name.to_string();
+            return Err(Rejection::KeyExists { table, version }.into());
+        }
+        self.insert(record).await
+    }
+
+    /// Inserts the record if its key is free, and returns whether it did. A taken key is no error: the existing
+    /// record stays, and the transaction's other writes commit.
+    ///
+    #[doc = example!(
+        "let client = node.client();"
+        "let users = client.table::<User>().await?;"
+        "let inserted = client.transaction(async |tx| {"
+        r#"    tx.open(&users)?.insert_if_absent(&User { id: 1, name: "eve".into(), visits: 0 }).await"#
+        "})"
+        ".await?;"
+        "assert!(!inserted);"
+        r#"assert_eq!(users.get(1).await?.unwrap().name, "ann");"#
+    )]
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn insert_if_absent(&self, record: &R) -> Result<bool, TxError> {
         if self.stored(&bytes(record.key())).await?.is_some() {
             return Ok(false);
         }
         self.insert(record).await.map(|()| true)
+    }
+
+    /// The former name of [`insert_if_absent`](Self::insert_if_absent). Unlike
+    /// [`RemoteTable::insert_new`](super::RemoteTable::insert_new), this method does not fail on a taken key.
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    #[deprecated(since = "0.1.3", note = "use `insert_or_fail`, or `insert_if_absent`")]
+    pub async fn insert_new(&self, record: &R) -> Result<bool, TxError> {
+        self.insert_if_absent(record).await
     }
 
     /// As [`TxTable::delete`](crate::TxTable::delete).
@@ -148,8 +203,12 @@ impl<R: Record> RemoteTxTable<R> {
         self.table.shape.def.kind == TableKind::Bag
     }
 
+    async fn row(&self, key: &Bytes) -> Result<Row, ReadError> {
+        Ok(self.source.rows(std::slice::from_ref(key)).await?.found.pop().flatten())
+    }
+
     async fn stored(&self, key: &Bytes) -> Result<Option<Bytes>, ReadError> {
-        Ok(self.source.rows(std::slice::from_ref(key)).await?.found.pop().flatten().map(|(record, _)| record))
+        Ok(self.row(key).await?.map(|(record, _)| record))
     }
 
     /// The stored records that the type reads as this one.

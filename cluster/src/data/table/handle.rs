@@ -34,8 +34,8 @@ pub struct Versioned<R> {
 ///
 /// # Durability
 ///
-/// A committed write survives the loss of any minority of nodes; in a table with a disc copy also a power loss of
-/// all nodes, unless the handle has [another durability](Table::with_durability).
+/// A committed write survives the loss of any minority of the voters; in a table with a disc copy also a power loss
+/// of all nodes, unless the handle has [another durability](Table::with_durability).
 ///
 /// # Cancel safety
 ///

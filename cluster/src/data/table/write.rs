@@ -18,7 +18,8 @@ use crate::node::shared::NodeShared;
 
 /// # Conditional writes and deletions
 impl<R: Record> Table<R> {
-    /// Inserts the record if nothing is under its key.
+    /// Inserts the record, and fails if its key is taken. In a transaction, use
+    /// [`TxTable::insert_or_fail`](crate::TxTable::insert_or_fail) for that.
     ///
     #[doc = example!(
         r#"let taken = users.insert_new(&User { id: 1, name: "bob".into(), visits: 0 }).await;"#

@@ -145,10 +145,11 @@ impl Run<'_> {
             }
             let (left, abort) = match outcome {
                 Ok(()) => (left.map_err(TxError::from)?, None),
-                Err(TxError::Aborted(reason)) => {
-                    // The decision to abort is based on what was read, so the leader has to check that as well.
+                Err(error @ (TxError::Aborted(_) | TxError::Refused(Rejection::KeyExists { .. }))) => {
+                    // An abort and a taken key follow from what was read, and this node's view may be stale.
+                    // So the leader checks the reads, as it does for a commit.
                     state.writes.roll_back(0);
-                    (BTreeMap::new(), Some(TransactionError::Aborted(reason)))
+                    (BTreeMap::new(), Some(TransactionError::from(error)))
                 }
                 Err(error) => {
                     drop(lease);

@@ -13,6 +13,7 @@ use super::read_table::ReadTable;
 use super::reading::Reading;
 use super::state::TxState;
 use crate::base::debug::impl_debug;
+use crate::base::example::example;
 use crate::engine::error::ReadError;
 use crate::engine::write::{Op, Rejection, not_applicable};
 
@@ -105,22 +106,81 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.push(Op::Put { table, key, value: value.into() })
     }
 
-    /// Inserts the record if nothing is under its key. Returns whether it did.
+    /// Inserts the record, and fails if its key is taken, as [`Table::insert_new`](crate::Table::insert_new) does
+    /// outside a transaction. When the closure returns that error, none of the transaction's writes happen.
+    ///
+    #[doc = example!(
+        "use tabularaft::{Rejection, TransactionError, TxError};"
+        ""
+        "let outcome = node.transaction(|tx| {"
+        "    let users = tx.table::<User>()?;"
+        r#"    users.insert_or_fail(&User { id: 2, name: "bob".into(), visits: 0 })?;"#
+        r#"    users.insert_or_fail(&User { id: 1, name: "eve".into(), visits: 0 }) // Ann has this id."#
+        "})"
+        ".await;"
+        "assert!(matches!(outcome, Err(TransactionError::Closure(TxError::Refused(Rejection::KeyExists { .. })))));"
+        r#"assert!(!users.contains(2)?, "Bob was not inserted either");"#
+    )]
+    ///
+    /// # Errors
+    ///
+    /// [`TxError::Refused`] with [`Rejection::KeyExists`] if the key is taken, also by an earlier write of this
+    /// transaction. The rejection has the record's version in the transaction's view, or 0 if the view lacks the
+    /// record. Other errors are those of [`TxTable::insert`] and [`ReadTable::get`].
+    pub fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
+        let Some(taken) = self.taken_storage_key(record)? else { return self.insert(record) };
+
+        let table = self.copy().def().name.to_string();
+        let version = self.read.reading.stored(&taken, |_, version| version)?.unwrap_or(0);
+        Err(Rejection::KeyExists { table, version }.into())
+    }
+
+    /// Inserts the record if its key is free, and returns whether it did. A taken key is no error: the existing
+    /// record stays, and the transaction's other writes commit.
+    ///
+    #[doc = example!(
+        "let inserted = node.transaction(|tx| {"
+        r#"    tx.table::<User>()?.insert_if_absent(&User { id: 1, name: "eve".into(), visits: 0 })"#
+        "})"
+        ".await?;"
+        "assert!(!inserted);"
+        r#"assert_eq!(users.get(1)?.unwrap().name, "ann");"#
+    )]
     ///
     /// # Errors
     ///
     /// As [`TxTable::insert`], and as [`ReadTable::get`].
-    pub fn insert_new(&self, record: &R) -> Result<bool, TxError> {
-        let key = bytes_of(record);
-        let taken = if self.is_bag() {
-            self.scan().of_key(record.key()).limit(1).count()? > 0
-        } else {
-            self.read.reading.record(&key, |_| ())?.is_some()
-        };
-        if taken {
+    pub fn insert_if_absent(&self, record: &R) -> Result<bool, TxError> {
+        if self.taken_storage_key(record)?.is_some() {
             return Ok(false);
         }
         self.insert(record).map(|()| true)
+    }
+
+    /// The former name of [`insert_if_absent`](Self::insert_if_absent). Unlike
+    /// [`Table::insert_new`](crate::Table::insert_new), this method does not fail on a taken key.
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::insert_if_absent`].
+    #[deprecated(since = "0.1.3", note = "use `insert_or_fail`, or `insert_if_absent`")]
+    pub fn insert_new(&self, record: &R) -> Result<bool, TxError> {
+        self.insert_if_absent(record)
+    }
+
+    /// The storage key of the first record that has this record's key. The lookup counts as a read.
+    fn taken_storage_key(&self, record: &R) -> Result<Option<Bytes>, ReadError> {
+        if !self.is_bag() {
+            let key = bytes_of(record);
+            return self.read.reading.record(&key, |_| key.clone());
+        }
+
+        let mut first = None;
+        self.scan().of_key(record.key()).limit(1).visit(&mut |storage_key, _| {
+            first = Some(Bytes::copy_from_slice(storage_key));
+            Ok(())
+        })?;
+        Ok(first)
     }
 
     /// Deletes the record (of a bag: all records) under the key, if there is one. This does not read the

@@ -12,7 +12,7 @@ pub enum Rejection {
     /// The table was dropped, or has never been.
     #[error("there is no table with id {0}; it may have been dropped")]
     NoSuchTable(u64),
-    /// `insert_new` found a record under the key.
+    /// `insert_new`, or a transaction's `insert_or_fail`, found a record under the key.
     #[error("table {table}: a record with this key exists (version {version})")]
     KeyExists {
         /// The table's name.

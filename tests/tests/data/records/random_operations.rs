@@ -38,6 +38,8 @@ enum Operation {
     Append(i32),
     Call,
     Transaction(i8),
+    InsertOrFail,
+    InsertIfAbsent,
     Delete,
     Expand,
 }
@@ -52,6 +54,8 @@ fn operation() -> impl Strategy<Value = Operation> {
         2 => prop_oneof![-1..3, 65_534..65_538].prop_map(Operation::Append),
         1 => Just(Operation::Call),
         1 => any::<i8>().prop_map(Operation::Transaction),
+        1 => Just(Operation::InsertOrFail),
+        1 => Just(Operation::InsertIfAbsent),
         1 => Just(Operation::Delete),
         1 => Just(Operation::Expand),
     ]
@@ -66,13 +70,23 @@ fn as_old(new: &New) -> Option<Old> {
     })
 }
 
-/// Performs the operation. Returns whether it was accepted, and the record that the model expects if it is to be.
-async fn perform(
-    node: &Node,
-    id: u8,
-    operation: Operation,
-    before: Option<New>,
-) -> (bool, Option<Option<New>>) {
+/// Whether an operation was accepted, and the record that the model expects if it is to be.
+type Performed = (bool, Option<Option<New>>);
+
+async fn insert_or_fail(node: &Node, record: New, before: Option<New>) -> Performed {
+    let old = as_old(&record).unwrap();
+    let outcome = node.transaction(|tx| tx.table::<Old>()?.insert_or_fail(&old)).await;
+    (outcome.is_ok(), before.is_none().then_some(Some(record)))
+}
+
+async fn insert_if_absent(node: &Node, record: New, before: Option<New>) -> Performed {
+    let old = as_old(&record).unwrap();
+    let inserted = node.transaction(|tx| tx.table::<Old>()?.insert_if_absent(&old)).await.unwrap();
+    assert_eq!(inserted, before.is_none());
+    (true, Some(before.or(Some(record))))
+}
+
+async fn perform(node: &Node, id: u8, operation: Operation, before: Option<New>) -> Performed {
     let (olds, news) = (node.table::<Old>().unwrap(), node.table::<New>().ok());
     let blank = New { id, note: None, state: State::Idle, count: 0, open: BTreeSet::new() };
     let readable = before.clone().filter(|before| as_old(before).is_some());
@@ -129,6 +143,8 @@ async fn perform(
             });
             (changed.await.is_ok(), counted(&readable, &|_| Some(count.into())))
         }
+        (Operation::InsertOrFail, _) => insert_or_fail(node, blank, before).await,
+        (Operation::InsertIfAbsent, _) => insert_if_absent(node, blank, before).await,
         (Operation::Delete, _) => (olds.delete(id).await.is_ok(), Some(None)),
         (Operation::Expand, _) => (node.create_table::<New>().await.is_ok(), Some(before)),
         _ => (false, None),

@@ -98,16 +98,22 @@ async fn follows_the_model(client: Client, seed: u64) {
             client.create_table::<NamedPlayer>().await.unwrap();
         }
         write(&table, &mut model, any(&mut random), random.random_range(0..8)).await;
-        let [put, gone, scored] = [(); 3].map(|()| any(&mut random));
+        let [put, gone, scored, optional, required] = [(); 5].map(|()| any(&mut random));
         let mut after = model.clone();
         after.insert(put.id, put.clone());
         after.remove(&gone.id);
         after.entry(scored.id).or_insert(scored.clone()).score += 2;
+        let is_optional_free = !after.contains_key(&optional.id);
+        after.entry(optional.id).or_insert(optional.clone());
+        let is_required_free = !after.contains_key(&required.id);
+        after.entry(required.id).or_insert(required.clone());
         let outcome = client.transaction(async |tx| {
             let table = tx.open(&table)?;
             table.insert(&put).await?;
             table.delete(gone.id).await?;
             table.update(scored.id, Player::fields().score.plus(2), Some(&scored)).await?;
+            assert_eq!(table.insert_if_absent(&optional).await?, is_optional_free);
+            assert_eq!(table.insert_or_fail(&required).await.is_ok(), is_required_free);
             compare(&table, &after, &scored).await;
             if step % 3 == 0 { tx.abort("not this time") } else { Ok(()) }
         });

@@ -37,7 +37,7 @@ async fn concurrent_transactions_keep_a_limit_that_each_reads_through_an_index()
         let entered = client.transaction(async |tx| {
             let players = tx.open(&players)?;
             Ok(players.by(Player::indexes().team).value(1).count().await? < 5
-                && players.insert_new(&Player { id, team: 1, score: 0 }).await?)
+                && players.insert_if_absent(&Player { id, team: 1, score: 0 }).await?)
         });
         u64::from(entered.await.unwrap())
     };

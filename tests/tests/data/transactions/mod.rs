@@ -1,6 +1,7 @@
 //! What a transaction sees, its outcome, and the outcome of two concurrent ones.
 
 mod conflicts;
+pub(crate) mod taken_keys;
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -59,8 +60,8 @@ async fn a_transaction_sees_its_own_writes_in_an_ordered_set_and_others_see_them
             assert_eq!(words.next("d")?.unwrap().key, "g");
             assert_eq!(words.prev("g")?.unwrap().key, "d");
             assert_eq!(words.next("g")?, None);
-            assert!(words.insert_new(&DiscWord::new("e", "again"))?);
-            assert!(!words.insert_new(&DiscWord::new("a", "taken"))?);
+            assert!(words.insert_if_absent(&DiscWord::new("e", "again"))?);
+            assert!(!words.insert_if_absent(&DiscWord::new("a", "taken"))?);
             words.delete_object(&DiscWord::new("a", "other"))?;
             words.delete_object(&DiscWord::new("g", "old"))?;
             assert_eq!(keys(&words.all()?), ["a", "c", "d", "e"]);
@@ -126,8 +127,8 @@ async fn a_transaction_sees_its_own_writes_in_a_bag() {
         assert_eq!(events.get("a")?, events.get_all("a")?.into_iter().next());
         events.delete("b")?;
         assert!(!events.contains("b")?);
-        assert!(events.insert_new(&event("b", 7))?);
-        assert!(!events.insert_new(&event("b", 8))?);
+        assert!(events.insert_if_absent(&event("b", 7))?);
+        assert!(!events.insert_if_absent(&event("b", 8))?);
         assert_eq!(events.get_all("b")?, [event("b", 7)]);
         assert_eq!(events.next("a")?, Some(event("b", 7)));
         assert_eq!(events.count()?, 4);
