@@ -14,6 +14,9 @@ use tabularaft::error::{
 /// Users meet these only inside another error, whose row covers them.
 const NESTED: &[&str] = &["ConnectError", "TransportError"];
 
+/// These have a section too, but are structs.
+const STRUCTS: &[&str] = &["BulkError"];
+
 /// The name of an enum, and its variants in alphabetical order.
 type Variants = (String, Vec<String>);
 
@@ -53,6 +56,11 @@ fn enums_below(folder: &Path) -> Vec<Variants> {
     enums
 }
 
+/// The public enums of the library and of the crate for shards.
+fn public_enums() -> Vec<Variants> {
+    ["cluster/src", "cluster/shards/src"].iter().flat_map(|src| enums_below(&root().join(src))).collect()
+}
+
 /// A section has an enum's name as its heading, and the first cell of each row names variants.
 fn documented() -> Vec<Variants> {
     let page = fs::read_to_string(root().join("docs/reference/errors.md")).unwrap();
@@ -66,12 +74,12 @@ fn documented() -> Vec<Variants> {
         variants.sort();
         (identifier(section), variants)
     };
-    page.split("\n## `").skip(1).map(parse).collect()
+    page.split("\n## `").skip(1).map(parse).filter(|(name, _)| !STRUCTS.contains(&name.as_str())).collect()
 }
 
 #[test]
 fn each_section_has_the_variants_of_its_enum() {
-    let enums = enums_below(&root().join("cluster/src"));
+    let enums = public_enums();
     for (name, listed) in documented() {
         let definitions: Vec<&Variants> = enums.iter().filter(|(other, _)| *other == name).collect();
         assert_eq!(definitions.len(), 1, "the number of public enums named {name}");
@@ -83,7 +91,7 @@ fn each_section_has_the_variants_of_its_enum() {
 fn each_public_error_enum_has_a_section() {
     let documented = documented();
     assert!(documented.len() > 10, "the page has only {} sections", documented.len());
-    for (name, _) in enums_below(&root().join("cluster/src")) {
+    for (name, _) in public_enums() {
         if name.ends_with("Error") && !NESTED.contains(&name.as_str()) {
             assert!(documented.iter().any(|(other, _)| *other == name), "the page lacks {name}");
         }

@@ -1,6 +1,7 @@
 //! The pages of the manual agree with the code.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
+mod blocks;
 mod command_line;
 mod configuration;
 mod errors;
@@ -8,3 +9,5 @@ mod guide;
 mod limits;
 mod printed_blocks;
 mod rows;
+mod shell;
+mod tutorial;
