@@ -1,6 +1,6 @@
 //! The parts that `broker ctl` and `broker demo` share with this program. Nothing of it is stable.
 
-pub use crate::args::{ClusterCommand, DiscoveryCommand, GlobalArgs, RemoveArgs, VERSION};
+pub use crate::args::{ClusterCommand, DiscoveryCommand, GlobalArgs, RemoveArgs, VERSION, wrap_long_help};
 pub use crate::commands::attend::{attend, check_backups};
 pub use crate::commands::cluster::run as cluster;
 pub use crate::commands::demo::{NodeProcess, Steps, interrupted, log_tail, until};

@@ -3,39 +3,53 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Parser;
-use store_admin::toolkit::{LogFormat, VERSION};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use store_admin::toolkit::{LogFormat, VERSION, wrap_long_help};
 
 use super::{ctl, demo};
 use crate::config::Config;
 use crate::server;
 
-/// A clustered MQTT broker
+/// A clustered MQTT broker that keeps its state in Tabularaft.
+///
+/// `broker run` starts a broker, and `broker ctl` administers running brokers. `broker demo` shows a cluster
+/// at work on this machine.
 #[derive(Parser)]
 #[command(name = "broker", version = VERSION)]
 enum Command {
-    /// Runs a broker until SIGTERM or SIGINT
+    /// Runs a broker in the foreground, until SIGTERM or SIGINT.
+    ///
+    /// SIGHUP reloads the certificates, the users file and the secret file. The log goes to stderr.
     Run {
-        /// The settings, as TOML; tools/broker/broker.toml has all of them, and works as it is
+        /// The settings file, in TOML.
+        ///
+        /// tools/broker/broker.toml lists every setting, and works without changes.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
         /// The format of the log on stderr
         #[arg(long, value_enum, default_value_t)]
         log_format: LogFormat,
     },
-    /// Runs a demo of three brokers on this machine, with real clients and a crash
+    /// Shows three brokers at work on this machine, with a crash
     Demo,
-    /// Shows and controls running brokers
+    /// Shows and controls running brokers.
     ///
-    /// --node is a broker's `node.listen`, not its MQTT port. Exit codes: 0 done; 1 refused or failed, with one
-    /// `error:` line on stderr; 2 wrong usage.
+    /// The command connects to one broker, which asks the other brokers, so each answer covers the whole
+    /// cluster. Give --node as that broker's `node.listen` address, not as its MQTT port. Where a help text
+    /// or a message names a command of `store-admin`, run that command as `broker ctl store COMMAND`.
+    ///
+    /// The exit code is 0 on success. It is 1 if the command was refused or failed, and one `error:` line on
+    /// stderr then gives the reason. It is 2 if the command line is wrong.
     Ctl(Box<ctl::CtlArgs>),
 }
 
 /// The whole program: reads the command line and runs the command.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    let outcome = match Command::parse() {
+    let matches = wrap_long_help(Command::command()).get_matches();
+    let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+
+    let outcome = match command {
         Command::Demo => return store_admin::toolkit::exit_code(demo::run().await),
         Command::Ctl(args) => return ctl::run(*args).await,
         Command::Run { config, log_format } => {

@@ -14,15 +14,19 @@ use super::values::{address, until};
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
-    /// The file to write, on this machine, or `-` for stdout; it appears under this name only when it is complete
+    /// The file to write on this machine, or `-` for stdout.
+    ///
+    /// The file gets this name only when the backup is complete, so a failed backup leaves no partial file.
     pub(crate) file: PathBuf,
-    /// Replace the file if there is one
+    /// Replace the file if it exists
     #[arg(long)]
     pub(crate) overwrite: bool,
-    /// A table to back up; repeat for several tables [default: all tables]
+    /// Back up only this table; repeat for several [default: all tables]
     #[arg(long = "table", value_name = "T")]
     pub(crate) tables: Vec<TableName>,
-    /// How fresh the backup must be
+    /// The read consistency of the backup.
+    ///
+    /// Use `local` to back up a node whose cluster has lost its quorum.
     #[arg(long = "read", value_enum, default_value_t = ReadChoice::Linearizable)]
     pub(crate) read: ReadChoice,
     #[command(flatten)]
@@ -32,13 +36,22 @@ pub(crate) struct BackupArgs {
 /// Which backup is read.
 #[derive(Debug, Args)]
 pub(crate) struct SourceArgs {
-    /// A backup on this machine, `-` for stdin, or a folder or `s3://BUCKET/PREFIX` with scheduled backups; all of the backup
-    /// is checked first
+    /// The backup: a file, `-` for stdin, a folder or `s3://BUCKET/PREFIX`.
+    ///
+    /// A file or a folder is on this machine. From a folder or a bucket of scheduled backups, the command
+    /// takes the newest verified backup, unless --at chooses an earlier one. A backup from stdin or from S3
+    /// is first copied to `TMPDIR`, which needs room for it.
     pub(crate) file: PathBuf,
-    /// Of scheduled backups, those of this cluster: its name, or the beginning of its id
+    /// Choose among the scheduled backups of this cluster.
+    ///
+    /// Give the cluster's name, or the beginning of its id. The flag is needed if the location has backups of
+    /// several clusters.
     #[arg(long, value_name = "NAME|ID")]
     pub(crate) cluster: Option<String>,
-    /// Of scheduled backups, the newest up to this time or day, such as `2026-03-01T12:00:00Z` [default: the newest]
+    /// Choose the newest scheduled backup up to this time.
+    ///
+    /// Give a time such as `2026-03-01T12:00:00Z`, or a day such as `2026-03-01`. To undo a mistake, give a
+    /// time before the mistake. The default is the newest backup.
     #[arg(long, value_name = "TIME", value_parser = until)]
     pub(crate) at: Option<u64>,
     #[command(flatten)]
@@ -47,14 +60,16 @@ pub(crate) struct SourceArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct CredentialsFlag {
-    /// For S3, use the credentials of the machine or the pod if the variables `AWS_*` have none
+    /// For S3, fall back to the credentials of the machine or the pod.
+    ///
+    /// By default, credentials come only from `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
     #[arg(long)]
     pub(crate) instance_credentials: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupListArgs {
-    /// A folder, or `s3://BUCKET/PREFIX`
+    /// The folder or `s3://BUCKET/PREFIX` with the scheduled backups
     pub(crate) location: String,
     #[command(flatten)]
     pub(crate) s3: CredentialsFlag,
@@ -74,10 +89,12 @@ pub(crate) struct BackupInfoArgs {
 pub(crate) struct RestoreArgs {
     #[command(flatten)]
     pub(crate) source: SourceArgs,
-    /// A table to restore; repeat for several tables [default: all tables]
+    /// Restore only this table; repeat for several [default: all tables]
     #[arg(long = "table", value_name = "T")]
     pub(crate) tables: Vec<TableName>,
-    /// Restore table T of the backup under the name NEW; repeat for several tables
+    /// Restore table T under the name NEW; repeat for several tables.
+    ///
+    /// This flag only renames. To restore nothing but T, also give `--table T`.
     #[arg(long = "into", value_name = "T=NEW")]
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
@@ -90,14 +107,17 @@ pub(crate) struct RestoreArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
+    /// The table's name in the other cluster
     pub(crate) table: TableName,
-    /// A node of the other cluster
+    /// The address of a node of the other cluster that holds the table
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(crate) from: String,
-    /// The other cluster's secret; not needed on loopback
+    /// The file with the other cluster's secret.
+    ///
+    /// Without a file, the secret is read from `STORE_SECRET`. A node on loopback may run without a secret.
     #[arg(long, value_name = "FILE")]
     pub(crate) from_secret_file: Option<PathBuf>,
-    /// The name the table gets here
+    /// The table's name in this cluster [default: the same name]
     #[arg(long, value_name = "NEW")]
     pub(crate) into: Option<TableName>,
     #[command(flatten)]
@@ -111,10 +131,15 @@ pub(crate) struct ImportArgs {
 /// What happens to tables that exist and hold records; without a flag the command is refused.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct ExistingFlags {
-    /// Replace an existing table with the restored one
+    /// Replace an existing table, with its definition, atomically.
+    ///
+    /// All present records of that table are lost, including the writes since the backup was taken.
     #[arg(long)]
     pub(crate) replace: bool,
-    /// Add the records to a table that exists, overwriting those under the same key; a bag gets the union
+    /// Add the records to an existing table.
+    ///
+    /// A restored record overwrites the present record with the same key, and the other records stay. A bag
+    /// gets the union of both. A merge is not atomic: if it fails, some records have been written.
     #[arg(long, conflicts_with = "replace")]
     pub(crate) merge: bool,
 }
@@ -122,11 +147,14 @@ pub(crate) struct ExistingFlags {
 /// The flags that `restore`, `import` and `load --all` share.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct RestoreFlags {
-    /// Say what would be done, and do nothing
+    /// Print what would be restored, with all warnings, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Take the backup's ttl and expiring field even if they have been removed since, which can delete the restored records;
-    /// also restore a table whose records a running program cannot migrate
+    /// Restore the table's definition exactly, with its expiry rules.
+    ///
+    /// By default, a time to live or an expiry field that you have removed or relaxed since the backup does
+    /// not return. With this flag it returns, and can delete the restored records. The flag also restores a
+    /// table whose records a running program cannot migrate.
     #[arg(long)]
     pub(crate) exact_definition: bool,
     #[command(flatten)]
@@ -136,10 +164,18 @@ pub(crate) struct RestoreFlags {
 /// How far ids and record versions rise.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct NumberFlags {
-    /// Let each sequence of the backup skip N ids, to cover those that were handed out after the backup
+    /// Advance each sequence of the backup by N ids [default: 0].
+    ///
+    /// Ids that were handed out after the backup would otherwise be handed out again. Choose more than the
+    /// application can have used: with `--skip-ids 100000`, a sequence that was at 500 continues after
+    /// 100,500.
     #[arg(long, value_name = "N")]
     pub(crate) skip_ids: Option<u64>,
-    /// Raise the cluster's epoch to at least N, which should be above every epoch of the lost cluster [default: above the backup's]
+    /// Raise the cluster's epoch to at least N.
+    ///
+    /// The epoch keeps record versions and fencing tokens from repeating. By default, a backup of another
+    /// cluster raises the epoch above the backup's epoch. Give this flag if the lost cluster went through a
+    /// recovery or a restore after the backup: if it had reached epoch 2, give `--epoch 3`.
     #[arg(long, value_name = "N")]
     pub(crate) epoch: Option<u16>,
 }

@@ -11,70 +11,139 @@ use super::values::{join_peer, seconds, until};
 /// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Prints members, leader, log positions and table states; and if the node is not ready, the reason and
-    /// the nodes it is waiting for
+    /// Shows the leader, the members and the tables' state.
+    ///
+    /// Start here when something is wrong. The output shows how many more voters may fail, the replication
+    /// lag of each member, the state of each table, and warnings. If the node is not ready, the output gives
+    /// the reason and the nodes that it is waiting for.
+    ///
+    /// The exit code is 0 whenever the node answers. In a script or a readiness probe, add --require-ready.
     Status(StatusArgs),
-    /// The node at --node joins the cluster of PEER
+    /// Makes a running node join another node's cluster.
+    ///
+    /// The node at --node joins, and the argument names a member of the cluster to join. The joining node
+    /// must not be in a cluster with other nodes. It replaces its own tables with the cluster's tables, so by
+    /// default the join is refused if the node has records.
+    ///
+    /// The command returns when the node has copied the tables. The leader then gives the node a vote if the
+    /// cluster needs another voter.
     Join(JoinArgs),
-    /// The node at --node leaves its cluster and serves alone
+    /// Takes a running node out of its cluster.
+    ///
+    /// The node at --node leaves, deletes its own data, and continues as an empty cluster of one. The other
+    /// members keep the replicated tables. The records of the node's tables with local content are lost. The
+    /// node's discovery is paused, so the node does not rejoin by itself.
+    ///
+    /// A leave is refused if the cluster has disc tables and would lose its last disk. For a node that is
+    /// down, use `cluster remove`.
     Leave,
-    /// Removes a node from the cluster permanently; by default only one that does not answer
+    /// Removes a dead node from the cluster permanently.
+    ///
+    /// Run the command at another member. A dead voter counts as a failed voter until it is removed or
+    /// replaced. The removal needs a quorum; if a majority of the voters is lost, see `store-admin recover`.
+    ///
+    /// If the removed node starts again, it is no longer a member, and has to join like a new node. A removed
+    /// node still knows the cluster secret, so rotate the secret if its machine was compromised.
     Remove(RemoveArgs),
-    /// Allows a member to vote: it becomes a voter when its log is up to date and the number of voters stays
-    /// odd
+    /// Allows a member to vote again.
+    ///
+    /// Use this command to undo `cluster demote`; the leader promotes new members by itself. The member
+    /// becomes a voter when its log is up to date, the number of voters stays odd, and `voters_max` allows
+    /// another voter. Until then the member stays a learner, and the output says why.
     Promote(MemberArgs),
-    /// Makes a voter a learner; it stays a member, and an eligible learner replaces it as a voter
+    /// Turns a voter into a learner.
+    ///
+    /// The node stays a member and keeps its data, but does not vote until `cluster promote`. If an eligible
+    /// learner exists, that learner becomes a voter instead.
     Demote(MemberArgs),
-    /// Prints the members with their status, zone, roles and version
+    /// Lists the members with status, zone, roles and version.
+    ///
+    /// The status is the one that the cluster has recorded, such as `joining`, `up` or `down`. To see which
+    /// members answer right now, use `cluster status` or `cluster reachability`.
     Members {
-        /// Print one JSON document
+        /// Print the result as one JSON document, for scripts
         #[arg(long)]
         json: bool,
     },
-    /// Prints the last events of the node, and the administrative changes on all members
+    /// Prints recent events and the audit log.
+    ///
+    /// The output has the changes of leader, members and tables that the node at --node has seen, and the
+    /// administrative changes on all members that answer. The oldest event comes first.
+    ///
+    /// A node keeps only its latest events, in memory. For a lasting audit log, keep the log lines with the
+    /// target `tabularaft::audit`.
     Events {
-        /// Print one JSON document
+        /// Print the result as one JSON document, for scripts
         #[arg(long)]
         json: bool,
     },
-    /// Prints which members answer the probes of each member, and which members this node cannot reach
+    /// Shows which members can reach each other.
+    ///
+    /// Use this command to diagnose a network partition. Each row shows which members answer the probes of
+    /// one observing member. The output also names the members that the node at --node considers unreachable.
+    /// The command needs no quorum.
     Reachability {
-        /// Print one JSON document
+        /// Print the result as one JSON document, for scripts
         #[arg(long)]
         json: bool,
     },
-    /// The node at --node, which waits for a cluster, forms one now; two clusters never merge
+    /// Bootstraps a new cluster, empty or from a backup.
+    ///
+    /// Run the command at one node that is waiting for a cluster, for example because it was started with
+    /// `--form never`. The other waiting nodes then join through their discovery. After a loss of all data,
+    /// add --from: the node restores the backup before the cluster serves any client.
+    ///
+    /// Make sure first that the cluster does not already exist elsewhere. Two clusters never merge, so a
+    /// second cluster is a permanent split brain.
     Form(FormArgs),
-    /// Hands the leadership to another voter; with `leader_zone` or `leader_role` it returns to a preferred one
+    /// Hands the leadership to another voter.
+    ///
+    /// Writes wait for one election. The command is refused if the chosen node has no vote, is draining, or
+    /// lags behind. If the setting `leader_zone` or `leader_role` prefers other nodes, the leadership later
+    /// returns to a preferred node.
     TransferLeader {
-        /// The next leader; by default the best other voter
+        /// The next leader [default: the best other voter]
         #[arg(value_name = "NAME@HOST")]
         name: Option<NodeName>,
     },
-    /// Prepares the stop of all nodes; afterwards any majority can serve immediately after a restart, even
-    /// after a loss of power
+    /// Prepares the whole cluster for a planned shutdown.
+    ///
+    /// From now on every node syncs each write to disk, and the membership is frozen. Then stop the nodes
+    /// yourself, in any order; the machines may even lose power. After the restart, any majority of the
+    /// voters serves immediately. Ram tables start empty.
+    ///
+    /// The command is refused if a member does not answer, or if a diskless node votes beside nodes with
+    /// disks. To cancel the shutdown, restart one node, wait until it is up, and then do a rolling restart.
     PrepareShutdown,
-    /// Raises the feature level, once all members run the new release; afterwards there is no way back to the old one
+    /// Finishes a rolling upgrade by raising the feature level.
+    ///
+    /// The feature level decides which features and storage formats the cluster may use. Run the command when
+    /// all members run the new release and you no longer want to go back. It is refused while a member runs
+    /// an older release or does not answer.
+    ///
+    /// This step cannot be undone: afterwards the old release can neither join the cluster nor open the data
+    /// directories.
     Upgrade,
 }
 
 #[derive(Debug, Args)]
 pub struct MemberArgs {
-    /// The member
+    /// The member's name, as `cluster status` shows it
     #[arg(value_name = "NAME@HOST")]
     pub name: NodeName,
 }
 
 #[derive(Debug, Args)]
 pub struct StatusArgs {
-    /// One JSON document
+    /// Print the result as one JSON document, for scripts
     #[arg(long)]
     pub(crate) json: bool,
-    /// Exit with 1 and print the reason if the node is not ready; without this flag, any answer of the node
-    /// counts as success
+    /// Exit with 1 and print the reason if the node is not ready
     #[arg(long)]
     pub(crate) require_ready: bool,
-    /// Repeat until interrupted, by default every 2 seconds; with --json, one line each time
+    /// Print the status repeatedly, until Ctrl-C.
+    ///
+    /// Without a value, the interval is 2 seconds. With --json, each status is one line.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2", value_parser = seconds)]
     #[arg(conflicts_with = "require_ready")]
     pub(crate) watch: Option<std::time::Duration>,
@@ -82,10 +151,15 @@ pub struct StatusArgs {
 
 #[derive(Debug, Args)]
 pub struct JoinArgs {
-    /// Any member of the cluster to join; with NAME, a node of another name is refused
+    /// The address of any member of the cluster to join.
+    ///
+    /// With NAME@, the join is refused if a node of another name answers.
     #[arg(value_name = "[NAME@]HOST:PORT", value_parser = join_peer)]
     pub(crate) peer: String,
-    /// What happens to the records the node has now, except those of owned tables
+    /// What to do with the records that the joining node has now.
+    ///
+    /// Records of owned tables do not count. `export` writes the files to the folder `exports` in the node's
+    /// data directory, so a diskless node cannot export.
     #[arg(long, value_enum, default_value_t = LocalDataChoice::Refuse)]
     pub(crate) on_local_data: LocalDataChoice,
 }
@@ -93,14 +167,19 @@ pub struct JoinArgs {
 /// The arguments of `cluster remove`
 #[derive(Debug, Args)]
 pub struct RemoveArgs {
-    /// The node to remove
+    /// The name of the node to remove, as `cluster status` shows it
     #[arg(value_name = "NAME@HOST")]
     pub name: NodeName,
-    /// Remove the node even if it is running; `cluster leave` at that node is the better way
+    /// Remove the node even if it is running.
+    ///
+    /// Prefer `cluster leave` at that node, which hands over its work first.
     #[arg(long)]
     pub live: bool,
-    /// Remove the node even if too few of the other voters answer, or it has the last copy of a table; the voters
-    /// that do not answer become learners
+    /// Remove the node even if that loses data or other votes.
+    ///
+    /// Without this flag, the removal is refused if the node may have the last copy of a table, or if too few
+    /// of the other voters answer. With the flag, that copy is given up, and the voters that do not answer
+    /// become learners.
     #[arg(long)]
     pub force: bool,
 }
@@ -108,11 +187,11 @@ pub struct RemoveArgs {
 /// `--on-local-data`
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LocalDataChoice {
-    /// Refuse to join, and list the tables that hold records
+    /// Refuse to join, and list the tables that have records
     Refuse,
-    /// Write them to files that `load` reads back
+    /// Save the records in files that `load` reads, then join
     Export,
-    /// Discard them
+    /// Delete the records, then join
     Discard,
 }
 
@@ -128,14 +207,23 @@ impl From<LocalDataChoice> for LocalData {
 
 #[derive(Debug, Args)]
 pub struct FormArgs {
-    /// Restore a backup before the cluster serves: a file, a folder with scheduled backups, or `s3://BUCKET/PREFIX`. The node
-    /// reads the backup, with its own files and credentials
+    /// Restore this backup before the cluster serves.
+    ///
+    /// Give a backup file, or a folder or `s3://BUCKET/PREFIX` with scheduled backups. The node reads the
+    /// backup itself, from its own file system and with its own credentials. All other flags of this command
+    /// need --from.
     #[arg(long, value_name = "LOCATION")]
     pub(crate) from: Option<String>,
-    /// Of scheduled backups, those of this cluster: its name, or the beginning of its id
+    /// Choose among the scheduled backups of this cluster.
+    ///
+    /// Give the cluster's name, or the beginning of its id. The flag is needed if the location has backups of
+    /// several clusters.
     #[arg(long, value_name = "NAME|ID", requires = "from")]
     pub(crate) cluster: Option<String>,
-    /// Of scheduled backups, the newest up to this time or day, such as `2026-03-01T12:00:00Z` [default: the newest]
+    /// Choose the newest scheduled backup up to this time.
+    ///
+    /// Give a time such as `2026-03-01T12:00:00Z`, or a day such as `2026-03-01`. The default is the newest
+    /// backup.
     #[arg(long, value_name = "TIME", value_parser = until, requires = "from")]
     pub(crate) at: Option<u64>,
     #[command(flatten)]

@@ -11,17 +11,23 @@ use super::values::span;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Checks a settings file as `node run` would, with the same flags
+    /// Checks a settings file without starting a node.
+    ///
+    /// The command reports invalid syntax, unknown keys and values that are out of range, and then exits with
+    /// 1. Give the same flags as to `node run`, because flags override the file.
     Check {
-        /// The file of `node run --config`
+        /// The settings file, as for `node run --config`
         #[arg(value_name = "FILE.toml")]
         file: PathBuf,
         #[command(flatten)]
         settings: SettingsArgs,
     },
-    /// Prints each setting with its effective value, and whether that is from a flag, the file or the defaults
+    /// Prints the effective value and the source of each setting.
+    ///
+    /// The source is `flag`, `file` or `default`. Without a file and flags, the command lists the defaults.
+    /// The command does not ask a running node for its settings.
     Show {
-        /// The file of `node run --config`
+        /// The settings file, as for `node run --config`
         #[arg(value_name = "FILE.toml")]
         file: Option<PathBuf>,
         #[command(flatten)]
@@ -34,33 +40,55 @@ pub(crate) enum ConfigCommand {
 /// The flags that override the settings file.
 #[derive(Debug, Args)]
 pub(crate) struct SettingsArgs {
-    /// How to find the others: `static:HOST:PORT,…`, `dns:NAME[:PORT]`, `dns-srv:NAME`, `etcd:URL,…`,
-    /// `kubernetes:[NAMESPACE/]SERVICE`, `multicast[:GROUP:PORT]`, `file:PATH`, `command:LINE`, `singleton`, `manual`
+    /// How the node discovers the addresses of the other nodes.
+    ///
+    /// A fixed list is `static:HOST:PORT,…`. The other sources are `dns:NAME[:PORT]`, `dns-srv:NAME`,
+    /// `etcd:URL,…`, `kubernetes:[NAMESPACE/]SERVICE`, `multicast[:GROUP:PORT]`, `file:PATH` and
+    /// `command:LINE`. With a discovery, also choose --form.
+    ///
+    /// The default is `manual`: the node joins a cluster only through --join or `cluster join`. `singleton`
+    /// keeps the node alone, and refuses all joins.
     #[arg(long, value_name = "KIND[:ARG]")]
     pub(crate) discovery: Option<String>,
-    /// When a new node forms a cluster: `alone` (the default without a discovery), `never` (the default with one),
-    /// `first-seed`, `ordinal`, `expect(N)`
+    /// When a new node that finds no cluster forms one (bootstrap).
+    ///
+    /// With `expect(N)`, the node with the lowest name forms the cluster once N new nodes have found each
+    /// other. Choose N above half of all nodes, to prevent split brain. With `first-seed`, the first node of
+    /// the list forms the cluster, and with `ordinal` the node whose name or host ends in the number 0.
+    ///
+    /// `alone` forms a cluster immediately, and is the default without a discovery. `never` waits for an
+    /// existing cluster or for `cluster form`, and is the default with a discovery.
     #[arg(long, value_name = "RULE")]
     pub(crate) form: Option<tabularaft::discovery::Form>,
-    /// Let one member take backups to this folder or `s3://BUCKET/PREFIX`
+    /// Take scheduled backups to this folder or `s3://BUCKET/PREFIX`.
+    ///
+    /// Give every node the same backup flags. One member takes each backup, and that member can change, so
+    /// all machines must share the folder.
     #[arg(long, value_name = "LOCATION")]
     pub(crate) backup_to: Option<String>,
-    /// How often [default: 1h]
+    /// The backup interval, such as 30min or 6h [default: 1h]
     #[arg(long, value_name = "TIME", value_parser = span)]
     pub(crate) backup_every: Option<Duration>,
-    /// How many of the newest backups are kept [default: 24]
+    /// Retention: keep this many of the newest backups [default: 24]
     #[arg(long, value_name = "N")]
     pub(crate) backup_keep: Option<u32>,
-    /// Also keep the last backup of each of this many days [default: 0]
+    /// Also keep the last backup of each of N days [default: 0]
     #[arg(long, value_name = "N")]
     pub(crate) backup_keep_daily: Option<u32>,
-    /// Also keep the last backup of each of this many weeks [default: 0]
+    /// Also keep the last backup of each of N weeks [default: 0]
     #[arg(long, value_name = "N")]
     pub(crate) backup_keep_weekly: Option<u32>,
-    /// Also keep up to this many backups from before a table became empty [default: 10]
+    /// Also keep up to N backups from before a table emptied [default: 10].
+    ///
+    /// This protects the last backup with a table's records after the table was cleared or dropped by
+    /// mistake.
     #[arg(long, value_name = "N")]
     pub(crate) backup_keep_emptied: Option<u32>,
-    /// Form no cluster automatically while the location has backups of this cluster's name, or cannot be listed
+    /// Do not form an empty cluster while backups of the cluster exist.
+    ///
+    /// A new node forms no cluster by itself while the backup location has backups of this cluster's name, is
+    /// missing, or cannot be listed. After a loss of all disks, the nodes then wait for `cluster form --from`
+    /// and do not serve empty tables.
     #[arg(long)]
     pub(crate) backup_guard_forming: bool,
     #[command(flatten)]

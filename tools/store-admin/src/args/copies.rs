@@ -7,40 +7,49 @@ use super::JsonFlag;
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyTableArgs {
+    /// The table to copy
     pub(crate) table: TableName,
     /// The node that gets the copy
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) to: NodeName,
-    /// The node to copy from; by default any that has it
+    /// The node to copy from [default: any node that has a copy]
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) from: Option<NodeName>,
-    /// ram, disc or disc-only; by default the table's mode
+    /// The copy mode on that node: ram, disc or disc-only.
+    ///
+    /// `ram` keeps the records only in memory, `disc` in memory and on disk, and `disc-only` only on disk.
+    /// The default is the copy mode in the table's definition.
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: Option<CopyMode>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct DelCopyArgs {
+    /// The table whose copy is deleted
     pub(crate) table: TableName,
-    /// The node that gives up its copy
+    /// The learner that loses its copy
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) on: NodeName,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveCopyArgs {
+    /// The table whose copy is moved
     pub(crate) table: TableName,
-    /// The node that gives up its copy once the other one has it
+    /// The learner that loses its copy
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) from: NodeName,
-    /// The node that gets it, in the same mode
+    /// The node that gets the copy, in the same copy mode
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) to: NodeName,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
-    /// Print digests of the records' content, which equal the digests in a backup of the same records
+    /// Compare only the records' content, without their versions.
+    ///
+    /// These digests can be compared with the digests of another cluster, or with the output of
+    /// `backup-info`.
     #[arg(long)]
     pub(crate) content: bool,
     #[command(flatten)]

@@ -9,12 +9,30 @@ use super::JsonFlag;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum IndexCommand {
-    /// Adds a secondary index to a table, while it is read and written
+    /// Adds a secondary index to a table that is in use.
+    ///
+    /// `index add user email` indexes the field `email`, and names the index after the field. Reads and
+    /// writes continue while the index is built. The command returns when every running node has built the
+    /// index.
+    ///
+    /// Each node holds its indexes in memory, also for a disc-only table, and rebuilds them when it starts.
     Add(AddIndexArgs),
-    /// Drops a secondary index
-    Drop { table: TableName, name: String },
-    /// Prints the secondary indexes of a table and whether the node can read through them
+    /// Drops a secondary index.
+    ///
+    /// The records stay. Programs can no longer read through the index, and a unique index no longer prevents
+    /// duplicates.
+    Drop {
+        /// The table that has the index
+        table: TableName,
+        /// The name of the index, as `index list` shows it
+        name: String,
+    },
+    /// Lists the secondary indexes of a table.
+    ///
+    /// The output shows what each index covers, its size, and whether the node at --node can read through it
+    /// yet.
     List {
+        /// The table whose indexes are listed
         table: TableName,
         #[command(flatten)]
         output: JsonFlag,
@@ -23,19 +41,28 @@ pub(crate) enum IndexCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct AddIndexArgs {
+    /// The table to index
     pub(crate) table: TableName,
-    /// The name of the index; by default the name of the field
+    /// The name of the index.
+    ///
+    /// Without --on, --each or --function, the name is also the field to index.
     pub(crate) name: String,
-    /// Index the value of this field or path, or of several, separated by commas
+    /// The field to index, or a path such as `address.city`.
+    ///
+    /// For a compound index, give up to four fields, separated by commas.
     #[arg(long, value_name = "FIELD", value_delimiter = ',', conflicts_with_all = ["each", "function"])]
     pub(crate) on: Vec<String>,
-    /// Index each item of this list
+    /// Index each item of this list field
     #[arg(long, value_name = "FIELD", conflicts_with = "function")]
     pub(crate) each: Option<String>,
-    /// Index the result of this function, which the nodes' program must have registered
+    /// Index the result of this function.
+    ///
+    /// The program of every node must have registered the function.
     #[arg(long, value_name = "NAME")]
     pub(crate) function: Option<String>,
-    /// No two records may have the same value
+    /// Reject a write that would give two records the same value.
+    ///
+    /// If the table already has duplicates, the command fails and names them, and no index is added.
     #[arg(long)]
     pub(crate) unique: bool,
 }

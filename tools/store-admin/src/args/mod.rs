@@ -2,11 +2,13 @@
 
 mod backup;
 mod cluster;
+mod command;
 mod config;
 mod copies;
 mod demo;
 mod discovery;
 mod examples;
+mod help;
 mod index;
 mod listing;
 mod locks;
@@ -27,15 +29,17 @@ mod watch;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser};
 
 pub(crate) use backup::{BackupArgs, BackupInfoArgs, BackupListArgs, ImportArgs, RestoreArgs, SourceArgs};
 pub use cluster::{ClusterCommand, RemoveArgs};
 pub(crate) use cluster::{FormArgs, JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
+pub(crate) use command::Command;
 pub(crate) use config::{ConfigCommand, SettingsArgs};
 pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
 pub use discovery::DiscoveryCommand;
+pub use help::wrap_long_help;
 pub(crate) use index::{AddIndexArgs, IndexCommand, over_path};
 pub(crate) use listing::ListingArgs;
 pub(crate) use locks::{BreakArgs, LocksCommand};
@@ -59,9 +63,15 @@ pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BUILT_F
 
 const GLOBAL: &str = "Global options";
 
-/// The operator's command of the Tabularaft table store.
+/// Runs and administers the nodes of Tabularaft, a replicated table store.
 ///
-/// Exit codes: 0 done; 1 refused or failed, with one `error:` line on stderr; 2 wrong usage.
+/// `node run` starts a node. Most other commands connect to one running node, chosen with --node, and work on
+/// that node's whole cluster. `store-admin demo` shows a cluster at work on this machine.
+///
+/// `store-admin COMMAND --help` explains a command, with examples; -h prints only a summary.
+///
+/// The exit code is 0 on success. It is 1 if the command was refused or failed, and one `error:` line on
+/// stderr then gives the reason. It is 2 if the command line is wrong.
 #[derive(Debug, Parser)]
 #[command(name = "store-admin", version = VERSION, propagate_version = true)]
 pub(crate) struct Cli {
@@ -74,7 +84,9 @@ pub(crate) struct Cli {
 /// Flags that every command takes, before or after its name.
 #[derive(Clone, Debug, Args)]
 pub struct GlobalArgs {
-    /// The node to talk to: its own port, or the URL of its HTTP port
+    /// The node to connect to.
+    ///
+    /// Give the node's --listen address, or the URL of its HTTP port together with a token.
     #[arg(
         long,
         value_name = "HOST:PORT",
@@ -85,121 +97,32 @@ pub struct GlobalArgs {
         help_heading = GLOBAL
     )]
     pub node: String,
-    /// The cluster's secret; not needed on loopback, or if STORE_SECRET holds it
+    /// The file with the cluster secret.
+    ///
+    /// Without a file, the secret is read from `STORE_SECRET`. A node on loopback may run without a secret.
     #[arg(long, value_name = "FILE", env = "STORE_SECRET_FILE", global = true, help_heading = GLOBAL)]
     pub secret_file: Option<PathBuf>,
-    /// The token for a URL in --node; not needed if STORE_TOKEN holds it
+    /// The file with an access token, if --node is a URL.
+    ///
+    /// Without a file, the token is read from `STORE_TOKEN`.
     #[arg(long, value_name = "FILE", env = "STORE_TOKEN_FILE", global = true, help_heading = GLOBAL)]
     pub token_file: Option<PathBuf>,
-    /// How long to wait for an answer; a long operation may take longer as long as its node answers
+    /// How long to wait for each answer of the node.
+    ///
+    /// A long operation, such as a restore, may take longer while the node keeps answering.
     // More than the 10 s after which a node abandons a write, so that the node's error arrives.
     #[arg(long, value_name = "SECONDS", env = "STORE_TIMEOUT", default_value = "15", value_parser = values::seconds)]
     #[arg(global = true, help_heading = GLOBAL)]
     pub timeout: Duration,
-    /// Show progress on stderr even if it is not a terminal
+    /// Show progress on stderr even if stderr is not a terminal
     #[arg(long, global = true, help_heading = GLOBAL)]
     pub progress: bool,
-}
-
-/// The commands, by noun.
-#[derive(Debug, Subcommand)]
-pub(crate) enum Command {
-    /// Runs a demo on this machine: starts three nodes, creates and copies tables, kills a node, and verifies
-    /// that all copies are equal
-    Demo(DemoArgs),
-    /// Runs a node, labels it, and prepares its stop
-    #[command(subcommand)]
-    Node(NodeCommand),
-    /// Checks and shows the settings of a node; needs no node
-    #[command(subcommand)]
-    Config(ConfigCommand),
-    /// Makes and rotates cluster secrets
-    #[command(subcommand)]
-    Secret(SecretCommand),
-    /// Makes, lists and revokes tokens for HTTP
-    #[command(subcommand)]
-    Token(TokenCommand),
-    /// Shows and changes who belongs to the cluster
-    #[command(subcommand)]
-    Cluster(ClusterCommand),
-    /// Partitions tables over several clusters, and moves their slots
-    #[command(subcommand)]
-    Shards(ShardsCommand),
-    /// Shows and controls how a node finds its cluster
-    #[command(subcommand)]
-    Discovery(DiscoveryCommand),
-    /// Shows, calls and watches services
-    #[command(subcommand)]
-    Services(ServicesCommand),
-    /// Shows what each component offers and needs, what is missing, and the start order
-    Needs(ListingArgs),
-    /// Shows and breaks locks
-    #[command(subcommand)]
-    Locks(LocksCommand),
-    /// Shows and moves singletons and jobs
-    #[command(subcommand)]
-    Singletons(SingletonsCommand),
-    /// Shows and changes tables
-    #[command(subcommand)]
-    Table(TableCommand),
-    /// Adds, drops and shows secondary indexes
-    #[command(subcommand)]
-    Index(IndexCommand),
-    /// Lets a node hold a table from now on, or changes how it holds it
-    CopyTable(CopyTableArgs),
-    /// Moves a copy of a table from one node to another: copies, verifies, then deletes
-    MoveCopy(MoveCopyArgs),
-    /// Lets a node give up its copy of a table
-    DelCopy(DelCopyArgs),
-    /// Writes one record
-    Put(PutArgs),
-    /// Prints the record of a key, or a bag's records of it, one JSON object per line
-    Get(GetArgs),
-    /// Deletes the records of a key, or of a range of keys
-    #[command(override_usage = "store-admin delete [OPTIONS] <TABLE> <KEY>\n       \
-        store-admin delete [OPTIONS] <TABLE> <--from <KEY>|--to <KEY>|--prefix <PREFIX>>")]
-    Delete(DeleteArgs),
-    /// Prints records in key order, one JSON object per line
-    Scan(ScanArgs),
-    /// Writes the records of a file (JSON lines, a JSON array or CSV), or all tables of a file from
-    /// `dump --all`
-    Load(LoadArgs),
-    /// Writes all records of a table, in key order, or all tables to a file
-    Dump(DumpArgs),
-    /// Prints the changes of a table, or of the members, as they come: one JSON object per line, with the record
-    /// before and after, and the log index
-    Watch(WatchArgs),
-    /// Compares the copies of every table on all nodes at one log index
-    Verify(VerifyArgs),
-    /// Writes tables, as they are at one log index, to a file, while reads and writes continue
-    Backup(BackupArgs),
-    /// Checks a backup and prints what it holds; needs no node
-    BackupInfo(BackupInfoArgs),
-    /// Lists the scheduled backups in a folder or a bucket; needs no node
-    BackupList(BackupListArgs),
-    /// Restores tables of a backup into the cluster; they appear atomically when all are complete
-    Restore(RestoreArgs),
-    /// Copies a table of another cluster
-    Import(ImportArgs),
-    /// Recovers a cluster that has permanently lost its majority, or rebuilds a node with damaged data from
-    /// its peers; the node must be stopped
-    Recover(RecoverArgs),
-    /// Converts data directories or a backup of a build before release 0.1.0; the originals stay as they are
-    Migrate(MigrateArgs),
-    /// Gathers what a report of a problem needs
-    #[command(subcommand)]
-    Support(SupportCommand),
-    /// Prints a script with which a shell completes commands and flags
-    Completion {
-        /// The shell
-        shell: clap_complete::Shell,
-    },
 }
 
 /// The flag of commands that print a document.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct JsonFlag {
-    /// Print one JSON document
+    /// Print the result as one JSON document, for scripts
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -207,7 +130,8 @@ pub(crate) struct JsonFlag {
 impl Cli {
     /// Reads the command line, or ends the process with what is wrong with it and exit code 2.
     pub(crate) fn read(arguments: Vec<std::ffi::OsString>) -> Self {
-        let matches = examples::added_to(negatives_are_values(Self::command())).get_matches_from(arguments);
+        let command = wrap_long_help(examples::added_to(Self::command()));
+        let matches = negatives_are_values(command).get_matches_from(arguments);
         Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
     }
 }
@@ -224,7 +148,10 @@ fn negatives_are_values(command: clap::Command) -> clap::Command {
 /// The flag of commands that ask on a terminal before they delete data.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct YesFlag {
-    /// Do not ask first; without a terminal nothing is asked anyway
+    /// Do not ask for confirmation.
+    ///
+    /// The command asks only on a terminal. With redirected input or output, the command proceeds without
+    /// asking.
     #[arg(long)]
     pub(crate) yes: bool,
 }

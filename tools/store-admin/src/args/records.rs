@@ -15,16 +15,22 @@ use crate::files::records::{Format, ReadOptions};
 
 #[derive(Debug, Args)]
 pub(crate) struct PutArgs {
+    /// The table to write to
     pub(crate) table: TableName,
-    /// The record as a JSON object, or - to read it from stdin
+    /// The record as a JSON object, or `-` to read it from stdin.
+    ///
+    /// In a shell, put the JSON in single quotes.
     #[arg(value_name = "JSON")]
     pub(crate) record: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct GetArgs {
+    /// The table to read
     pub(crate) table: TableName,
-    /// The key: plain text, a number, or a JSON array for a key of several fields
+    /// The key, as plain text or a number.
+    ///
+    /// Write a compound key as a JSON array, such as `'["kitchen",7]'`.
     pub(crate) key: String,
     #[command(flatten)]
     pub(crate) read: ReadFlag,
@@ -34,8 +40,11 @@ pub(crate) struct GetArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
+    /// The table to delete from
     pub(crate) table: TableName,
-    /// The key, as for get
+    /// The key, as plain text or a number.
+    ///
+    /// Write a compound key as a JSON array, such as `'["kitchen",7]'`.
     #[arg(required_unless_present = "KeyRange", conflicts_with = "KeyRange")]
     pub(crate) key: Option<String>,
     #[command(flatten)]
@@ -46,43 +55,54 @@ pub(crate) struct DeleteArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct KeyRange {
-    /// First key, included
+    /// The start of the range of keys (inclusive)
     #[arg(long, value_name = "KEY")]
     pub(crate) from: Option<String>,
-    /// Last key, excluded
+    /// The end of the range of keys (exclusive)
     #[arg(long, value_name = "KEY")]
     pub(crate) to: Option<String>,
-    /// Only keys that start with this prefix
+    /// Only keys that begin with this prefix.
+    ///
+    /// For a compound key, a JSON array such as `'["kitchen"]'` selects the keys whose first fields have
+    /// exactly these values.
     #[arg(long, conflicts_with_all = ["from", "to"])]
     pub(crate) prefix: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ScanArgs {
+    /// The table to read
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) range: KeyRange,
-    /// Only records with this value in this field, or at a path such as author.city; also with !=, <, <=, >
-    /// or >=. each:FIELD=ITEM: with this item in this list; function:NAME=VALUE: for which a function that
-    /// the node's program registered for indexes gives this value. If repeated, all conditions must hold
+    /// Print only records that meet this condition; repeat to combine.
+    ///
+    /// Compare a field, or a path such as `author.city`, with `=`, `!=`, `<`, `<=`, `>` or `>=`. Quote a
+    /// condition for the shell, as in `--where 'year>=1980'`. A record must meet all conditions. The scan
+    /// uses a secondary index if one fits.
+    ///
+    /// `each:FIELD=ITEM` matches records whose list FIELD contains ITEM. `function:NAME=VALUE` matches
+    /// records for which the registered index function NAME returns VALUE.
     #[arg(long = "where", value_name = "FIELD=VALUE")]
     pub(crate) filters: Vec<WhereArg>,
     /// Print only these fields or paths, separated by commas
     #[arg(long, value_name = "FIELD", value_delimiter = ',')]
     pub(crate) fields: Vec<String>,
-    /// Print the number of the records instead
+    /// Print the number of matching records, instead of the records
     #[arg(long, conflicts_with_all = ["fields", "explain", "format"])]
     pub(crate) count: bool,
-    /// How the records are printed [default: ndjson]
+    /// The output format [default: ndjson]
     #[arg(long, value_enum, conflicts_with_all = ["json", "explain"])]
     pub(crate) format: Option<Format>,
-    /// At most this many records
+    /// Stop after this many records [default: no limit]
     #[arg(long, value_name = "N", value_parser = number::<u64>)]
     pub(crate) limit: Option<u64>,
-    /// From the last key to the first
+    /// Print the records in descending key order
     #[arg(long)]
     pub(crate) reverse: bool,
-    /// Print the query plan instead of the records
+    /// Print the query plan, instead of the records.
+    ///
+    /// The plan names the index that the scan would use, and the number of records that it would examine.
     #[arg(long)]
     pub(crate) explain: bool,
     #[command(flatten)]
@@ -93,10 +113,10 @@ pub(crate) struct ScanArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct LoadArgs {
-    /// The table whose records the file holds
+    /// The table to write to
     #[arg(required_unless_present = "all")]
     pub(crate) table: Option<TableName>,
-    /// The file, or - for stdin
+    /// The file to read, or `-` for stdin
     #[arg(value_name = "FILE", required_unless_present = "all")]
     pub(crate) file: Option<PathBuf>,
     /// The format of the file [default: detected from its first line]
@@ -104,8 +124,14 @@ pub(crate) struct LoadArgs {
     pub(crate) format: Option<Format>,
     #[command(flatten)]
     pub(crate) reading: ReadOptions,
-    /// Load what `dump --all` wrote, or - for stdin: every table with its definition, atomically when all are
-    /// complete, or none at all. Needs room for a backup in the temporary directory
+    /// Load all tables from this file of `dump --all`, or `-` for stdin.
+    ///
+    /// The command checks the whole file, and then works like `restore`: the tables appear atomically with
+    /// their definitions, or not at all. It is refused if a table already has records, unless you give
+    /// --replace, --merge or --into. `TMPDIR` needs room for a backup of the tables.
+    ///
+    /// The flags --dry-run, --exact-definition, --skip-ids and --epoch also need --all, and treat the file as
+    /// the backup.
     #[arg(long, value_name = "FILE.ndjson", conflicts_with = "table")]
     pub(crate) all: Option<PathBuf>,
     #[command(flatten)]
@@ -118,18 +144,21 @@ pub(crate) struct LoadArgs {
     ArgGroup::new("only_with_all").multiple(true).conflicts_with("table").args(["dry_run", "exact_definition", "skip_ids", "epoch"])
 ))]
 pub(crate) struct ExistingTables {
-    /// With --all: replace an existing table with the loaded one
+    /// With --all: replace an existing table, and lose its records
     #[arg(long, conflicts_with = "table")]
     pub(crate) replace: bool,
-    /// With --all: add the records to a table that exists, overwriting those under the same key; a bag gets the union
+    /// With --all: add the records to an existing table.
+    ///
+    /// A loaded record overwrites the present record with the same key, and the other records stay. A bag
+    /// gets the union of both. A merge is not atomic.
     #[arg(long, conflicts_with_all = ["table", "replace"])]
     pub(crate) merge: bool,
-    /// With --all: load table T of the file under the name NEW; repeat for several tables
+    /// With --all: load table T under the name NEW; repeat for several
     #[arg(long = "into", value_name = "T=NEW", conflicts_with = "table")]
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
     pub(crate) restoring: RestoreFlags,
-    /// With --all: print one JSON document
+    /// With --all: print the result as one JSON document
     #[arg(long, conflicts_with = "table")]
     pub(crate) json: bool,
 }
@@ -144,21 +173,25 @@ impl ExistingTables {
 
 #[derive(Debug, Args)]
 pub(crate) struct DumpArgs {
-    /// The table
+    /// The table to export
     #[arg(required_unless_present = "all")]
     pub(crate) table: Option<TableName>,
-    /// The file, or - for stdout
+    /// The file to write, or `-` for stdout
     #[arg(default_value = "-")]
     pub(crate) file: PathBuf,
-    /// The format of the file [default: ndjson]
+    /// The output format [default: ndjson].
+    ///
+    /// The file's name does not choose the format: a file `users.csv` also needs `--format csv`.
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
-    /// Write all tables, with their definitions, as they are at one log index, to this file or to stdout; needs room for
-    /// a backup in the temporary directory
+    /// Export all tables with their definitions, to this file or stdout.
+    ///
+    /// The output is one snapshot of all tables, and `load --all` reads it back. `TMPDIR` needs room for a
+    /// backup of the tables.
     #[arg(long, value_name = "FILE.ndjson", num_args = 0..=1, default_missing_value = "-")]
     #[arg(conflicts_with = "table")]
     pub(crate) all: Option<PathBuf>,
-    /// Replace the file if there is one
+    /// Replace the file if it exists
     #[arg(long)]
     pub(crate) overwrite: bool,
     #[command(flatten)]
@@ -168,7 +201,7 @@ pub(crate) struct DumpArgs {
 /// The flag of commands that read records.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct ReadFlag {
-    /// How fresh the answer must be
+    /// The read consistency
     #[arg(long = "read", value_enum, default_value_t = ReadChoice::Local)]
     pub(crate) mode: ReadChoice,
 }
@@ -176,9 +209,9 @@ pub(crate) struct ReadFlag {
 /// `--read`
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ReadChoice {
-    /// What the node has applied
+    /// What this node has; may be stale, needs no quorum
     Local,
-    /// Everything acknowledged anywhere before
+    /// Every write acknowledged so far; needs a quorum
     Linearizable,
 }
 

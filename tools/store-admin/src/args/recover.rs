@@ -12,29 +12,43 @@ use super::values::{address, listen_address};
 #[derive(Debug, Args)]
 #[command(group(clap::ArgGroup::new("way").required(true).args(["keep", "from_cluster"])))]
 pub(crate) struct RecoverArgs {
-    /// Directory of the stopped node's data
+    /// The data directory of the stopped node
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: PathBuf,
-    /// Continue with this node's data after the majority is permanently lost; list every surviving member,
-    /// including this node. After all volumes were rolled back, list only this node. Without --yes, only shows what may be lost
+    /// Continue with this node's data after the quorum is lost for good.
+    ///
+    /// List every surviving member, including this node; all other members are removed. Without --yes, the
+    /// command changes nothing: it reports what may be lost and this node's last log index, and exits with 1.
+    /// Get that report on each survivor, and recover on the survivor with the highest index.
+    ///
+    /// Also use --keep after the volumes of all nodes were rolled back to snapshots. List only this node
+    /// then, and rebuild the other nodes with --from-cluster.
     #[arg(long, value_name = "NAME@HOST", num_args = 1..)]
     pub(crate) keep: Vec<NodeName>,
-    /// Make the change, instead of only showing it
+    /// Carry out the recovery of --keep, instead of only reporting it
     #[arg(long, requires = "keep")]
     pub(crate) yes: bool,
-    /// This node's data is damaged: retire it, and copy everything again from the cluster of this member
+    /// Rebuild this node from the cluster of the member at this address.
+    ///
+    /// The damaged data is moved aside, not deleted, and the output says where it is. When the command has
+    /// ended, start the node as before.
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(crate) from_cluster: Option<String>,
-    /// Name of the damaged node, if its identity file is damaged too
+    /// The name of the damaged node, if its identity file is damaged too
     #[arg(long, value_name = "NAME@HOST", conflicts_with = "keep")]
     pub(crate) name: Option<NodeName>,
-    /// Address to listen on while the node is rebuilt; by default the address under which its peers knew it
+    /// The address to listen on during the rebuild.
+    ///
+    /// The default is the address at which the other members knew the node. If that address has a host name,
+    /// this flag is required.
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address, conflicts_with = "keep")]
     pub(crate) listen: Option<String>,
-    /// Address under which other nodes reach this one, if it is not the listen address
+    /// The address at which other nodes reach this node during the rebuild.
+    ///
+    /// The default is the address that the node advertised before, or else the --listen address.
     #[arg(long, value_name = "HOST:PORT", value_parser = address, conflicts_with = "keep")]
     pub(crate) advertise: Option<String>,
-    /// The node's settings
+    /// The node's settings file, as for `node run --config`
     #[arg(long, value_name = "FILE.toml", conflicts_with = "keep")]
     pub(crate) config: Option<PathBuf>,
     #[command(flatten)]

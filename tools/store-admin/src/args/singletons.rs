@@ -7,24 +7,34 @@ use super::{JsonFlag, ListingArgs};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SingletonsCommand {
-    /// Lists singletons and jobs: where each runs, and where it can
+    /// Lists the singletons and jobs, and where each runs.
+    ///
+    /// The output also shows which nodes are eligible to run each singleton, and why the other nodes are not.
     List(ListingArgs),
-    /// Pins a singleton to a node, or removes its pin, and waits for the hand-over
+    /// Pins a singleton to a node, or removes the pin.
+    ///
+    /// The running instance stops, and a new instance starts on the chosen node. The command waits for that
+    /// hand-over. A pin survives restarts. While the pinned node is not eligible, for example because it is
+    /// down or draining, the singleton runs on another node.
     Move {
-        /// The singleton
+        /// The name of the singleton or job
         name: String,
-        /// It runs on this node from now on, whenever the node is eligible
+        /// The node that runs the singleton from now on, as NAME@HOST
         #[arg(long, value_name = "NODE", required_unless_present = "unpin")]
         to: Option<NodeName>,
-        /// The cluster chooses its node again
+        /// Remove the pin, so that the cluster chooses the node again
         #[arg(long, conflicts_with = "to")]
         unpin: bool,
         #[command(flatten)]
         output: JsonFlag,
     },
-    /// Lets the schedule of a job begin again from now, after a wrong clock has postponed it
+    /// Restarts the schedule of a periodic job from now.
+    ///
+    /// Use this command if a wrong clock has recorded a run in the future, so that the job waits for that
+    /// time. Correct the clock first. The cluster forgets the job's last run, and missed runs are not made
+    /// up.
     Reset {
-        /// The job
+        /// The name of the job
         name: String,
         #[command(flatten)]
         output: JsonFlag,

@@ -6,12 +6,15 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SupportCommand {
-    /// Writes one JSON document with the status, the tables' definitions, and the health, metrics, settings and events of
-    /// each member; it has no record, secret or token
+    /// Writes the cluster's diagnostics to one JSON file.
+    ///
+    /// The file has the cluster's status, the table definitions, and the health, metrics, settings and events
+    /// of each member. It contains names and addresses, but no record, secret or access token. If a part
+    /// cannot be collected, the file has the error in that part's place.
     Gather {
-        /// The file to make, or - for stdout
+        /// The file to write, or `-` for stdout
         file: PathBuf,
-        /// Overwrite the file if it exists
+        /// Replace the file if it exists
         #[arg(long)]
         overwrite: bool,
     },

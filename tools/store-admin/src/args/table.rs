@@ -13,41 +13,90 @@ use super::{JsonFlag, YesFlag};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TableCommand {
-    /// Prints all tables
+    /// Lists all tables with their kind, copy mode and size
     List(JsonFlag),
-    /// Prints the definition and the copies of a table
+    /// Shows the definition and the copies of a table.
+    ///
+    /// The output has the table's fields, key, indexes and options, the state of its copy on each node, and
+    /// the record version that each member's program uses.
     Info {
+        /// The table to show
         table: TableName,
-        /// Print the definition alone, as `table create --from-json` reads it
+        /// Print only the definition, as JSON for `table create --from-json`
         #[arg(long, conflicts_with = "json")]
         definition: bool,
         #[command(flatten)]
         output: JsonFlag,
     },
-    /// Creates a table; creating an identical one again is no error
+    /// Creates a table in the whole cluster.
+    ///
+    /// Give the table's name, --kind, --copy, a --field for each field, and the --key. Alternatively, give
+    /// only --from-json.
+    ///
+    /// If the table exists with the same definition, the command succeeds and changes nothing, so a script
+    /// may repeat it. If the table exists with another definition, the command fails.
     Create(CreateArgs),
-    /// Deletes a table and all its copies
+    /// Deletes a table and all its records, on every node.
+    ///
+    /// Only a backup can bring the table back. On a terminal, the command asks for confirmation. To keep the
+    /// definition, use `table clear`.
     Drop(DestroyArgs),
-    /// Deletes all records of a table
+    /// Deletes all records of a table, and keeps the table.
+    ///
+    /// The definition, the indexes and the options stay. Only a backup can bring the records back. On a
+    /// terminal, the command asks for confirmation.
     Clear(DestroyArgs),
-    /// Gives a table another name
-    Rename { table: TableName, to: TableName },
-    /// Changes options of a table while it is in use
+    /// Renames a table.
+    ///
+    /// The records stay, and the new name must be free. A program that has already opened the table keeps
+    /// using it, but can no longer open the table by its old name.
+    Rename {
+        /// The table's present name
+        table: TableName,
+        /// The table's new name
+        to: TableName,
+    },
+    /// Changes the time to live, limits or copy mode of a table.
+    ///
+    /// The table stays in use, and options that you do not name stay as they are. A shorter --ttl deletes
+    /// records, and `--copy ram` gives up the copies on disk; --dry-run shows such losses first.
     Set(SetArgs),
-    /// Gives the records of a table another shape; reads return the new shape immediately, and the records
-    /// are rewritten in the background
+    /// Adds or drops fields of a table (schema migration).
+    ///
+    /// Use --add and --drop for single fields, or list the complete new record with --field. Reads return the
+    /// new fields immediately, and the stored records are rewritten in the background.
+    ///
+    /// You can drop a field, or add an optional field, a list or a map. A change that needs a conversion,
+    /// such as a new required field, works only if the nodes' programs have registered a migration.
+    ///
+    /// A transformation cannot be undone. The values of a dropped field are lost, and programs with the old
+    /// record type can get errors. Try --dry-run first. On a terminal, the command asks for confirmation
+    /// before it loses data.
     Transform(TransformArgs),
-    /// Removes the fields and indexes that only former record versions have; their programs can no longer use the table
+    /// Finishes a schema change after a rolling deployment.
+    ///
+    /// A program with a newer record version expands its table, so that the old and the new program both
+    /// work. Contract the table when you no longer want to go back. The command drops the fields and indexes
+    /// that only older versions have, and applies the new version's stricter settings, such as a shorter time
+    /// to live.
+    ///
+    /// The dropped values are lost, and the old program can no longer use the table. The command is refused
+    /// while a member runs the old program or does not answer. Try --dry-run first. On a terminal, the
+    /// command asks for confirmation.
     Contract(ContractArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ContractArgs {
+    /// The table to contract
     pub(crate) table: TableName,
-    /// The record version to keep; a former one abandons the newer versions [default: the newest]
+    /// The record version to keep [default: the newest].
+    ///
+    /// Give an older version to roll a deployment back for good. The fields that only newer versions have are
+    /// then dropped.
     #[arg(long, value_name = "N", value_parser = number::<u32>)]
     pub(crate) to_version: Option<u32>,
-    /// Print what would be destroyed or changed, and change nothing
+    /// Print what would be lost or changed, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
     #[command(flatten)]
@@ -56,6 +105,7 @@ pub(crate) struct ContractArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DestroyArgs {
+    /// The table whose records are deleted
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) confirmed: YesFlag,
@@ -63,16 +113,17 @@ pub(crate) struct DestroyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct TransformArgs {
+    /// The table to change
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) shape: NewShape,
-    /// The record version of the new shape; by default the next one
+    /// The new record version [default: the present version plus 1]
     #[arg(long, value_name = "N", value_parser = number::<u32>)]
     pub(crate) record_version: Option<u32>,
-    /// Wait until all records are rewritten
+    /// Wait until all stored records are rewritten
     #[arg(long)]
     pub(crate) now: bool,
-    /// Print what would be destroyed or changed, and change nothing
+    /// Print what would be lost or changed, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
     #[command(flatten)]
@@ -83,26 +134,33 @@ pub(crate) struct TransformArgs {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct NewShape {
-    /// A field of the new shape; repeat for each field, in order
+    /// A field of the new record; repeat for every field, in order.
+    ///
+    /// A present field that you do not list is dropped. `table create --help` lists the types.
     #[arg(long = "field", value_name = "NAME:TYPE", conflicts_with_all = ["add", "drop"])]
     pub(crate) fields: Vec<FieldArg>,
-    /// A field to add after the existing ones
+    /// Add this field after the present fields; repeat for several.
+    ///
+    /// For example, `--add 'note:string?'` adds an optional text. `table create --help` lists the types.
     #[arg(long, value_name = "NAME:TYPE")]
     pub(crate) add: Vec<FieldArg>,
-    /// A field to drop
+    /// Drop this field with its values; repeat for several
     #[arg(long, value_name = "NAME")]
     pub(crate) drop: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArgs {
+    /// The table to change
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) to: SetTo,
-    /// Apply a new time to live even if it deletes existing records immediately
+    /// Confirm a --ttl that may delete existing records immediately.
+    ///
+    /// Without this flag, a new or shorter time to live is refused if the table has records.
     #[arg(long)]
     pub(crate) yes: bool,
-    /// Print what would be destroyed or changed, and change nothing
+    /// Print what would be lost or changed, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
 }
@@ -111,25 +169,40 @@ pub(crate) struct SetArgs {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
 pub(crate) struct SetTo {
-    /// on: writes are refused; off: writes are accepted
+    /// Refuse all writes (on), or accept writes again (off).
+    ///
+    /// Records still expire in a read-only table.
     #[arg(long, value_name = "on|off", value_parser = on_or_off)]
     pub(crate) read_only: Option<bool>,
-    /// How long after its last write a record is deleted, such as 500ms, 30s, 5m, 12h or 7d; none: never
+    /// The time to live: delete each record this long after its last write.
+    ///
+    /// Give a duration such as 500ms, 30s, 5m, 12h or 7d. `none` removes the time to live.
     #[arg(long, value_name = "TIME|none", value_parser = time_or_none)]
     pub(crate) ttl: Option<OrNone<u64>>,
-    /// The most records it may hold
+    /// The largest number of records in the table, or `none` for no limit.
+    ///
+    /// A write beyond the limit is rejected; no record is evicted.
     #[arg(long, value_name = "N|none", value_parser = number_or_none::<u64>)]
     pub(crate) records_max: Option<OrNone<u64>>,
-    /// The most bytes that its keys and records may take together
+    /// The largest total size of keys and records, or `none` for no limit.
+    ///
+    /// The size is in bytes. A write beyond the limit is rejected; no record is evicted.
     #[arg(long, value_name = "N|none", value_parser = number_or_none::<u64>)]
     pub(crate) bytes_max: Option<OrNone<u64>>,
-    /// The most bytes one record may have; none: as the nodes are configured
+    /// The largest size of one record with its key, in bytes.
+    ///
+    /// With `none`, the nodes' setting `record_bytes_max` applies, which is 1 MiB by default.
     #[arg(long, value_name = "N|none", value_parser = number_or_none::<u32>)]
     pub(crate) record_bytes_max: Option<OrNone<u32>>,
-    /// Tables of higher order are loaded earlier when a node starts
+    /// The load priority: a starting node loads higher numbers first.
+    ///
+    /// A new table has the priority 0.
     #[arg(long, value_name = "N", value_parser = number::<i32>)]
     pub(crate) load_order: Option<i32>,
-    /// How all nodes hold it: ram, disc or disc-only
+    /// The copy mode on all nodes: ram, disc or disc-only.
+    ///
+    /// This also overrides the modes that `copy-table` has set for single nodes. With `ram`, the records no
+    /// longer survive a restart of all nodes.
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: Option<CopyMode>,
 }
@@ -181,8 +254,10 @@ fn time_or_none(text: &str) -> Result<OrNone<u64>, String> {
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {
-    /// A file with the definition as `table info --definition` prints it, or - for stdin; replaces all other
-    /// arguments that define the table
+    /// Read the whole definition from this file, or `-` for stdin.
+    ///
+    /// `table info --definition` prints such a file. The file includes the table's name, so give no other
+    /// argument.
     #[arg(long, value_name = "FILE", conflicts_with = "Definition")]
     pub(crate) from_json: Option<PathBuf>,
     #[command(flatten)]
@@ -191,35 +266,57 @@ pub(crate) struct CreateArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct Definition {
+    /// The name of the new table
     pub(crate) table: TableName,
-    /// set, ordered-set or bag
+    /// The kind of table: set, ordered-set or bag.
+    ///
+    /// A `set` has one record per key. An `ordered-set` also keeps its keys sorted, for fast range scans and
+    /// pagination. A `bag` has any number of different records per key.
     #[arg(long)]
     pub(crate) kind: TableKind,
-    /// How nodes hold it: ram, disc or disc-only
+    /// The copy mode, or how nodes store the table: ram, disc or disc-only.
+    ///
+    /// `disc` keeps the records in memory and on disk, and suits most tables. `ram` keeps them only in
+    /// memory, so the table is empty after all nodes have stopped. `disc-only` keeps them only on disk, for
+    /// tables that are larger than memory.
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: CopyMode,
-    /// A field; repeat for each field, in order. TYPE is string, u64, i64, f64, bool, bytes, TYPE?,
-    /// list<TYPE>, map<TYPE>, or another type of docs/reference/records.md, such as u8, uuid, timestamp or
-    /// enum<a,b>
+    /// A field, such as `name:string`; repeat for every field, in order.
+    ///
+    /// Common types are `string`, `u64`, `i64`, `f64`, `bool`, `bytes`, `uuid` and `timestamp`. `TYPE?` is
+    /// optional, and `list<TYPE>`, `map<TYPE>` and `enum<a,b>` are a list, a map with string keys, and an
+    /// enumeration. Quote these forms for the shell. docs/reference/records.md lists all types.
     #[arg(long = "field", value_name = "NAME:TYPE", required = true)]
     pub(crate) fields: Vec<FieldArg>,
-    /// A field of the key; repeat for each key field, in order
+    /// The field that is the primary key.
+    ///
+    /// For a compound key, repeat the flag for each key field, in order.
     #[arg(long = "key", value_name = "NAME", required = true)]
     pub(crate) key: Vec<String>,
-    /// A field or path with a secondary index, or each:NAME for one over the items of a list; repeat for
-    /// several indexes
+    /// Add a secondary index on this field; repeat for several indexes.
+    ///
+    /// Give a field, a path such as `address.city`, or `each:FIELD` to index each item of a list.
     #[arg(long = "index", value_name = "NAME")]
     pub(crate) indexes: Vec<IndexArg>,
-    /// As --index, and no two records may have the same value
+    /// Add a unique index on this field; repeat for several indexes.
+    ///
+    /// The flag takes the same values as --index. A write that would give two records the same value is
+    /// rejected.
     #[arg(long = "unique-index", value_name = "NAME")]
     pub(crate) unique_indexes: Vec<IndexArg>,
-    /// Each record belongs to the node that wrote it, and is deleted when that node is gone
+    /// Delete each record when the node that wrote it is gone.
+    ///
+    /// Use an owned table for ephemeral data, such as sessions or routes. A node's records are deleted when
+    /// the node stops, restarts or is removed, or stays unreachable for `owner_grace_ms`.
     #[arg(long)]
     pub(crate) owned: bool,
-    /// Each node has its own content, which is not replicated
+    /// Do not replicate the records: each node has its own content
     #[arg(long)]
     pub(crate) local_content: bool,
-    /// A field of type timestamp or timestamp? at whose time each record is deleted
+    /// Delete each record at the time in this field (per-record expiry).
+    ///
+    /// The field has the type `timestamp` or `timestamp?`. A record without a value in the field does not
+    /// expire. For one time to live for all records, see `table set --ttl`.
     #[arg(long, value_name = "NAME")]
     pub(crate) expires: Option<String>,
 }

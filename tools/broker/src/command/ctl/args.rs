@@ -16,7 +16,7 @@ use crate::mqtt::topic;
 #[derive(Args)]
 #[command(next_help_heading = "Options of all commands")]
 pub(crate) struct CtlArgs {
-    /// Print JSON
+    /// Print the result as JSON, for scripts
     #[arg(long, global = true)]
     pub(super) json: bool,
     #[command(flatten)]
@@ -27,45 +27,59 @@ pub(crate) struct CtlArgs {
 
 #[derive(Subcommand)]
 pub(super) enum Command {
-    /// Shows the state of all brokers; exits with 1, and says why, unless the one at --node is ready
+    /// Shows whether each broker is ready.
+    ///
+    /// If the broker at --node is not ready, the command gives the reason and exits with 1.
     Status,
-    /// Shows the counters of all brokers
+    /// Shows the metrics of all brokers, side by side
     Broker,
-    /// Shows and changes who belongs to the cluster
+    /// Shows the cluster's health and changes its membership
     #[command(subcommand)]
     #[command(mut_subcommands(describe_leave))]
     Cluster(Cluster),
-    /// Runs a command of store-admin, such as `node drain` or `backup FILE`
+    /// Runs a `store-admin` command, such as `node drain`
     #[command(disable_help_flag = true)]
     Store {
+        /// The command and its arguments, as for `store-admin`
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
     /// Lists and shows the connected clients
     Clients(Noun<Clients>),
-    /// Lists, shows and discards the sessions that are durable or have a will
+    /// Lists, shows and discards sessions.
+    ///
+    /// The list has the sessions that are durable or have a will, also those of disconnected clients.
     Sessions(Noun<Sessions>),
     /// Lists the subscriptions of all clients
     Subscriptions(Noun<Infallible>),
-    /// Lists the topics for which each node has subscribers
+    /// Lists which broker has subscribers for which topics
     Routes(Noun<Infallible>),
     /// Lists the topics and filters that have subscribers
     Topics(Noun<Infallible>),
     /// Lists, shows and deletes retained messages
     Retained(Noun<Retained>),
-    /// Lists the ports for clients
+    /// Lists the ports on which the brokers accept clients
     Listeners(Noun<Infallible>),
-    /// Lists and changes users; passwords are read from stdin
+    /// Lists, adds and deletes users, and changes passwords
     Users(Noun<Users>),
-    /// Disconnects a client; its session stays, and it may connect again
-    Kick { client: String },
+    /// Disconnects a client.
+    ///
+    /// The client's will becomes due, and a durable session stays. The client may connect again; to prevent
+    /// that, use `ban add`.
+    Kick {
+        /// The client id
+        client: String,
+    },
     /// Lists, adds and deletes bans
     Ban(Noun<Bans>),
-    /// Prints packets as they pass any broker, until Ctrl-C
+    /// Prints the MQTT packets of a client or a topic, until Ctrl-C.
+    ///
+    /// The trace covers all brokers. It shows the first 64 bytes of each payload, and never the password of a
+    /// CONNECT.
     Trace {
         #[command(subcommand)]
         of: Traced,
-        /// End after this many lines
+        /// Stop after this many lines [default: no limit]
         #[arg(long, value_name = "N", global = true)]
         limit: Option<usize>,
     },
@@ -96,7 +110,7 @@ impl<C: Subcommand> Noun<C> {
 
 #[derive(Subcommand)]
 pub(super) enum Verb<C: Subcommand> {
-    /// Lists them; this is the default
+    /// Prints the list; this is the default command
     List(ListArgs),
     #[command(flatten)]
     Other(C),
@@ -104,13 +118,19 @@ pub(super) enum Verb<C: Subcommand> {
 
 #[derive(Args)]
 pub(super) struct ListArgs {
-    /// Print at most this many rows; by default 100
+    /// Print at most this many rows, up to 10000 [default: 100]
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=i64::from(ROWS_MAX)))]
     pub(super) limit: Option<u16>,
-    /// Only rows that contain this text, such as a part of a client id, a user or a node
+    /// Print only rows that contain this text.
+    ///
+    /// For example, give a part of a client id, a user name or a node name.
     #[arg(long, value_name = "TEXT")]
     pub(super) filter: Option<String>,
-    /// Only rows whose topic this filter matches, or whose filter matches this topic
+    /// Print only rows that match this topic or topic filter.
+    ///
+    /// For example, `subscriptions --topic home/kitchen` shows who would get a message, and
+    /// `retained --topic 'home/#'` lists the retained messages below `home`. The flag works for
+    /// subscriptions, routes, topics and retained messages.
     #[arg(long, value_name = "FILTER", value_parser = pattern)]
     pub(super) topic: Option<String>,
 }
@@ -119,74 +139,123 @@ pub(super) struct ListArgs {
 pub(super) enum Cluster {
     #[command(flatten)]
     Store(ClusterCommand),
-    /// Takes a node out of the cluster, dead or alive; the same as `remove --live`
+    /// Removes a node from the cluster, even if it is running.
+    ///
+    /// This is the same as `cluster remove --live`.
     ForceLeave {
+        /// The name of the node to remove, as `cluster status` shows it
         #[arg(value_name = "NAME@HOST")]
         name: NodeName,
     },
-    /// Shows and controls how the node at --node finds its cluster
+    /// Shows and controls how a broker finds its cluster
     #[command(subcommand)]
     Discovery(DiscoveryCommand),
 }
 
 #[derive(Subcommand)]
 pub(super) enum Clients {
-    /// Prints the connection of one client id, with its session and its subscriptions
-    Show { client: String },
+    /// Shows a client's connection, session and subscriptions.
+    ///
+    /// The command fails if the client is not connected; use `sessions show` then.
+    Show {
+        /// The client id
+        client: String,
+    },
 }
 
 #[derive(Subcommand)]
 pub(super) enum Sessions {
-    /// Prints the session of one client id, with its connection and its subscriptions
-    Show { client: String },
-    /// Disconnects the client, and deletes its session with its subscriptions and queued messages
-    Discard { client: String },
+    /// Shows a client's session, connection and subscriptions
+    Show {
+        /// The client id
+        client: String,
+    },
+    /// Disconnects a client and deletes its session.
+    ///
+    /// The session's subscriptions and queued messages are lost.
+    Discard {
+        /// The client id
+        client: String,
+    },
 }
 
 #[derive(Subcommand)]
 pub(super) enum Retained {
-    /// Prints the payload
-    Show { topic: String },
-    /// Deletes the message of one topic; subscribers are not notified
-    Delete { topic: String },
+    /// Prints the payload of a topic's retained message.
+    ///
+    /// On a terminal the payload is escaped. Redirected output gets the exact bytes.
+    Show {
+        /// The topic, without wildcards
+        topic: String,
+    },
+    /// Deletes the retained message of a topic.
+    ///
+    /// Subscribers are not notified.
+    Delete {
+        /// The topic, without wildcards
+        topic: String,
+    },
 }
 
 #[derive(Subcommand)]
 pub(super) enum Users {
-    /// Adds a user
+    /// Adds a user.
+    ///
+    /// The password is read from the first line of stdin.
     Add(UserName),
-    /// Changes the password of a user
+    /// Changes the password of a user.
+    ///
+    /// The new password is read from the first line of stdin.
     Set(UserName),
-    /// Deletes a user; its open connections are not closed
-    Delete { name: String },
-    /// Adds or replaces the users of a file with lines of NAME:HASH, such as a password file of mosquitto
-    Import { file: PathBuf },
-    /// Prints a line for `auth.users_file` or `import`; needs no broker
+    /// Deletes a user.
+    ///
+    /// The user's open connections stay open. To close them, ban the user.
+    Delete {
+        /// The user name
+        name: String,
+    },
+    /// Adds or replaces the users of a password file.
+    ///
+    /// If a line is invalid, no user is changed.
+    Import {
+        /// A file with lines of NAME:HASH, such as a password file of mosquitto
+        file: PathBuf,
+    },
+    /// Prints a user's line for a password file, without a broker.
+    ///
+    /// The password is read from the first line of stdin. Put the line into the file of `auth.users_file`, or
+    /// into a file for `users import`.
     Hash(UserName),
 }
 
 #[derive(Args)]
 pub(super) struct UserName {
+    /// The user name
     #[arg(value_parser = user_name)]
     pub(super) name: String,
 }
 
 #[derive(Subcommand)]
 pub(super) enum Bans {
-    /// Refuses new connections, and closes the present ones
+    /// Bans a client id, a user or an IP address.
+    ///
+    /// The brokers refuse new connections that match the ban, and close the matching open connections.
     Add {
         #[command(flatten)]
         subject: Subject,
-        /// Such as 90s, 15m, 12h or 7d; without it, until the ban is deleted
+        /// How long the ban lasts, such as 90s, 15m, 12h or 7d.
+        ///
+        /// By default the ban lasts until `ban delete`.
         #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
         seconds: Option<u32>,
     },
-    /// Ends a ban
+    /// Lifts a ban
     Delete(Subject),
 }
 
 #[derive(Args)]
 pub(super) struct Subject {
+    /// What the ban applies to
     kind: SubjectKind,
     /// A client id, a user name or an IP address
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -217,10 +286,16 @@ impl Subject {
 
 #[derive(Subcommand)]
 pub(super) enum Traced {
-    /// All packets of a client id, and why its connections end
-    Client { id: String },
-    /// PUBLISH, SUBSCRIBE and UNSUBSCRIBE packets for these topics
+    /// Traces all packets of a client, and why its connections end
+    Client {
+        /// The client id
+        id: String,
+    },
+    /// Traces the packets of some topics.
+    ///
+    /// The trace shows PUBLISH, SUBSCRIBE and UNSUBSCRIBE packets.
     Topic {
+        /// A topic, or a topic filter such as `home/#`
         #[arg(value_parser = pattern)]
         filter: String,
     },
@@ -229,7 +304,12 @@ pub(super) enum Traced {
 /// A plain node serves alone after a leave, and a broker does not.
 fn describe_leave(command: clap::Command) -> clap::Command {
     match command.get_name() {
-        "leave" => command.about("The broker at --node disconnects its clients and leaves its cluster"),
+        "leave" => command.about("Takes a running broker out of its cluster").long_about(
+            "Takes a running broker out of its cluster.\n\n\
+             The broker at --node disconnects its clients, leaves, and deletes its own copy of the data. It \
+             accepts no clients until it joins a cluster or restarts. For a broker that is down, use \
+             `cluster remove`.",
+        ),
         _ => command,
     }
 }

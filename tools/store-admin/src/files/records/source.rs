@@ -45,11 +45,14 @@ pub(crate) struct RecordReader {
 /// What the user says about a file.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct ReadOptions {
-    /// The decimal mark of the numbers in a CSV file; the other mark may then separate thousands [default: a point if
-    /// commas separate the cells, else that of the first number that shows it]
+    /// The decimal mark of the numbers in a CSV file.
+    ///
+    /// With this flag, the other mark may separate thousands. By default, the mark is a point if commas
+    /// separate the cells. Otherwise the first unambiguous number decides, and an ambiguous number such as
+    /// `1,250` is refused.
     #[arg(long, value_enum, value_name = "MARK", conflicts_with = "all")]
     pub(crate) decimal_mark: Option<DecimalMark>,
-    /// A column of a CSV file, or a field of JSON records, that is not loaded; repeat for several
+    /// Ignore this CSV column or JSON field; repeat for several
     #[arg(long = "skip-column", value_name = "NAME", conflicts_with = "all")]
     pub(crate) skipped: Vec<String>,
 }
