@@ -1,223 +1,99 @@
-// The guide from `docs/guide/`, to which the package's folder `guide` is a link. Its programs are compiled and
-// run with the documentation's other examples. The first definition of a link counts, so those here replace the
-// pages' links to files.
-
-//! [modules.md]: crate::guide::modules
-//! [web-service.md]: crate::guide::web_service
-//! [testing.md]: crate::guide::testing
-//! [tables.md]: crate::guide::tables
-//! [changing-records.md]: crate::guide::changing_records
-//! [reading-and-writing.md]: crate::guide::reading_and_writing
-//! [indexes-and-queries.md]: crate::guide::indexes_and_queries
-//! [transactions.md]: crate::guide::transactions
-//! [functions.md]: crate::guide::functions
-//! [time-to-live.md]: crate::guide::time_to_live
-//! [events.md]: crate::guide::events
-//! [backup.md]: crate::guide::backup
-//! [scheduled-backups.md]: crate::guide::scheduled_backups
-//! [membership.md]: crate::guide::membership
-//! [learners-and-clients.md]: crate::guide::learners_and_clients
-//! [shards.md]: crate::guide::shards
-//! [forming.md]: crate::guide::forming
-//! [member-events.md]: crate::guide::member_events
-//! [drain.md]: crate::guide::drain
-//! [services.md]: crate::guide::services
-//! [locks.md]: crate::guide::locks
-//! [singletons.md]: crate::guide::singletons
-//! [broker.md]: crate::guide::broker
-//! [security.md]: crate::guide::security
-//! [operations.md]: crate::guide::operations
-//! [monitoring.md]: crate::guide::monitoring
-//! [alerts.md]: crate::guide::alerts
-//! [http-api.md]: crate::guide::http_api
-//! [deployment.md]: crate::guide::deployment
-//! [metrics.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/metrics.md
-//! [failures.md]: crate::guide::failures
-//! [coming-from-mnesia.md]: crate::guide::coming_from_mnesia
-//! [comparison.md]: crate::guide::comparison
-//! [configuration.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md
-//! [limits.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/limits.md
-//! [errors.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/errors.md
-//! [command-line.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/command-line.md
-//! [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
-//! [compatibility.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/compatibility.md
+//! The guide, with one module for each chapter.
 //!
-#![doc = include_str!("../guide/README.md")]
+//! The guide is part of the Tabularaft book, which also has the reference, working links between its pages, and a
+//! search. Run `cargo xtask book` in a checkout to build the book. Each module here shows the Markdown text of one
+//! chapter. Begin with the [`introduction`] or the [`tutorial`].
 
-/// [time-to-live.md]: crate::guide::time_to_live
-/// [functions.md]: crate::guide::functions
-/// [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
-/// [limits.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/limits.md
+/// Declares the module of a page in `docs/guide/`, to which the package's folder `guide` is a symbolic link.
 ///
-#[doc = include_str!("../guide/tables.md")]
-pub mod tables {}
+/// The documentation tests get the page as Markdown, and run its programs. Readers get the page as preformatted text,
+/// because its relative links lead to files, and rustdoc would render each of them as a broken link.
+macro_rules! chapter {
+    ($module:ident, $page:literal, $summary:literal) => {
+        #[cfg_attr(doctest, doc = include_str!(concat!("../guide/", $page)))]
+        #[cfg_attr(not(doctest), doc = concat!(
+            $summary,
+            "\n\nThis is the text of `docs/guide/", $page, "`. The [book](crate::guide) renders it with its links.",
+            "\n\n~~~~~~text\n", include_str!(concat!("../guide/", $page)), "\n~~~~~~",
+        ))]
+        pub mod $module {}
+    };
+}
 
-/// [drain.md]: crate::guide::drain
-/// [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
-///
-#[doc = include_str!("../guide/changing-records.md")]
-pub mod changing_records {}
+chapter!(
+    introduction,
+    "README.md",
+    "What the guide covers, the terms that it uses, and the threads of a node."
+);
+chapter!(
+    tables,
+    "tables.md",
+    "Declare a table, choose its kind and copy mode, and change the table while it is in use."
+);
+chapter!(
+    reading_and_writing,
+    "reading-and-writing.md",
+    "Read and write single records, and page through a table."
+);
+chapter!(indexes_and_queries, "indexes-and-queries.md", "Find records by something other than their key.");
+chapter!(
+    transactions,
+    "transactions.md",
+    "Change several records atomically, and read many records at one moment."
+);
+chapter!(
+    changing_records,
+    "changing-records.md",
+    "Schema evolution: change a record type in a rolling deployment."
+);
+chapter!(functions, "functions.md", "Change a record at the leader with your own code.");
+chapter!(time_to_live, "time-to-live.md", "Let records expire.");
+chapter!(events, "events.md", "Subscribe to the changes of a table.");
+chapter!(
+    modules,
+    "modules.md",
+    "Let each part of a program declare its tables, and run hooks when a node joins."
+);
+chapter!(membership, "membership.md", "Add and remove nodes, and choose the voters.");
+chapter!(learners_and_clients, "learners-and-clients.md", "Choose between a voter, a learner and a client.");
+chapter!(forming, "forming.md", "Let nodes discover each other and form one cluster.");
+chapter!(member_events, "member-events.md", "Watch the members, and handle a network partition.");
+chapter!(drain, "drain.md", "Stop or restart nodes without an outage.");
+chapter!(services, "services.md", "Call a service on another node by its name.");
+chapter!(locks, "locks.md", "Take a lock in the cluster, and use its fencing token.");
+chapter!(singletons, "singletons.md", "Run a task or a scheduled job on one node at a time.");
+chapter!(operations, "operations.md", "Operate a cluster with `store-admin`.");
+chapter!(
+    production_checklist,
+    "production-checklist.md",
+    "What to check before a cluster goes into production."
+);
+chapter!(deployment, "deployment.md", "Deploy with systemd, containers or Kubernetes.");
+chapter!(two_machines, "two-machines.md", "Deploy on two machines.");
+chapter!(security, "security.md", "The cluster's secret, its rotation, and tokens for HTTP.");
+chapter!(monitoring, "monitoring.md", "The console, metrics, health checks and the audit log.");
+chapter!(alerts, "alerts.md", "What to do when an alert fires.");
+chapter!(backup, "backup.md", "Back up and restore records, a node or a whole cluster.");
+chapter!(scheduled_backups, "scheduled-backups.md", "Let a cluster take, verify and retain its own backups.");
+chapter!(failures, "failures.md", "What the cluster does after each failure, and what you have to do.");
+chapter!(http_api, "http-api.md", "Read, write and watch tables from other languages.");
+chapter!(web_service, "web-service.md", "Sessions, a rate limiter and a job queue in an axum service.");
+chapter!(broker, "broker.md", "How an MQTT broker keeps its routes, sessions and queues in tables.");
+chapter!(coming_from_mnesia, "coming-from-mnesia.md", "Each function of Mnesia, and its counterpart here.");
+chapter!(comparison, "comparison.md", "The guarantees, and how they differ from those of other stores.");
 
-/// [errors.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/errors.md
-/// [survives]: crate::guide::comparison#what-an-acknowledged-write-survives
-///
-#[doc = include_str!("../guide/reading-and-writing.md")]
-pub mod reading_and_writing {}
-
-#[doc = include_str!("../guide/indexes-and-queries.md")]
-pub mod indexes_and_queries {}
-
-/// [functions.md]: crate::guide::functions
-///
-#[doc = include_str!("../guide/transactions.md")]
-pub mod transactions {}
-
-/// [transactions.md]: crate::guide::transactions
-/// [indexes-and-queries.md]: crate::guide::indexes_and_queries
-/// [changing-records.md]: crate::guide::changing_records
-///
-#[doc = include_str!("../guide/functions.md")]
-pub mod functions {}
-
-#[doc = include_str!("../guide/time-to-live.md")]
-pub mod time_to_live {}
-
-#[doc = include_str!("../guide/events.md")]
-pub mod events {}
-
-/// [scheduled-backups.md]: crate::guide::scheduled_backups
-/// [changing-records.md]: crate::guide::changing_records
-/// [failures.md]: crate::guide::failures
-/// [broker.md]: crate::guide::broker
-/// [shards.md]: crate::guide::shards
-///
-#[doc = include_str!("../guide/backup.md")]
-pub mod backup {}
-
-/// [backup.md]: crate::guide::backup
-/// [deployment.md]: crate::guide::deployment
-///
-#[doc = include_str!("../guide/scheduled-backups.md")]
-pub mod scheduled_backups {}
-
-/// [failures.md]: crate::guide::failures
-/// [modules.md]: crate::guide::modules
-///
-#[doc = include_str!("../guide/membership.md")]
-pub mod membership {}
-
-#[doc = include_str!("../guide/learners-and-clients.md")]
-pub mod learners_and_clients {}
-
-// The crate `tabularaft-shards` runs the program of this chapter.
+// A test of its own runs the steps of the tutorial, which are no programs by themselves.
 #[cfg(not(doctest))]
-#[doc = include_str!("../guide/shards.md")]
-pub mod shards {}
+chapter!(
+    tutorial,
+    "tutorial.md",
+    "One program, from `cargo new` to three processes, a failover and a restore."
+);
 
-/// [configuration.md#discovery]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md#discovery
-///
-#[doc = include_str!("../guide/forming.md")]
-pub mod forming {}
-
-/// [functions.md]: crate::guide::functions
-///
-#[doc = include_str!("../guide/member-events.md")]
-pub mod member_events {}
-
-#[doc = include_str!("../guide/drain.md")]
-pub mod drain {}
-
-/// [singletons.md]: crate::guide::singletons
-/// [security.md]: crate::guide::security
-///
-#[doc = include_str!("../guide/services.md")]
-pub mod services {}
-
-/// [epochs]: crate::guide::failures#versions-after-a-recovery-or-a-restore
-///
-#[doc = include_str!("../guide/locks.md")]
-pub mod locks {}
-
-#[doc = include_str!("../guide/singletons.md")]
-pub mod singletons {}
-
-/// [security.md]: crate::guide::security
-/// [backup.md]: crate::guide::backup
-///
-#[doc = include_str!("../guide/broker.md")]
-pub mod broker {}
-
-/// [monitoring.md]: crate::guide::monitoring
-///
-#[doc = include_str!("../guide/security.md")]
-pub mod security {}
-
-/// [http-api.md]: crate::guide::http_api
-/// [security.md]: crate::guide::security
-/// [alerts.md]: crate::guide::alerts
-/// [metrics.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/metrics.md
-/// [indexes-and-queries.md]: crate::guide::indexes_and_queries
-///
-#[doc = include_str!("../guide/monitoring.md")]
-pub mod monitoring {}
-
-/// [failures.md]: crate::guide::failures
-/// [operations.md]: crate::guide::operations
-/// [backup.md]: crate::guide::backup
-/// [scheduled-backups.md]: crate::guide::scheduled_backups
-///
-#[doc = include_str!("../guide/alerts.md")]
-pub mod alerts {}
-
-/// [records.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md
-/// [client.py]: https://github.com/tabularaft/tabularaft/blob/main/tools/http/examples/client.py
-///
-#[doc = include_str!("../guide/http-api.md")]
-pub mod http_api {}
-
-/// [deploy]: https://github.com/tabularaft/tabularaft/tree/main/tools/deploy
-/// [alerts.md]: crate::guide::alerts
-/// [security.md]: crate::guide::security
-///
-#[doc = include_str!("../guide/deployment.md")]
-pub mod deployment {}
-
-/// [monitoring.md]: crate::guide::monitoring
-/// [security.md]: crate::guide::security
-/// [command-line.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/command-line.md
-/// [records.md#files]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/records.md#files
-/// [configuration.md#logging]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/configuration.md#logging
-/// [limits.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/limits.md
-///
-#[doc = include_str!("../guide/operations.md")]
-pub mod operations {}
-
-/// [operations.md]: crate::guide::operations
-/// [backup.md]: crate::guide::backup
-/// [survives]: crate::guide::comparison#what-an-acknowledged-write-survives
-/// [compatibility.md]: https://github.com/tabularaft/tabularaft/blob/main/docs/reference/compatibility.md
-///
-#[doc = include_str!("../guide/failures.md")]
-pub mod failures {}
-
-#[doc = include_str!("../guide/coming-from-mnesia.md")]
-pub mod coming_from_mnesia {}
-
-#[doc = include_str!("../guide/comparison.md")]
-pub mod comparison {}
-
-/// [membership.md]: crate::guide::membership
-/// [changing-records.md]: crate::guide::changing_records
-/// [drain.md]: crate::guide::drain
-/// [member-events.md]: crate::guide::member_events
-///
-#[doc = include_str!("../guide/modules.md")]
-pub mod modules {}
+// The crate `tabularaft-shards` runs the programs of this chapter.
+#[cfg(not(doctest))]
+chapter!(shards, "shards.md", "Spread a table over several clusters.");
 
 // The crate `tabularaft-testing` runs the programs of this chapter.
 #[cfg(not(doctest))]
-#[doc = include_str!("../guide/testing.md")]
-pub mod testing {}
-
-#[doc = include_str!("../guide/web-service.md")]
-pub mod web_service {}
+chapter!(testing, "testing.md", "Test your program with one node or with a simulated cluster.");

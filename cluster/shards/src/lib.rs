@@ -1,5 +1,25 @@
-#![doc = include_str!("../guide.md")]
+//! Tabularaft tables that are partitioned over several clusters, for data that outgrows one disk, or writes that
+//! outgrow one leader. No transaction, view or backup is consistent across shards.
+//!
+//! | to | begin with |
+//! |---|---|
+//! | create the shards, or connect to them | [`Shards::create`], [`Shards::open`] |
+//! | read and write records | [`Shards::table`], [`ShardedTable`] |
+//! | change several records of one partition key | [`ShardedTable::transaction`] |
+//! | add a shard, and move records to it | [`Shards::add`], [`Shards::rebalance`], [`run_mover`] |
+//!
+//! # The guide's chapter
+//!
+//! This is the text of `docs/guide/shards.md`. The Tabularaft book renders it with its links; run `cargo xtask book` in a
+//! checkout to build the book.
+//!
+#![cfg_attr(doc, doc = concat!("~~~~~~text\n", include_str!("../guide.md"), "\n~~~~~~"))]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
+
+/// The programs of the guide's chapter run. `guide.md` is a symbolic link to that chapter.
+#[cfg(doctest)]
+#[doc = include_str!("../guide.md")]
+struct Guide;
 
 mod changes;
 mod definitions;
