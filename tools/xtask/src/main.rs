@@ -2,12 +2,16 @@
 //! fixes. `.ci/run` calls `check`, so a change that passes here passes there.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
+mod book;
 mod broker;
 mod check;
 mod cost;
+mod files;
 mod fix;
 mod flips;
 mod fuzz;
+mod markdown;
+mod package;
 mod releases;
 mod step;
 mod systems;
@@ -24,6 +28,9 @@ usage: cargo xtask COMMAND
           benches/compare, whose peers take minutes to build
   tidy    the house rules alone: fast enough for an editor's save hook. --folders: prints which
           folder of the libraries imports from which
+  book    builds the documentation with mdBook in target/book, and checks its links and anchors
+  package packages the published crates, installs store-admin from the packages, and runs its demo; uploads nothing.
+          --into FOLDER: keeps the installation in FOLDER, and runs no demo
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
   compat  [--short] [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
@@ -50,6 +57,8 @@ fn main() -> ExitCode {
         ["check", rest @ ..] => check::run(rest),
         ["tidy"] => tidy::run(),
         ["tidy", "--folders"] => tidy::print_folders(),
+        ["book"] => book::run(),
+        ["package", rest @ ..] => package::run(rest),
         ["trials", words @ ..] => trials::long_tests(words),
         ["compat", words @ ..] => releases::compat(words),
         ["upgrade", words @ ..] => releases::upgrade(words),

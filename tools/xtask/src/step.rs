@@ -11,6 +11,11 @@ pub(crate) fn root() -> PathBuf {
     package.ancestors().nth(2).unwrap_or(package).to_path_buf()
 }
 
+/// The folder in which cargo builds.
+pub(crate) fn target_folder() -> PathBuf {
+    root().join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
 /// A cargo command. It uses the cargo that runs this program, so that a toolchain chosen on the command line
 /// applies here too.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {

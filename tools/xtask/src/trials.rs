@@ -2,7 +2,7 @@
 //! optimised, since a run is mostly computing, and with overflow checks. And `cargo xtask trials`: the long tests, which
 //! `cargo test` ignores.
 
-use crate::step;
+use crate::{files, step};
 
 /// A test with this attribute is a trial, in whichever test program it is.
 const MARK: &str = "#[ignore = \"`cargo xtask trials` runs it\"]";
@@ -29,9 +29,17 @@ pub(crate) fn long_tests(words: &[&str]) -> Result<(), String> {
     if names.is_empty() {
         return Err(format!("no trial has {} in its name", words.join(" or ")));
     }
-    step::run(
-        step::cargo(&["test", "--workspace", "--tests", "--no-fail-fast", "--", "--ignored"]).args(names),
-    )
+
+    // The tutorial's trial compiles a program against the libraries that the messages of the build name.
+    let tests = ["test", "--workspace", "--tests"];
+    let mut build = step::cargo(&tests);
+    let messages = step::output(build.args(["--no-run", "--message-format=json-render-diagnostics"]))?;
+    let messages_file = step::target_folder().join("build-messages.json");
+    files::write(&messages_file, messages)?;
+
+    let mut cargo = step::cargo(&tests);
+    cargo.env("TABULARAFT_BUILD_MESSAGES", messages_file);
+    step::run(cargo.args(["--no-fail-fast", "--", "--ignored"]).args(names))
 }
 
 /// The names of the functions that follow the mark.

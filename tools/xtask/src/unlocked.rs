@@ -1,6 +1,6 @@
 //! `cargo xtask unlocked`: a user's crate compiles with the newest dependencies that our manifests allow.
 
-use std::{env, fs};
+use std::fs;
 
 use crate::step;
 
@@ -9,7 +9,7 @@ pub(crate) const PROGRAM: &str = "tests/fixtures/releases/blanket_from.rs";
 
 pub(crate) fn run() -> Result<(), String> {
     let root = step::root();
-    let target = root.join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
+    let target = step::target_folder();
     let folder = target.join("unlocked");
     let [program, library, http] = [PROGRAM, "cluster", "tools/http"].map(|path| root.join(path));
     let manifest = format!(

@@ -1,8 +1,8 @@
 //! The source of a release, taken from git history into `target/releases/`, and its programs.
 
+use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
-use std::{env, fs};
 
 use super::build::Build;
 use super::list::Release;
@@ -22,8 +22,7 @@ const QUICK: [&str; 4] = ["inherits='release'", "opt-level=0", "debug=false", "c
 
 /// Where all that is made of this release is kept. It never changes, so it is made once.
 pub(super) fn folder(release: &Release) -> PathBuf {
-    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    step::root().join(target).join("releases").join(release.name())
+    step::target_folder().join("releases").join(release.name())
 }
 
 /// The root of the release's files.

@@ -2,12 +2,13 @@
 
 use super::Finding;
 use super::tree::Tree;
+use crate::markdown::{link_targets, resolve_link};
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for file in tree.files().filter(|file| file.path.ends_with(".md")) {
         for (line, text) in file.numbered() {
-            for target in targets(text) {
+            for target in link_targets(text) {
                 if !leads_somewhere(tree, &file.path, target) {
                     findings.push(Finding::new(
                         &file.path,
@@ -21,36 +22,12 @@ pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// The relative targets of the links on a line: the text in `](…)` or after `[name]: `, without a fragment.
-fn targets(text: &str) -> impl Iterator<Item = &str> {
-    let inside = text.split("](").skip(1).filter_map(|rest| rest.split_once(')').map(|(target, _)| target));
-    let defined = text.strip_prefix('[').and_then(|rest| rest.split_once("]: ")).map(|(_, target)| target);
-    let paths = inside.chain(defined).map(|target| target.split_once('#').map_or(target, |(path, _)| path));
-    paths.filter(|path| !path.is_empty() && !path.contains(':'))
-}
-
 fn leads_somewhere(tree: &Tree, from: &str, target: &str) -> bool {
-    let Some(path) = resolved(from, target) else {
+    let Some(path) = resolve_link(from, target) else {
         return false;
     };
     let folder = format!("{path}/");
     path.is_empty() || tree.files().any(|file| file.path == path || file.path.starts_with(&folder))
-}
-
-/// `target` as a path from the root of the repository; `None` when it leads out of it.
-fn resolved(from: &str, target: &str) -> Option<String> {
-    let mut parts: Vec<&str> = from.split('/').collect();
-    parts.pop();
-    for part in target.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => {
-                parts.pop()?;
-            }
-            part => parts.push(part),
-        }
-    }
-    Some(parts.join("/"))
 }
 
 #[cfg(test)]

@@ -7,12 +7,14 @@ mod cancel;
 mod circles;
 mod cluster_layers;
 mod code;
+mod contents;
 mod fixtures;
 mod imports;
 mod inheritance;
 mod layers;
 mod length;
 mod links;
+mod pins;
 mod raft_adapter;
 mod root_imports;
 mod tree;
@@ -57,11 +59,13 @@ const RULES: &[Rule] = &[
     layers::findings,
     cluster_layers::findings,
     inheritance::findings,
+    pins::findings,
     raft_adapter::findings,
     cancel::findings,
     circles::findings,
     root_imports::findings,
     links::findings,
+    contents::findings,
 ];
 
 /// Applies every rule to the repository.
