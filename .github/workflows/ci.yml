@@ -1,0 +1,39 @@
+# Runs .ci/run, which holds all checks and installs the tools that they need.
+#
+# This workflow has not run on GitHub yet. It is only checked with actionlint, by .ci/run.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      # .ci/run installs Debian's packages. A fixed Rust keeps new lints from failing an unrelated change.
+      image: rust:1.95-bookworm
+      # Tests create network namespaces and mount small disks, and they leave killed processes for init to reap.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The compatibility checks build each release from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let git read the checkout, which belongs to another user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: bash .ci/run
