@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use super::backups;
 use super::builder::NodeBuilder;
 use super::stored_role::{is_alone, refuse_voter_that_must_not_vote};
+use crate::admin::handlers::response::with_sources;
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::boot_tables;
 use crate::engine::error::{JoinError, StartError};
@@ -56,6 +57,17 @@ impl NodeBuilder {
                 boot_tables::check_tables(inner, &wanted).await?;
                 boot_tables::update_tables(inner, wanted, false).await?;
                 match join {
+                    Some(peer) if !removed && is_alone(inner) && is_recovered(inner) => {
+                        // The survivor of a recovery starts with its former flags, which may name a lost member.
+                        if let Err(error) = self.join_now(inner, peer).await {
+                            let error = with_sources(&error);
+                            tracing::warn!(
+                                error,
+                                "this recovered node does not join its peer, and serves its own cluster"
+                            );
+                        }
+                        Ok(())
+                    }
                     Some(peer) if removed || is_alone(inner) => self.join_now(inner, peer).await,
                     _ => Ok(()),
                 }
@@ -79,4 +91,8 @@ async fn form_unless_restrained(node: &Arc<NodeShared>) -> Result<(), StartError
     formation.has_served.store(false, Ordering::Relaxed);
     formation.status.send_modify(|status| status.waiting_for = Some(why));
     Ok(())
+}
+
+fn is_recovered(node: &NodeShared) -> bool {
+    node.replica().is_some_and(|replica| !replica.store.view().system().recoveries.is_empty())
 }

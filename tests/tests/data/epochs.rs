@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft::backup::{BackupOptions, RestoreOptions};
 use tabularaft::recover::Survivor;
 use tabularaft::{ChangeKind, Node, Record, SubscribeError};
+use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
@@ -153,4 +154,31 @@ async fn a_subscriber_follows_a_rising_epoch_and_members_that_join_or_restart_ha
     cluster.wait_ready().await;
     assert!(cluster.handles().iter().all(|node| node.epoch().unwrap() == 1));
     assert!(write(cluster[joiner].node(), 1).await.first().unwrap() > &version);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_survivor_starts_although_it_is_still_told_to_join_the_lost_member() {
+    let dir = tempfile::tempdir().unwrap();
+    let builder = |name: &str| {
+        Node::builder(format!("{name}@localhost")).data_dir(dir.path().join(name)).listen("127.0.0.1:0")
+    };
+    // The port stays reserved, so no other test's node answers there.
+    let port = ReservedPort::take().unwrap();
+    let address = port.address().to_string();
+    let lost = builder("n1").listen(address.clone()).start().await.unwrap();
+    let node = builder("n2").join(address.clone()).start().await.unwrap();
+    node.create_table::<DiscWord>().await.unwrap();
+    write(&node, 1).await;
+    let name = node.name().clone();
+    node.shutdown().await;
+    lost.shutdown().await;
+
+    let survivor = Survivor::open(&dir.path().join("n2")).unwrap();
+    let plan = survivor.plan(&[name]).unwrap();
+    survivor.recover(&plan).unwrap();
+
+    let node = builder("n2").join(address).start().await.unwrap();
+    assert_eq!(node.table::<DiscWord>().unwrap().count(), Ok(1));
+    write(&node, 1).await;
+    node.shutdown().await;
 }
