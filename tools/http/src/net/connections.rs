@@ -16,8 +16,8 @@ use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::sync::watch;
-use tokio::task::{AbortHandle, Id, JoinSet};
+use tokio::sync::{Notify, watch};
+use tokio::task::{Id, JoinSet};
 use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
@@ -43,7 +43,8 @@ pub(super) struct Connections {
     routes: Router,
     idle_timeout: Duration,
     tasks: JoinSet<()>,
-    open: HashMap<Id, (AbortHandle, IdleSince)>,
+    /// For each connection, the signal that asks it to end, and since when it is idle.
+    open: HashMap<Id, (Arc<Notify>, IdleSince)>,
 }
 
 impl Connections {
@@ -81,20 +82,51 @@ impl Connections {
             idle_since: Arc::clone(&idle_since),
             closing,
         };
-        let task = self.tasks.spawn(connection(stream, tls, client));
-        self.open.insert(task.id(), (task, idle_since));
+        let eviction = Arc::new(Notify::new());
+        let serving = Box::pin(connection(stream, tls, client));
+        let task = self.tasks.spawn(until_evicted(serving, Arc::clone(&eviction), Arc::clone(&idle_since)));
+        self.open.insert(task.id(), (eviction, idle_since));
     }
 
     /// It does not wait long, since fewer requests are served at once than there are connections.
     async fn make_room(&mut self) {
         while self.count() >= CONNECTIONS_MAX {
-            let idle = self.open.values().filter_map(|(task, since)| Some((task, (*since.lock())?)));
-            if let Some((task, since)) = idle.min_by_key(|(_, since)| *since)
+            let idle = self.open.values().filter_map(|(eviction, since)| Some((eviction, (*since.lock())?)));
+            if let Some((eviction, since)) = idle.min_by_key(|(_, since)| *since)
                 && since.elapsed() >= IDLE_MIN
             {
-                task.abort();
+                eviction.notify_one();
             }
             let _ = tokio::time::timeout(IDLE_MIN / 10, self.ended()).await;
+        }
+    }
+}
+
+/// Serves a connection until it ends, or until it is asked to end and is still idle.
+///
+/// On a busy machine a request may have arrived while the connection's task has not run. So the task itself decides, after it
+/// has read what is there: ending the task from outside would reset a connection with an unread request.
+async fn until_evicted(
+    mut serving: impl Future<Output = ()> + Unpin,
+    eviction: Arc<Notify>,
+    idle_since: IdleSince,
+) {
+    loop {
+        tokio::select! {
+            // The connection is polled in place, and first.
+            biased;
+            () = &mut serving => return,
+            () = eviction.notified() => {}
+        }
+
+        // A new connection learns that it is readable only in the runtime's next round.
+        tokio::select! {
+            biased;
+            () = &mut serving => return,
+            () = tokio::time::sleep(IDLE_MIN / 50) => {}
+        }
+        if idle_since.lock().is_some_and(|since| since.elapsed() >= IDLE_MIN) {
+            return;
         }
     }
 }
@@ -183,10 +215,28 @@ async fn requests(stream: Box<dyn Stream>, client: Client) {
 mod tests {
     use tokio::io::AsyncWriteExt as _;
 
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_eviction_ends_an_idle_connection_and_spares_one_whose_request_is_unread() {
+        for has_request in [false, true] {
+            let idle_since = Arc::new(Mutex::new(Instant::now().checked_sub(2 * IDLE_MIN)));
+            let eviction = Arc::new(Notify::new());
+            eviction.notify_one();
+            let serving = Box::pin(async {
+                let _serving = has_request.then(|| Serving::begin(&idle_since));
+                std::future::pending::<()>().await;
+            });
+
+            let connection = until_evicted(serving, eviction, Arc::clone(&idle_since));
+            assert_eq!(tokio::time::timeout(STALL_TIMEOUT, connection).await.is_err(), has_request);
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_stalled_client_is_dropped_without_the_help_of_the_kernel() {
         let (stream, _client) = tokio::io::duplex(1);
-        let error = super::with_write_timeout(stream).write_all(b"unread").await.unwrap_err();
+        let error = with_write_timeout(stream).write_all(b"unread").await.unwrap_err();
         assert_eq!(error.kind(), std::io::ErrorKind::TimedOut);
     }
 }
