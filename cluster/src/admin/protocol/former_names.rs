@@ -1,4 +1,4 @@
-//! Names of the builds before release 0.1.0. `docs/reference/compatibility.md` lists what no alias can restore.
+//! Names of the builds before release 0.1.0. `docs/reference/migrating-from-bfaa1c0.md` lists what no alias can restore.
 
 use super::operation_status::OperationStatus;
 use super::watch_request::WatchCursor;
