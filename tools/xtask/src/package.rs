@@ -76,8 +76,9 @@ fn unpack_as_workspace(crates: &[String], workspace: &Path) -> Result<(), String
     files::write(&workspace.join("Cargo.toml"), workspace_manifest(crates, &lock, &own_manifest)?)?;
     files::write(&workspace.join("Cargo.lock"), lock)?;
 
-    // The lock file expects our crates in the registry. This points it to the folders, and changes nothing else.
-    step::run(step::cargo(&["update", "--workspace"]).current_dir(workspace))
+    // The lock file expects our crates in the registry. Resolving once points it to the folders, and keeps all versions.
+    step::output(step::cargo(&["metadata", "--format-version=1"]).current_dir(workspace))?;
+    Ok(())
 }
 
 fn workspace_manifest(crates: &[String], lock: &str, own_manifest: &str) -> Result<String, String> {

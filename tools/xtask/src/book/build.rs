@@ -13,7 +13,6 @@ use crate::markdown::{link_targets, linked_paths, resolve_link};
 use crate::{files, step};
 
 const SUMMARY: &str = "docs/SUMMARY.md";
-const SETTINGS: &str = "docs/book.toml";
 
 pub(crate) fn run() -> Result<(), String> {
     let root = step::root();
@@ -26,7 +25,9 @@ pub(crate) fn run() -> Result<(), String> {
     files::remove_folder(&source)?;
     files::remove_folder(&book)?;
 
-    files::copy(&root.join(SETTINGS), &source.join("book.toml"))?;
+    for settings in ["book.toml", "book.css"] {
+        files::copy(&root.join("docs").join(settings), &source.join(settings))?;
+    }
     files::write(&source.join("pages/SUMMARY.md"), summary_from_root(&summary))?;
     for page in &pages {
         files::copy(&root.join(page), &source.join("pages").join(page))?;
