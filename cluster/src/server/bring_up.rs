@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use super::backups;
 use super::builder::NodeBuilder;
 use super::stored_role::{is_alone, refuse_voter_that_must_not_vote};
-use crate::admin::handlers::response::with_sources;
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::boot_tables;
 use crate::engine::error::{JoinError, StartError};
@@ -58,14 +57,13 @@ impl NodeBuilder {
                 boot_tables::update_tables(inner, wanted, false).await?;
                 match join {
                     Some(peer) if !removed && is_alone(inner) && is_recovered(inner) => {
-                        // The survivor of a recovery starts with its former flags, which may name a lost member.
-                        if let Err(error) = self.join_now(inner, peer).await {
-                            let error = with_sources(&error);
-                            tracing::warn!(
-                                error,
-                                "this recovered node does not join its peer, and serves its own cluster"
-                            );
-                        }
+                        // The survivor of a recovery starts with its former flags, and has the only copy of the data.
+                        // Its peer is lost, or has been replaced by an empty node, whose tables must not replace that copy.
+                        tracing::warn!(
+                            peer,
+                            "this node was recovered, so it joins no peer at its start; `store-admin cluster join` joins \
+                             another cluster on purpose"
+                        );
                         Ok(())
                     }
                     Some(peer) if removed || is_alone(inner) => self.join_now(inner, peer).await,

@@ -163,7 +163,8 @@ impl NodeBuilder {
 
     /// Joins the cluster of this peer, `host:port`, unless the node is a member of it already. Then the address is
     /// a hint where to find a member, if addresses have changed while this node was away. With a discovery it is one
-    /// more address to probe. With `name@host:port`, a join through a node of another name is refused.
+    /// more address to probe. With `name@host:port`, a join through a node of another name is refused. The lone survivor of a
+    /// recovery ignores the peer; [`Node::join`](crate::Node::join) still joins.
     ///
     #[doc = example!(
         r#"let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");"#

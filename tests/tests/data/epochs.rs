@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 use tabularaft::backup::{BackupOptions, RestoreOptions};
 use tabularaft::recover::Survivor;
-use tabularaft::{ChangeKind, Node, Record, SubscribeError};
+use tabularaft::{ChangeKind, LocalData, Node, Record, SubscribeError};
 use tabularaft_tests::network::reserved_port::ReservedPort;
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
@@ -157,7 +157,7 @@ async fn a_subscriber_follows_a_rising_epoch_and_members_that_join_or_restart_ha
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_survivor_starts_although_it_is_still_told_to_join_the_lost_member() {
+async fn a_survivor_that_is_still_told_to_join_its_lost_peer_starts_and_keeps_its_records() {
     let dir = tempfile::tempdir().unwrap();
     let builder = |name: &str| {
         Node::builder(format!("{name}@localhost")).data_dir(dir.path().join(name)).listen("127.0.0.1:0")
@@ -177,8 +177,20 @@ async fn a_survivor_starts_although_it_is_still_told_to_join_the_lost_member() {
     let plan = survivor.plan(&[name]).unwrap();
     survivor.recover(&plan).unwrap();
 
-    let node = builder("n2").join(address).start().await.unwrap();
-    assert_eq!(node.table::<DiscWord>().unwrap().count(), Ok(1));
-    write(&node, 1).await;
-    node.shutdown().await;
+    // First nobody answers at the peer's address, and then an empty replacement does.
+    for is_replaced in [false, true] {
+        let mut replacement = None;
+        if is_replaced {
+            replacement = Some(builder("n3").listen(address.clone()).start().await.unwrap());
+        }
+
+        let as_before = builder("n2").join(address.clone()).on_local_data(LocalData::Discard);
+        let node = as_before.start().await.unwrap();
+        assert_eq!(node.table::<DiscWord>().unwrap().count(), Ok(1));
+
+        node.shutdown().await;
+        if let Some(replacement) = replacement {
+            replacement.shutdown().await;
+        }
+    }
 }
