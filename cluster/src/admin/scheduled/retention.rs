@@ -131,7 +131,7 @@ fn last_of_periods(newest_first: &[(usize, &StoredBackup)], days: u64, count: u3
 ///
 /// The largest total losses, the latest losses and the largest steep falls take turns, and a table stands once in each of the
 /// three rows. So a queue that runs empty again and again displaces neither another table's backup nor its own fullest backup,
-/// and a purge on purpose does not displace the backup from before an accident.
+/// and a purge that leaves records does not displace the backup from before a total loss.
 fn kept_for_emptied_tables<'h>(
     history: &'h [HistoryEntry],
     recent: &BTreeSet<usize>,

@@ -32,7 +32,7 @@ const RETRY: Duration = Duration::from_millis(50);
 ///
 /// # Durability
 ///
-/// Grants are synced to disk. A lock survives the loss of any minority of nodes that does not include its holder.
+/// Grants are synced to disk. A lock survives the loss of any minority of voters that does not include its holder.
 ///
 /// ```
 /// # tokio::runtime::Runtime::new().unwrap().block_on(async {

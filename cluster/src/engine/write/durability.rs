@@ -22,7 +22,7 @@ pub enum Durability {
     /// disc table before it.
     #[default]
     Synced,
-    /// A majority of the voters has written it to its log file. It survives the loss of any minority of nodes, and the crash of
+    /// A majority of the voters has written it to its log file. It survives the loss of any minority of voters, and the crash of
     /// all processes. The leader has the logs synced 200 ms later: a power loss of a majority before that sync has ended can
     /// take the write, with all later ones. A transaction is lost as a whole or not at all.
     Written,
