@@ -140,6 +140,9 @@ fn a_join_in_the_middle_of_which_somebody_dies_comes_to_be() {
                 if world.machine(OTHER).has_process() {
                     world.machine(OTHER).kill();
                 }
+                // A peer that knows no leader refuses a join at once.
+                let knows_leader = |world: &World| node(world, 1).and_then(Node::leader_id).is_some();
+                assert!(world.wait(60_000, knows_leader), "{context}");
                 world.start(OTHER, Some(1));
                 assert!(world.wait(60_000, is_decided), "{context}");
             }
