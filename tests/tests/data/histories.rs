@@ -26,7 +26,10 @@ fn accept(txns: &[Txn], committed_min: usize) {
 async fn a_history_without_faults_is_strictly_serializable() {
     let cluster = TestCluster::start(3).await;
     let appenders = Appenders::start(&cluster, History::begin("quiet"), 4).await;
-    appenders.wait_for_more(1_500).await;
+    // In steps, so that the wait's limit asks for progress, and not for a rate.
+    for _ in 0..15 {
+        appenders.wait_for_more(100).await;
+    }
     accept(&appenders.finish().await, 1_500);
     cluster.wait_equal_copies().await;
 }
