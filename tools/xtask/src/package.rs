@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 use std::{env, fs};
 
-use serde_json::Value;
-
+use crate::releases::published_crates;
 use crate::{files, step};
 
 const PROGRAM: &str = "store-admin";
@@ -44,15 +43,6 @@ fn install_from_packages(destination: &Path) -> Result<(), String> {
     let mut install = step::cargo(&["install", "--locked", "--force", "--profile=demo", "--path"]);
     install.arg(package_name(PROGRAM)).arg("--root").arg(destination);
     step::run(install.current_dir(&workspace.0).env("CARGO_TARGET_DIR", step::target_folder()))
-}
-
-fn published_crates() -> Result<Vec<String>, String> {
-    let metadata = step::output(&mut step::cargo(&["metadata", "--no-deps", "--format-version=1"]))?;
-    let metadata: Value =
-        serde_json::from_str(&metadata).map_err(|error| format!("cargo metadata: {error}"))?;
-    let packages = metadata.get("packages").and_then(Value::as_array).into_iter().flatten();
-    let published = packages.filter(|package| package.get("publish").is_some_and(Value::is_null));
-    Ok(published.filter_map(|package| Some(package.get("name")?.as_str()?.to_owned())).collect())
 }
 
 /// The name of a crate's archive, and of the folder in the archive.

@@ -175,6 +175,12 @@ impl Library {
     }
 }
 
+/// The names of today's packages that users can depend on.
+pub(crate) fn published_crates() -> Result<Vec<String>, String> {
+    let today = Build::unbuilt(&step::root())?;
+    Ok(today.published().map(|package| text(package, "/name").to_owned()).collect())
+}
+
 fn packages(root: &Path) -> Result<Vec<Value>, String> {
     let mut cargo = step::cargo(&["metadata", "--no-deps", "--format-version=1"]);
     let metadata: Value = serde_json::from_str(&step::output(cargo.current_dir(root))?).unwrap_or_default();

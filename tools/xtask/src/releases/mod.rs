@@ -9,5 +9,6 @@ mod programs;
 mod signature;
 mod trials;
 
+pub(crate) use build::published_crates;
 pub(crate) use compat::run as compat;
 pub(crate) use trials::upgrade;
