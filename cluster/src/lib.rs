@@ -118,12 +118,11 @@ pub mod error;
 // For the documentation alone.
 #[cfg(any(doc, doctest))]
 pub mod guide;
+pub mod remote;
 mod server;
 mod topics;
 pub mod transport;
 
-#[doc(inline)]
-pub use admin::remote;
 pub use coordination::{calls, locks, needs, registry as system_tables, services, singletons};
 pub use data::query;
 pub use tabularaft_schema as schema;

@@ -83,12 +83,12 @@ pub mod backup {
         BackedUp, BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWriter,
     };
 
+    pub use crate::admin::backup::scheduled::{BackupLocation, BackupSchedule, ChosenBackup, StoredBackup};
     pub use crate::admin::backup::{
         BackupOptions, BackupReport, BackupTableReport, OnExisting, RestoreOptions, RestoreOutcome,
         RestoreReport, RestoreSettings, Restored, RestoredTable,
     };
     pub use crate::admin::protocol::FoundingOptions;
-    pub use crate::admin::scheduled::{BackupLocation, BackupSchedule, ChosenBackup, StoredBackup};
 }
 
 pub mod discovery {

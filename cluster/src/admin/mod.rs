@@ -10,15 +10,15 @@ pub(crate) mod handlers;
 mod local;
 pub mod monitoring;
 pub mod protocol;
-#[doc(hidden)]
-pub mod remote;
-pub(crate) mod scheduled;
 mod state;
 #[cfg(test)]
 mod tests;
 
 pub use crate::engine::replica::held_views::HeldView;
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
+// Released programs may name the module by this path.
+#[doc(hidden)]
+pub use crate::remote;
 pub use client::admin_client::{AdminClient, Written};
 pub(crate) use client::layouts::{ask_layout, is_unknown_request};
 pub use protocol::document::{

@@ -10,8 +10,8 @@ use tabularaft_schema::TableName;
 use tabularaft_store::{BackupPart, BackupSource, View};
 use tokio::sync::watch;
 
+use super::backup::scheduled::BackupSchedule;
 use super::handlers::operations::Operations;
-use super::scheduled::BackupSchedule;
 use crate::base::budget::Share;
 use crate::base::executor::Executor;
 use crate::base::runtime;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::admin::backup::BackupFailure;
-use crate::admin::scheduled::{BackupLocation, BackupSchedule};
+use crate::admin::backup::scheduled::{BackupLocation, BackupSchedule};
 use crate::engine::error::StartError;
 use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::node::handle::Node;

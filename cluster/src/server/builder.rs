@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_schema::{NodeName, TableName};
 
-use crate::admin::scheduled::BackupSchedule;
+use crate::admin::backup::scheduled::BackupSchedule;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::base::runtime;

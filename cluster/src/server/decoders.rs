@@ -25,7 +25,7 @@ pub fn handshake(bytes: &[u8]) {
 pub fn call(bytes: &[u8]) {
     assert!(Call::decode(bytes).is_err(), "bytes that no node has made are no request");
     again::<Call>(bytes);
-    crate::admin::remote::message::decode_any(bytes);
+    crate::remote::message::decode_any(bytes);
 }
 
 /// The answer to one.

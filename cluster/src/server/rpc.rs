@@ -89,8 +89,7 @@ impl Session for CallsSession {
             }
             Call::Remote(request) => {
                 let Some(node) = self.node.upgrade() else { return };
-                self.executor
-                    .spawn(async move { reply.send(crate::admin::remote::serve(&node, request).await) });
+                self.executor.spawn(async move { reply.send(crate::remote::serve(&node, request).await) });
             }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);

@@ -22,6 +22,7 @@ mod plan;
 mod report;
 mod restore;
 mod restore_api;
+pub(crate) mod scheduled;
 mod take;
 mod warnings;
 

@@ -14,9 +14,9 @@ use tabularaft_store::{BackupHeader, BackupReader};
 
 use super::staged_node::StagedNode;
 use crate::admin::backup::feed::blocking;
+use crate::admin::backup::scheduled::{BackupLocation, ChosenBackup};
 use crate::admin::backup::{BackupFailure, RestoreOptions, RestoreOutcome, RestoreSettings};
 use crate::admin::protocol::{AdminRequest, ControlRequest, FoundingOptions, Outcome};
-use crate::admin::scheduled::{BackupLocation, ChosenBackup};
 use crate::admin::{AdminClient, AdminError, is_unknown_request};
 use crate::base::runtime;
 use crate::engine::replica::Replica;

@@ -74,7 +74,7 @@ pub(crate) fn cluster(
             Vec::from_iter(lacked_functions),
             table_warnings(&reports, &on_few_disks),
             settings_drift::warnings(node, &reports),
-            crate::admin::scheduled::health::warnings(node, &view),
+            crate::admin::backup::scheduled::health::warnings(node, &view),
             needs,
         ]
         .concat();

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName, Record, TableName};
 use tabularaft_store::{Member, MemberStatus, TableView, View};
 
-use crate::admin::scheduled::health as backup_health;
+use crate::admin::backup::scheduled::health as backup_health;
 use crate::base::counters::{Counters, Histogram};
 use crate::base::runtime;
 use crate::engine::replica::Replica;

@@ -6,13 +6,26 @@ use super::imports::imports;
 use super::tree::Tree;
 
 const ROOT: &str = "cluster/src/";
-const LAYERS: [&str; 9] =
-    ["base", "transport", "engine", "node", "data", "membership", "coordination", "admin", "server"];
+const LAYERS: [&str; 10] = [
+    "base",
+    "transport",
+    "engine",
+    "node",
+    "data",
+    "membership",
+    "coordination",
+    "admin",
+    "remote",
+    "server",
+];
 
-/// The one exception: this file imports the state that `NodeShared` holds for each higher layer.
+/// This file imports the state that `NodeShared` holds for each higher layer.
 const HOLDER: &str = "cluster/src/node/shared.rs";
 const STATES: [&str; 4] =
     ["data/ddl/record_types.rs", "membership/state.rs", "coordination/state.rs", "admin/state.rs"];
+
+/// `admin` exports `remote` under a path that released programs may use.
+const RELEASED_PATH: (&str, &str) = ("cluster/src/admin/mod.rs", "cluster/src/remote/mod.rs");
 
 /// A type, and the only layer that may add methods to it.
 const SHARED_TYPES: [(&str, &str); 2] = [("NodeShared", "node"), ("Replica", "engine")];
@@ -28,7 +41,8 @@ fn height(path: &str) -> usize {
 }
 
 fn is_exception(from: &str, to: &str) -> bool {
-    from == HOLDER && to.strip_prefix(ROOT).is_some_and(|state| STATES.contains(&state))
+    let is_state = to.strip_prefix(ROOT).is_some_and(|state| STATES.contains(&state));
+    (from == HOLDER && is_state) || (from, to) == RELEASED_PATH
 }
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {

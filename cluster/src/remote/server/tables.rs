@@ -5,11 +5,11 @@ use std::sync::Arc;
 use tabularaft_schema::{Table, TableName};
 use tabularaft_store::View;
 
-use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Opened, Outcome, Seen};
-use crate::admin::remote::shape::{Known, Shape};
 use crate::data::events::ClusterPosition;
 use crate::engine::replica::Replica;
+use crate::remote::failure::Failure;
+use crate::remote::message::{Opened, Outcome, Seen};
+use crate::remote::shape::{Known, Shape};
 
 /// Where a request comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub(crate) enum Origin {
     Elsewhere,
 }
 
-pub(in crate::admin::remote) fn seen(view: &View) -> Seen {
+pub(in crate::remote) fn seen(view: &View) -> Seen {
     ClusterPosition::new(view.system(), view.applied()).to_parts()
 }
 

@@ -11,9 +11,6 @@ use tabularaft_store::{IndexBounds, View};
 use super::tables::{Origin, table_of};
 use crate::admin::RecordFilter;
 use crate::admin::protocol::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
-use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Fence, Found, Outcome, Read, What};
-use crate::admin::remote::selection::{Path, Selection, each};
 use crate::base::budget::Part;
 use crate::base::simulation::{self, Mutation};
 use crate::data::indexes::walk::IndexWalk;
@@ -24,6 +21,9 @@ use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
 use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
+use crate::remote::failure::Failure;
+use crate::remote::message::{Fence, Found, Outcome, Read, What};
+use crate::remote::selection::{Path, Selection, each};
 
 /// This many records in memory are looked up without a thread for blocking work.
 const FEW_KEYS: usize = 16;

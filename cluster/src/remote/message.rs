@@ -170,7 +170,7 @@ mod tests {
         enum Frame {
             Head(Head),
             Reply(Box<Reply>),
-            Path(crate::admin::remote::selection::Path),
+            Path(crate::remote::selection::Path),
         }
         check_fixtures::<Frame>("remote-v1", "frames");
         check_fixtures::<Ask>("remote-v1", "asks");

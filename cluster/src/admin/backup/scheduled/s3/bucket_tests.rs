@@ -8,7 +8,7 @@ use tokio::net::TcpListener;
 use super::bucket::Bucket;
 use super::cause::TlsFailure;
 use super::connector::SILENCE_MAX;
-use crate::admin::scheduled::storage::BackupStorage as _;
+use crate::admin::backup::scheduled::storage::BackupStorage as _;
 use crate::base::runtime;
 
 const KEY_ID: &str = "the-key-id";

@@ -15,7 +15,7 @@ use super::cause::Secrets;
 use super::connector::SILENCE_MAX;
 use super::environment::{self, Variables};
 use crate::admin::backup::BackupFailure;
-use crate::admin::scheduled::storage::{BackupStorage, Done, Pieces};
+use crate::admin::backup::scheduled::storage::{BackupStorage, Done, Pieces};
 use crate::base::executor::Executor;
 use crate::base::runtime;
 

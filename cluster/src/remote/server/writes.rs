@@ -5,14 +5,14 @@ use std::time::Instant;
 use tabularaft_store::View;
 
 use super::tables::{Origin, table_of};
-use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::Outcome;
-use crate::admin::remote::shape::Known;
 use crate::data::transaction::conflict::wait_for_version;
 use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;
 use crate::engine::write::{Op, Rejection, Request};
 use crate::node::shared::NodeShared;
+use crate::remote::failure::Failure;
+use crate::remote::message::Outcome;
+use crate::remote::shape::Known;
 
 pub(super) async fn write(
     node: &NodeShared,

@@ -12,9 +12,6 @@ use super::{changes, reads, writes};
 use crate::admin::AdminErrorKind;
 use crate::admin::handlers::layouts;
 use crate::admin::handlers::response::room;
-use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Ask, Head, Outcome, Reply, Seen};
-use crate::admin::remote::shape::Shape;
 use crate::base::budget::Part;
 use crate::base::runtime;
 use crate::data::ddl::contract::contract_for_client;
@@ -25,6 +22,9 @@ use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
 use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
+use crate::remote::failure::Failure;
+use crate::remote::message::{Ask, Head, Outcome, Reply, Seen};
+use crate::remote::shape::Shape;
 
 /// How long a node tries to reach the sender's position, before the sender tries another.
 const CATCH_UP_WAIT: Duration = Duration::from_millis(500);
@@ -64,7 +64,7 @@ fn refusal(failure: Failure) -> Reply {
     Reply { at: None, is_fit: false, voters: Vec::new(), outcome: Err(failure) }
 }
 
-pub(in crate::admin::remote) fn answer<'a>(
+pub(in crate::remote) fn answer<'a>(
     node: &'a Arc<NodeShared>,
     head: Head,
     ask: &'a Ask,

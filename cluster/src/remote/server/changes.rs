@@ -10,15 +10,15 @@ use tabularaft_store::{IndexBounds, TableEvent};
 use super::reads::check_fence;
 use crate::admin::handlers::watch::{Gathered, watched_kind};
 use crate::admin::protocol::{PAGE_BYTES_MAX, WatchCursor};
-use crate::admin::remote::failure::Failure;
-use crate::admin::remote::message::{Changes, Fence, Outcome, StoredChange};
-use crate::admin::remote::shape::{Known, Shape};
 use crate::base::runtime;
 use crate::data::events::{
     Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, check_followed,
 };
 use crate::engine::replica::Replica;
 use crate::engine::replica::readable::ready;
+use crate::remote::failure::Failure;
+use crate::remote::message::{Changes, Fence, Outcome, StoredChange};
+use crate::remote::shape::{Known, Shape};
 
 /// How long a request waits for a change. The subscriber notices a hung node after twice that.
 pub(crate) const WATCH_WAIT: Duration = Duration::from_secs(1);

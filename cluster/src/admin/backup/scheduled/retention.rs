@@ -164,7 +164,7 @@ mod tests {
     use tabularaft_store::BackupHeader;
 
     use super::*;
-    use crate::admin::scheduled::contents::TableContents;
+    use crate::admin::backup::scheduled::contents::TableContents;
 
     /// Applies the retention after each backup, as the job does.
     struct Archive {
