@@ -18,7 +18,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     container:
       # .ci/run installs Debian's packages. A fixed Rust keeps new lints from failing an unrelated change.
       image: rust:1.95-bookworm
@@ -36,4 +36,4 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run --all

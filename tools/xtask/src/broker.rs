@@ -5,7 +5,7 @@ use std::process::Command;
 
 use crate::step;
 
-const USAGE: &str = "usage: cargo xtask broker [chaos [--minutes M] [--seed N]] [--release]";
+const USAGE: &str = "usage: cargo xtask broker [--short | chaos [--minutes M] [--seed N]] [--release]";
 const PYTHON_PACKAGE: &str = "paho-mqtt==2.1.0";
 const JAVASCRIPT_PACKAGE: &str = "mqtt@5.17.0";
 /// These run one at a time: they measure, and each needs most of the file descriptors of a process.
@@ -16,6 +16,7 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let is_release = !release.is_empty();
     match words.as_slice() {
         [] => full_size(is_release),
+        ["--short"] => reduced_size(is_release),
         ["chaos", options @ ..] => {
             step::run(tests(is_release).arg("scenarios::chaos").envs(chaos_variables(options)?))
         }
@@ -31,10 +32,21 @@ fn full_size(is_release: bool) -> Result<(), String> {
     step::run(tests(is_release).args(MEASURED).arg("--test-threads=1").env("BROKER_SCALE", "full"))
 }
 
-/// Without `--release` it is the build of `cargo test --workspace`.
+/// Only the scenarios that `cargo test` ignores.
+fn reduced_size(is_release: bool) -> Result<(), String> {
+    let mut ignored = selected_tests(is_release, "--ignored");
+    install_clients(&mut ignored)?;
+    step::run(ignored.arg("scenarios::"))
+}
+
 fn tests(is_release: bool) -> Command {
+    selected_tests(is_release, "--include-ignored")
+}
+
+/// Without `--release` it is the build of `cargo test --workspace`.
+fn selected_tests(is_release: bool, selection: &str) -> Command {
     let mut command = step::cargo(&["test", "--workspace", "--test", "broker"]);
-    command.args(is_release.then_some("--release")).args(["--", "--include-ignored", "--nocapture"]);
+    command.args(is_release.then_some("--release")).args(["--", selection, "--nocapture"]);
     command
 }
 

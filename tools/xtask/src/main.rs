@@ -30,7 +30,7 @@ usage: cargo xtask COMMAND
           folder of the libraries imports from which
   book    builds the documentation with mdBook in target/book, and checks its links and anchors
   package packages the published crates, installs store-admin from the packages, and runs its demo; uploads nothing.
-          --into FOLDER: keeps the installation in FOLDER, and runs no demo
+          --into FOLDER: keeps the installation in FOLDER, and runs no demo. --no-install: only packages
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
   compat  [--short] [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
@@ -46,6 +46,7 @@ usage: cargo xtask COMMAND
   soak    [--minutes M]: three node processes under overwrites and restarts; disk, memory, descriptors and tasks level off
   services TRIAL: names, calls, locks and singletons on real node processes; lists its trials without one
   broker  [--release]: the MQTT broker's scenarios at full size, and with clients in C, Python and JavaScript; with figures
+          --short: only the scenarios that `cargo test` ignores, at a reduced size
           chaos [--minutes M] [--seed N]: three brokers killed, paused, cut off, drained under load; all checked
   sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--no-operator] [--keep-going] [--history FILE] [--trace] [--log FILTER]
 ";

@@ -25,15 +25,20 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), String> {
                 Command::new(installed.0.join("bin").join(PROGRAM)).arg("demo").current_dir(&installed.0),
             )
         }
+        ["--no-install"] => package(&published_crates()?),
         ["--into", folder] => install_from_packages(&step::root().join(folder)),
-        _ => Err("usage: cargo xtask package [--into FOLDER]".to_owned()),
+        _ => Err("usage: cargo xtask package [--into FOLDER | --no-install]".to_owned()),
     }
+}
+
+fn package(crates: &[String]) -> Result<(), String> {
+    let mut package = step::cargo(&["package", "--locked", "--no-verify", "--allow-dirty"]);
+    step::run(package.args(crates.iter().map(|name| format!("--package={name}"))))
 }
 
 fn install_from_packages(destination: &Path) -> Result<(), String> {
     let crates = published_crates()?;
-    let mut package = step::cargo(&["package", "--locked", "--no-verify", "--allow-dirty"]);
-    step::run(package.args(crates.iter().map(|name| format!("--package={name}"))))?;
+    package(&crates)?;
 
     // Outside the checkout, neither our workspace nor `.cargo/config.toml` applies.
     let workspace = ScratchFolder::create("packages")?;
