@@ -21,8 +21,13 @@ const LAYERS: [&str; 10] = [
 
 /// This file imports the state that `NodeShared` holds for each higher layer.
 const HOLDER: &str = "cluster/src/node/shared.rs";
-const STATES: [&str; 4] =
-    ["data/ddl/record_types.rs", "membership/state.rs", "coordination/state.rs", "admin/state.rs"];
+const STATES: [&str; 5] = [
+    "data/ddl/record_types.rs",
+    "membership/state.rs",
+    "coordination/state.rs",
+    "admin/state.rs",
+    "remote/state.rs",
+];
 
 /// `admin` exports `remote` under a path that released programs may use.
 const RELEASED_PATH: (&str, &str) = ("cluster/src/admin/mod.rs", "cluster/src/remote/mod.rs");
