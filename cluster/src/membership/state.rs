@@ -16,7 +16,7 @@ use crate::membership::formation::state::Formation;
 pub(crate) struct MembershipState {
     pub(crate) formation: Formation,
     pub(crate) join_checks: JoinChecks,
-    /// See [`NodeBuilder::hold_only`](crate::NodeBuilder::hold_only).
+    /// See [`NodeBuilder::hold_only`](crate::NodeBuilder::hold_only). It includes the tables that the copy hooks ask for.
     pub(crate) held_tables: Option<BTreeSet<TableName>>,
     pub(crate) reachability: ReachabilityHub,
     /// Notified when the reachability or the own status has changed.
@@ -43,11 +43,18 @@ impl MembershipState {
         Self {
             formation,
             join_checks,
-            held_tables,
+            held_tables: held_tables.map(with_wanted_tables),
             reachability: ReachabilityHub::new(),
             downing_wake: Arc::default(),
             holds_lease: AtomicBool::new(false),
             rejoins: Mutex::default(),
         }
     }
+}
+
+/// A `hold_only` list with the tables that the copy hooks ask for. A hook that fails refuses the join.
+fn with_wanted_tables(mut list: BTreeSet<TableName>) -> BTreeSet<TableName> {
+    let copies = tabularaft_schema::copy_modules().unwrap_or_default();
+    list.extend(copies.into_iter().filter(|(_, mode)| mode.is_some()).map(|(table, _)| table));
+    list
 }

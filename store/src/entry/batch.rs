@@ -139,6 +139,7 @@ impl Effect {
             }
             Effect::Member(MemberChange::RaiseLevel { level, .. }) => *level,
             Effect::Member(MemberChange::RaiseEpoch { .. }) => feature_level::EPOCHS,
+            Effect::Member(MemberChange::HoldOnly { .. }) => feature_level::HOLD_ONLY,
             _ => feature_level::FIRST,
         }
     }

@@ -21,6 +21,9 @@ pub const DECLARATIONS: u8 = 3;
 /// migration.
 pub const EPOCHS: u8 = 4;
 
+/// The cluster stores the `hold_only` lists of its learners. This came with the same level as [`EPOCHS`].
+pub const HOLD_ONLY: u8 = EPOCHS;
+
 /// The newest level that this build understands. New clusters start at it.
 pub const NEWEST: u8 = EPOCHS;
 

@@ -1,7 +1,9 @@
 //! The changes of a cluster's members, as the log records them.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::{NodeId, NodeName, TableName};
 
 use super::member::{LabelOverride, Labels, MemberStatus, RemovalReason};
 use crate::data_dir::incarnation::Incarnation;
@@ -112,6 +114,14 @@ pub enum MemberChange {
         /// The time from which versions count, in milliseconds since 1970, unless they count from a later one.
         at_unix_ms: u64,
     },
+    /// A learner names the only tables that it is to hold. The copies change by other effects of the same entry. Since
+    /// feature level 4.
+    HoldOnly {
+        /// Which node.
+        node: NodeId,
+        /// Its list from now on; `None`: it has no list.
+        tables: Option<BTreeSet<TableName>>,
+    },
 }
 
 impl MemberChange {
@@ -128,6 +138,7 @@ impl MemberChange {
             | Self::Remove { node, .. }
             | Self::MayVote { node, .. }
             | Self::Purged { node, .. }
+            | Self::HoldOnly { node, .. }
             | Self::Override { node, .. } => Some(*node),
         }
     }

@@ -1,9 +1,9 @@
 //! The members of the cluster: the state that results from the joins, starts and removals in the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::{NodeId, NodeName, TableName};
 
 use super::feature_level::{self, LevelTooLow};
 use super::member::{LabelOverride, Labels, Member, MemberStatus, RemovalReason};
@@ -52,6 +52,9 @@ pub(super) struct Epochs {
     pub(super) began_unix_ms: u64,
 }
 
+/// The `hold_only` list of each member that has one.
+pub(super) type HoldOnlyLists = BTreeMap<NodeId, BTreeSet<TableName>>;
+
 /// The cluster and its members at one log index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Default)]
 pub struct SystemState {
@@ -71,6 +74,9 @@ pub struct SystemState {
     /// Stored behind the state, and only from feature level 4, so that the lower levels keep their bytes.
     #[serde(skip)]
     pub(super) epochs: Epochs,
+    /// Stored behind `epochs`.
+    #[serde(skip)]
+    pub(super) hold_only: HoldOnlyLists,
 }
 
 /// Why a change of members does not apply. The state is unchanged then, on every node.
@@ -188,6 +194,7 @@ impl SystemState {
             MemberChange::RaiseEpoch { at_least, at_unix_ms } => {
                 next.raise_epoch(*at_least, *at_unix_ms, at)?
             }
+            MemberChange::HoldOnly { node, tables } => next.set_hold_only(*node, tables.as_ref())?,
         }
         Ok(next)
     }
@@ -223,6 +230,26 @@ impl SystemState {
     /// The member with this name.
     pub fn member_named(&self, name: &NodeName) -> Option<(NodeId, &Member)> {
         self.members.iter().find(|(_, member)| member.name == *name).map(|(id, member)| (*id, member))
+    }
+
+    /// The tables to which a member has limited its copies. `None`: it has no list, or the feature level is below 4.
+    pub fn hold_only(&self, node: NodeId) -> Option<&BTreeSet<TableName>> {
+        self.hold_only.get(&node)
+    }
+
+    fn set_hold_only(
+        &mut self,
+        node: NodeId,
+        tables: Option<&BTreeSet<TableName>>,
+    ) -> Result<(), MemberError> {
+        self.require_level(feature_level::HOLD_ONLY, "storing a member's hold-only list")?;
+        self.member_mut(node)?;
+
+        match tables {
+            Some(tables) => self.hold_only.insert(node, tables.clone()),
+            None => self.hold_only.remove(&node),
+        };
+        Ok(())
     }
 
     /// The id for the next node that is admitted: never 0, which stands for no node.
@@ -339,6 +366,7 @@ impl SystemState {
             return Ok(());
         }
         let member = self.members.remove(&node).ok_or(MemberError::Unknown { node })?;
+        self.hold_only.remove(&node);
         self.removed.insert(node, RemovedMember { name: member.name, at, last_start: member.start, reason });
         while self.removed.len() > REMOVED_KEPT
             && let Some(oldest) = self.removed.iter().min_by_key(|(id, removed)| (removed.at, **id))

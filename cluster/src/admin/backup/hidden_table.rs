@@ -5,7 +5,6 @@ use std::sync::Arc;
 use tabularaft_schema::{TableDef, TableName, TableOption, TableOptions};
 use tabularaft_store::ContentDigest;
 
-use super::RESTORING_PREFIX;
 use super::destination::layout_of;
 use super::endpoint::{Endpoint, OnProgress, unexpected};
 use super::error::BackupFailure;
@@ -13,6 +12,7 @@ use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
 use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, RestoreRequest, TableRef};
 use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
+use crate::engine::system::restoring_name::hidden_name;
 
 /// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind.
 pub(super) async fn create(endpoint: Endpoint<'_>, table: &FullDefinition) -> Result<TableRef, AdminError> {
@@ -128,18 +128,6 @@ pub(super) async fn prepare(
     Ok(())
 }
 
-/// The name under which a table is filled. A name that would be too long is cut and ends in its digest.
-fn hidden_name(name: &TableName) -> TableName {
-    let plain = format!("{RESTORING_PREFIX}{name}");
-    let short = || {
-        let digest = crc32c::crc32c(name.as_str().as_bytes());
-        let kept = TableName::BYTES_MAX - 9;
-        format!("{}-{digest:08x}", plain.get(..kept).unwrap_or(&plain))
-    };
-    let text = if plain.len() <= TableName::BYTES_MAX { plain.clone() } else { short() };
-    TableName::new(&text).expect("a table's name behind the prefix, cut to length, is a table's name")
-}
-
 /// The options of a table that is being filled. Those that could refuse or delete records are set afterwards.
 fn while_loading(options: &TableOptions) -> TableOptions {
     let TableOptions { owned, local_content, .. } = *options;
@@ -159,14 +147,6 @@ pub(super) fn options_to_set(options: &TableOptions) -> Vec<TableOption> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn hidden_names_are_names_and_differ_for_names_that_differ() {
-        let long = |last: char| TableName::new(&format!("{}{last}", "x".repeat(127))).unwrap();
-        assert_eq!(hidden_name(&"t".parse().unwrap()).as_str(), "tabularaft_restoring.t");
-        assert_ne!(hidden_name(&long('a')), hidden_name(&long('b')));
-        assert!(hidden_name(&long('a')).as_str().len() <= TableName::BYTES_MAX);
-    }
 
     #[test]
     fn the_options_that_are_set_after_loading_make_up_the_whole() {

@@ -30,6 +30,3 @@ pub use error::BackupFailure;
 pub use options::{BackupOptions, OnExisting, RestoreOptions, RestoreSettings};
 pub use report::{BackupReport, BackupTableReport, RestoreOutcome, RestoreReport, Restored, RestoredTable};
 pub(crate) use restore_api::restore_file;
-
-/// The prefix of the names of tables that a restore is filling.
-pub(crate) use tabularaft_store::RESTORING_PREFIX;

@@ -2,25 +2,30 @@
 //! content digests and the swap of table names.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tabularaft_schema::{SchemaChange, TableId, TableName};
-use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError};
+use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError};
 
 use super::records;
 use super::response::{replica, same_table};
 use crate::admin::AdminError;
-use crate::admin::protocol::{AdminReply, AdminResult, ReadMode, TableRef, TableSwap};
+use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, ReadMode, TableRef, TableSwap};
 use crate::admin::state::HeldBackup;
 use crate::base::runtime;
+use crate::data::ddl::declare::catch_up;
 use crate::engine::replica::Replica;
+use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::transfer::stride::Stride;
 use crate::engine::write::{Guard, Op, Request};
 use crate::node::shared::NodeShared;
 
 /// The approximate size of one part, unless the client is far away.
 pub(crate) const PART_BYTES: usize = 1 << 20;
+/// How long the leader may take to read a table for its digest.
+const DIGEST_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A backup of the newest view.
 pub(crate) async fn source(
@@ -135,14 +140,36 @@ fn refused(error: BackupError) -> AdminError {
     }
 }
 
-/// The content digest of this node's copy of a table.
+/// The content digest of this node's copy of a table. For a table that is being restored and that this node does not hold, it
+/// is the digest of the leader's copy.
 pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> AdminResult {
     let replica = replica(node)?;
-    let view = replica.store.view();
-    let copy = Arc::clone(records::copy(&view, table)?);
+    if table.name.starts_with(RESTORING_PREFIX) {
+        // A node that has just become the leader may not have applied the last records.
+        let _ = catch_up(node).await;
+        if replica.store.view().table(table.id).is_none() && !replica.is_leading() {
+            same_table(&replica, table)?;
+            return digest_at_leader(&replica, table).await;
+        }
+    }
+
+    let copy = Arc::clone(records::copy(&replica.store.view(), table)?);
     let digest = runtime::blocking(move || copy.content_digest()).await;
     let digest = digest.map_err(AdminError::internal)?;
     digest.map(AdminReply::ContentDigest).map_err(AdminError::internal)
+}
+
+async fn digest_at_leader(replica: &Replica, table: &TableRef) -> AdminResult {
+    let call = Call::Admin(AdminRequest::ContentDigest { table: table.clone() }.encode());
+    match replica
+        .leader()
+        .call(&call, &[], DIGEST_TIMEOUT)
+        .await
+        .map_err(|error| AdminError::not_ready(error.to_string()))?
+    {
+        Answer::Admin(reply) => AdminReply::decode(&reply),
+        _ => Err(AdminError::not_ready("the leader takes no administrative request")),
+    }
 }
 
 /// Renames tables, all at one log index, provided that the tables in `empty` hold no record at that index.

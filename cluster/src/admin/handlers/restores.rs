@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::{BoxFuture, join_all};
 use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
-use tabularaft_store::MemberStatus;
+use tabularaft_store::{MemberStatus, SystemState};
 
 use super::backups::swap_request;
 use super::operations::Reporter;
@@ -88,7 +88,7 @@ pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<
     let mut programs = vec![(own_program(node, &replica, &tables), vec![node.name.clone()])];
     let mut silent = Vec::new();
 
-    let request = AdminRequest::Restore(RestoreRequest::Program(tables));
+    let request = AdminRequest::Restore(RestoreRequest::Program(tables.clone()));
     let mut others = replica.peers.members();
     others.retain(|member| member.id != replica.node());
     let patience_ms = replica.config.patience_ms(SURVEY_MS);
@@ -115,6 +115,13 @@ pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<
         }
     }
 
+    // The first member with a record type migrates the table, and needs a copy for that.
+    for (_, members) in &mut programs {
+        members.sort_by_key(|member| count_unlisted(system, member, &tables));
+    }
+    programs
+        .sort_by_key(|(_, members)| members.first().map(|member| count_unlisted(system, member, &tables)));
+
     let cluster_id = system.cluster.as_ref().map_or(0, |cluster| cluster.id);
     let former_ids = system.recoveries.iter().map(|recovery| recovery.former_id).collect();
     Ok(Survey {
@@ -125,6 +132,12 @@ pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<
         programs,
         silent,
     })
+}
+
+/// How many of the tables the member's `hold_only` list leaves out.
+fn count_unlisted(system: &SystemState, member: &NodeName, tables: &[TableName]) -> usize {
+    let list = system.member_named(member).and_then(|(id, _)| system.hold_only(id));
+    list.map_or(0, |list| tables.iter().filter(|table| !list.contains(*table)).count())
 }
 
 fn own_program(node: &NodeShared, replica: &Replica, tables: &[TableName]) -> Program {

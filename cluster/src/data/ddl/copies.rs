@@ -143,13 +143,22 @@ pub(super) async fn await_holders(
             tracing::warn!(%error, node = %target.name, "a node follows a change of mode when it is back");
             continue;
         }
-        let held = loaded(replica, &target, id, mode, on_progress).await?;
+        let held = match loaded(replica, &target, id, mode, on_progress).await {
+            // Below feature level 4, a learner gives a new table up shortly after its creation.
+            Err(_) if has_given_up(replica, &target, id) => continue,
+            held => held?,
+        };
         if mode != CopyMode::Ram {
             call(replica, &target, &Call::Checkpoint).await?;
         }
         on_progress(progress(&held));
     }
     Ok(())
+}
+
+fn has_given_up(replica: &Replica, member: &KnownMember, table: TableId) -> bool {
+    let view = replica.store.view();
+    view.schema().table_by_id(table).is_some_and(|table| table.mode_on(&member.name).is_none())
 }
 
 /// No copy of a table can be made while it waits for a member.

@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use futures::StreamExt as _;
 use futures::future::join_all;
-use tabularaft_schema::{CopyMode, NodeId, Table, TableId};
-use tabularaft_store::{CopyState, LogIndex, MemberStatus};
+use tabularaft_schema::{CopyMode, NodeId, Table, TableId, TableName};
+use tabularaft_store::{CopyState, LogIndex, MemberStatus, View, feature_level};
 
 use super::Replica;
 use super::copy_sources::{Source, why_waiting};
@@ -22,7 +22,7 @@ use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
 use crate::engine::rpc::client::KnownMember;
 
 use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
-use crate::engine::write::{Op, Request};
+use crate::engine::write::{Op, Request, held_copies};
 use crate::transport::fault_log::Report;
 
 const POLL_MS: u64 = 50;
@@ -259,8 +259,22 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
         _ => None,
     });
     let mut wanted: Vec<Wanted> = loading.collect();
+    if let Some(list) = unannounced_list(replica, &view) {
+        wanted.retain(|wanted| held_copies::is_listed(list, &wanted.table));
+    }
     wanted.sort_by_key(|Wanted { table, .. }| (Reverse(table.def.options.load_order), table.id));
     wanted
+}
+
+/// The `hold_only` list of a learner that has restarted with another one. Until the cluster has stored the list, the
+/// schema gives the learner the tables of its former list.
+fn unannounced_list<'a>(replica: &'a Replica, view: &View) -> Option<&'a BTreeSet<TableName>> {
+    let list = replica.loading.hold_only.get()?;
+    let system = view.system();
+    let will_be_stored =
+        system.feature_level() >= feature_level::HOLD_ONLY && system.hold_only(replica.node()) != Some(list);
+
+    (will_be_stored && !replica.electorate().has(replica.node())).then_some(list)
 }
 
 fn is_on_a_voter(replica: &Replica, table: &Table, sources: &[Source]) -> bool {

@@ -1,6 +1,7 @@
 //! Progress of copy loading and of record rewriting, for callers that wait.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::OnceLock;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,8 @@ use crate::base::progress::Progress;
 pub(crate) struct Loading {
     tables: Mutex<HashMap<TableId, Entry>>,
     pub(crate) waiting: Mutex<BTreeMap<TableName, Waiting>>,
+    /// The `hold_only` list with which this node has started, if it has one.
+    pub(crate) hold_only: OnceLock<BTreeSet<TableName>>,
 }
 
 /// A table that no running member can give to this node. It travels as JSON.

@@ -101,6 +101,13 @@ pub(crate) enum Call {
     ShortProbe { news: Matrix, digest: Option<u64> },
     /// An encoded request of a remote table, from a member or a client. Since release 0.1.2.
     Remote(Bytes),
+    /// As [`Call::JoinAdmit`], for a learner with a `hold_only` list. Since feature level 4.
+    JoinAdmitHolding {
+        name: NodeName,
+        address: String,
+        copies: Vec<(TableName, Option<CopyMode>)>,
+        hold_only: BTreeSet<TableName>,
+    },
 }
 
 /// Version of the bytes of a call.

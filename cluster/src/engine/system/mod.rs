@@ -6,4 +6,5 @@ pub(crate) mod lock_token;
 pub(crate) mod op;
 pub(crate) mod read;
 pub(crate) mod records;
+pub(crate) mod restoring_name;
 pub(crate) mod token_record;

@@ -1,19 +1,38 @@
 //! The changes of copies that the leader refuses, because they could cost a table its records.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName};
-use tabularaft_store::View;
+use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
+use tabularaft_store::{Store, View};
 use tokio::sync::OwnedMutexGuard;
 
+use super::held_copies;
 use super::rejection::{Rejection, name};
 use super::request::{Op, Request};
 use crate::engine::raft::{RaftHandle, voters_of};
 
-/// Keeps the voters as they are, if the request deletes a copy.
-pub(super) async fn lock_placement(raft: &RaftHandle, request: &Request) -> Option<OwnedMutexGuard<()>> {
-    request.ops.iter().find(|op| matches!(op, Op::Schema(SchemaChange::DeleteCopy { .. })))?;
+/// Keeps the voters as they are, if the request may delete a copy.
+pub(super) async fn lock_placement(
+    raft: &RaftHandle,
+    store: &Store,
+    request: &Request,
+) -> Option<OwnedMutexGuard<()>> {
+    let deletes = request.ops.iter().any(|op| matches!(op, Op::Schema(SchemaChange::DeleteCopy { .. })));
+    let may_delete =
+        deletes || (request.is_exclusive() && held_copies::concerns(store.view().system(), request));
+    if !may_delete {
+        return None;
+    }
     Some(Arc::clone(&raft.placement).lock_owned().await)
+}
+
+/// The newest voters in the log, if the decision about this request needs them.
+pub(super) fn proposed_voters(raft: &RaftHandle, view: &View, request: &Request) -> BTreeSet<NodeId> {
+    match held_copies::concerns(view.system(), request) {
+        true => raft.membership().voters,
+        false => BTreeSet::new(),
+    }
 }
 
 /// Refuses to delete the copy of a voter.

@@ -1,5 +1,8 @@
 //! The sequencer's pure core: requests go in, effects or a rejection come out.
 
+use std::collections::BTreeSet;
+
+use tabularaft_schema::NodeId;
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
@@ -7,6 +10,7 @@ use super::bag_forms::BagForms;
 use super::decided_state::DecidedState;
 use super::disk_space::DiskSpace;
 use super::guard_check::check;
+use super::held_copies;
 use super::index_changes::changed_entries;
 use super::operations::operate;
 use super::overlay::Overlay;
@@ -26,6 +30,8 @@ pub(crate) struct Decider {
     next_version: u64,
     rules: Rules,
     pub(super) space: DiskSpace,
+    /// The newest voters in the log, while a request that may delete copies is decided.
+    pub(super) proposed_voters: BTreeSet<NodeId>,
     bags: BagForms,
 }
 
@@ -39,6 +45,7 @@ impl Decider {
             next_version,
             rules,
             space: DiskSpace::UNLIMITED,
+            proposed_voters: BTreeSet::new(),
             bags: BagForms::default(),
         }
     }
@@ -71,6 +78,9 @@ impl Decider {
             note_step();
             results.push(operate(&mut pending, op)?);
             pending.check_bytes()?;
+        }
+        if held_copies::concerns(view.system(), request) {
+            held_copies::follow_lists(&mut pending, &self.proposed_voters)?;
         }
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;

@@ -17,6 +17,7 @@ mod durability;
 pub(crate) mod functions;
 mod guard;
 mod guard_check;
+pub(crate) mod held_copies;
 pub(crate) mod hot;
 mod in_flight;
 mod index_changes;

@@ -224,7 +224,7 @@ impl Sequencer {
                 return Ok(());
             }
             // Before the view for the decision is taken, so that it shows a change of voters that held the lock.
-            let _placement = copy_rules::lock_placement(&self.raft, &request).await;
+            let _placement = copy_rules::lock_placement(&self.raft, &self.store, &request).await;
             if state.decider.space.end_step() {
                 self.apply_all(state, open).await?;
                 // Only after the checkpoint is it known how much space is left.
@@ -291,6 +291,7 @@ impl Sequencer {
         }
         let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
         decider.space.follow(*self.voter_space.lock(), &self.store);
+        decider.proposed_voters = copy_rules::proposed_voters(&self.raft, &open.view, &request);
         let first_effect = effects.len();
         let decided = copy_rules::check_voters(&self.raft, &open.view, &request)
             .and_then(|()| decider.decide(&open.view, open.entry, id.incarnation, &request, effects));

@@ -1,5 +1,7 @@
 //! The leader's side of a join.
 
+use std::collections::BTreeSet;
+
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
@@ -25,7 +27,8 @@ pub(crate) async fn admit(
     name: NodeName,
     address: String,
     may_vote: bool,
-    copies: Vec<(TableName, Option<CopyMode>)>,
+    mut copies: Vec<(TableName, Option<CopyMode>)>,
+    hold_only: Option<BTreeSet<TableName>>,
 ) -> Result<Answer, RaftError> {
     if !replica.is_leading() {
         return Err(RaftError::NotLeader);
@@ -57,6 +60,9 @@ pub(crate) async fn admit(
     let may_vote = may_vote && former.as_ref().is_none_or(|(_, member)| member.may_vote);
     let node = replica.store.view().system().free_node_id();
     ops.push(Op::Member(MemberChange::Admit { node, name: name.clone(), address, may_vote }));
+    if hold_only.is_some() {
+        ops.push(Op::Member(MemberChange::HoldOnly { node, tables: hold_only }));
+    }
     if let Some((_, member)) = &former {
         let labels = [
             LabelOverride::Roles(member.roles_override.clone()),
@@ -77,10 +83,18 @@ pub(crate) async fn admit(
             None => SchemaChange::DeleteCopy { table, node: name.clone() },
         })
     };
+    copies.retain(|(table, mode)| mode.is_some() || may_be_left_out(replica, table));
     if !replaces && !copies.is_empty() {
         at = write(replica, copies.into_iter().map(change).collect()).await?;
     }
     Ok(Answer::Admitted { node, at, replaces })
+}
+
+/// Below feature level 4 a joiner names all tables outside its `hold_only` list. It cannot tell which ones have local
+/// content, and a table may have been dropped since.
+fn may_be_left_out(replica: &Replica, table: &TableName) -> bool {
+    let view = replica.store.view();
+    view.schema().table(table.as_str()).is_some_and(|table| !table.def.options.local_content)
 }
 
 /// Adds an admitted node, which has copied all tables, to the Raft group as a learner, and answers once it has the

@@ -1,13 +1,16 @@
 //! How a joining node holds its tables. The admission sets that for the tables that exist, and the node itself for those
 //! that its boot hooks create afterwards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_schema::{CopyMode, SchemaChange, TableName};
+use tabularaft_store::feature_level;
 
+use super::join_request::unreachable;
 use super::last_copy::ask;
 use crate::engine::error::JoinError;
 use crate::engine::rpc::message::{Answer, Call};
+use crate::membership::roster::details::Reported;
 use crate::node::shared::NodeShared;
 
 /// `None`: no copy.
@@ -26,25 +29,55 @@ pub(super) fn declared(node: &NodeShared) -> Result<Copies, JoinError> {
     Ok(copies)
 }
 
-/// Takes out the tables that the leader lacks, for which it would refuse the admission. Adds those of the leader's that this
-/// node is not to hold.
-pub(super) async fn take_unknown(node: &NodeShared, leader: &str, copies: &mut Copies) -> Copies {
-    let only = node.membership.held_tables.as_ref();
-    if copies.is_empty() && only.is_none() {
-        return Copies::new();
-    }
-    let Ok(Answer::Describe(held)) = ask(node, leader, &Call::Describe).await else {
-        return Copies::new();
-    };
-    let is_held = |name: &TableName| held.tables.iter().any(|table| table.name == name.as_str());
-    let (known, unknown) = std::mem::take(copies).into_iter().partition(|(name, _)| is_held(name));
-    *copies = known;
-    for name in held.tables.iter().filter_map(|table| TableName::new(&table.name).ok()) {
-        if only.is_some_and(|only| !super::held_tables::is_held(only, &name)) {
-            copies.entry(name).or_insert(None);
+/// What a node asks the leader for about its copies.
+#[derive(Default)]
+pub(super) struct WantedCopies {
+    /// For the tables that the cluster has.
+    pub(super) at_admission: Copies,
+    /// For the tables that the cluster lacks, for which the leader would refuse the admission.
+    pub(super) later: Copies,
+    /// The node's `hold_only` list, if the cluster stores such lists.
+    pub(super) hold_only: Option<BTreeSet<TableName>>,
+}
+
+impl WantedCopies {
+    /// Compares what the hooks have `declared`, and the node's list, with the tables of the leader.
+    pub(super) async fn at(node: &NodeShared, leader: &str, declared: Copies) -> Result<Self, JoinError> {
+        let list = node.membership.held_tables.as_ref();
+        if declared.is_empty() && list.is_none() {
+            return Ok(Self::default());
         }
+        let Ok(Answer::Describe(theirs)) = ask(node, leader, &Call::Describe).await else {
+            return match list {
+                // The node would load every table.
+                Some(_) => Err(JoinError::NotReady(format!("{leader} does not say which tables it has"))),
+                None => Ok(Self { at_admission: declared, ..Self::default() }),
+            };
+        };
+
+        let names: BTreeSet<_> =
+            theirs.tables.iter().filter_map(|table| TableName::new(&table.name).ok()).collect();
+        let (at_admission, later) = declared.into_iter().partition(|(name, _)| names.contains(name));
+        let mut wanted = Self { at_admission, later, hold_only: None };
+
+        let Some(list) = list else { return Ok(wanted) };
+        if stores_lists(node, leader).await? {
+            wanted.hold_only = Some(list.clone());
+        } else {
+            let unlisted =
+                names.into_iter().filter(|name| !list.contains(name) && name.check_not_reserved().is_ok());
+            wanted.at_admission.extend(unlisted.map(|name| (name, None)));
+        }
+        Ok(wanted)
     }
-    unknown
+}
+
+async fn stores_lists(node: &NodeShared, leader: &str) -> Result<bool, JoinError> {
+    let answer = ask(node, leader, &Call::Details).await.map_err(|error| unreachable(leader, error))?;
+    let Answer::Details { json, .. } = answer else { return Ok(false) };
+
+    Ok(serde_json::from_str(&json)
+        .is_ok_and(|its: Reported| its.cluster_level >= Some(feature_level::HOLD_ONLY)))
 }
 
 /// The node is a member by now, so a failure does not undo the join.

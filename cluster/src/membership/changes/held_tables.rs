@@ -1,28 +1,69 @@
-//! Keeps the copies of a learner to the tables that it has named.
+//! A learner's side of its `hold_only` list.
+//!
+//! From feature level 4 the learner has the cluster store the list, and the leader derives the copies from it: see
+//! [`held_copies`]. Below that level the learner changes its copies itself, after each table has got its name.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
-use tabularaft_schema::{CopyMode, NodeName, SchemaChange, Table, TableId, TableName};
+use tabularaft_schema::{TableId, TableName};
+use tabularaft_store::{MemberChange, View, feature_level};
 
+use crate::base::text::joined;
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
+use crate::engine::write::held_copies;
 use crate::node::shared::NodeShared;
-
-/// Every member holds the store's own tables.
-pub(super) fn is_held(named: &BTreeSet<TableName>, table: &TableName) -> bool {
-    named.contains(table) || table.check_not_reserved().is_err()
-}
 
 pub(crate) struct HeldTables {
     node: Weak<NodeShared>,
-    /// Each table is decided once, so what an operator changes lasts until the node restarts.
-    decided: BTreeSet<TableId>,
+    /// A table is decided once for each name, so what an operator changes lasts until a rename or a restart.
+    decided: BTreeMap<TableId, TableName>,
+    /// Whether the cluster has the list, and each table from before that is decided. The leader decides all later ones.
+    is_left_to_leader: bool,
+    /// The last warning in the log.
+    warned: Option<String>,
 }
 
 impl HeldTables {
     pub(crate) fn new(node: Weak<NodeShared>) -> Self {
-        Self { node, decided: BTreeSet::new() }
+        Self { node, decided: BTreeMap::new(), is_left_to_leader: false, warned: None }
+    }
+
+    /// Returns false if a change is to be tried again.
+    async fn decide_tables(
+        &mut self,
+        node: &NodeShared,
+        replica: &Replica,
+        list: &BTreeSet<TableName>,
+    ) -> bool {
+        let schema = Arc::clone(replica.store.view().schema());
+        self.decided.retain(|id, name| schema.table_by_id(*id).is_some_and(|table| table.def.name == *name));
+
+        let mut is_done = true;
+        for table in schema.tables() {
+            // An older release reads a table that it restores at the node that it has asked.
+            if self.decided.contains_key(&table.id) || table.def.name.check_not_reserved().is_err() {
+                continue;
+            }
+            if let Some(change) = held_copies::change_for(&node.name, list, table)
+                && let Err(error) = node.change_schema(change).await
+            {
+                tracing::debug!(table = %table.def.name, %error, "a copy is not changed yet");
+                is_done = false;
+            } else {
+                self.decided.insert(table.id, table.def.name.clone());
+            }
+        }
+        is_done
+    }
+
+    fn log_unknown_names(&mut self, node: &NodeShared, view: &View) {
+        let warning = unknown_names(node, view);
+        if let Some(why) = warning.as_deref().filter(|_| warning != self.warned) {
+            tracing::warn!(why, "the hold-only list names a table that does not exist");
+        }
+        self.warned = warning;
     }
 }
 
@@ -33,56 +74,42 @@ impl Reconcile for HeldTables {
         let Some(node) = self.node.upgrade().filter(|_| replica.own_status().is_some()) else {
             return Next::OnChange;
         };
-        let Some(named) = &node.membership.held_tables else { return Next::OnChange };
-        let schema = Arc::clone(replica.store.view().schema());
-        self.decided.retain(|id| schema.table_by_id(*id).is_some());
-        let mut next = Next::OnChange;
-        for table in schema.tables() {
-            // A table that is being restored gets its name later.
-            if self.decided.contains(&table.id) || table.def.name.check_not_reserved().is_err() {
-                continue;
-            }
-            if let Some(change) = change(&node.name, named, table)
-                && let Err(error) = node.change_schema(change).await
-            {
-                tracing::debug!(table = %table.def.name, %error, "a copy is not changed yet");
-                next = Next::Soon;
-            } else {
-                self.decided.insert(table.id);
+        let list = node.membership.held_tables.as_ref();
+        let system = Arc::clone(replica.store.view().system());
+        let stores_lists = system.feature_level() >= feature_level::HOLD_ONLY;
+
+        if stores_lists && system.hold_only(replica.node()) != list {
+            let change = MemberChange::HoldOnly { node: replica.node(), tables: list.cloned() };
+            if let Err(error) = replica.change_members(vec![change]).await {
+                tracing::debug!(%error, "the hold-only list is not stored yet");
+                return Next::Soon;
             }
         }
-        next
+
+        // A voter holds every table, such as a learner that has left its cluster and serves alone.
+        let Some(list) = list.filter(|_| !replica.electorate().has(replica.node())) else {
+            return Next::OnChange;
+        };
+        self.log_unknown_names(&node, &replica.store.view());
+
+        if !self.is_left_to_leader && !self.decide_tables(&node, replica, list).await {
+            return Next::Soon;
+        }
+        self.is_left_to_leader = stores_lists;
+        Next::OnChange
     }
 }
 
-fn change(own: &NodeName, named: &BTreeSet<TableName>, of: &Table) -> Option<SchemaChange> {
-    let table = of.def.name.clone();
-    let node = own.clone();
-    match (named.contains(&table) || of.def.options.local_content, of.copies.get(&node)) {
-        (true, Some(None)) => Some(SchemaChange::SetCopy { table, node, mode: of.def.copy }),
-        // A copy stays if it may be the only one on a disk: it has a mode of its own, or another node has left the disk.
-        (false, None) if !of.copies.values().any(|mode| *mode == Some(CopyMode::Ram)) => {
-            Some(SchemaChange::DeleteCopy { table, node })
-        }
-        _ => None,
-    }
-}
+/// A warning if the node's list has names that no table has.
+pub(crate) fn unknown_names(node: &NodeShared, view: &View) -> Option<String> {
+    let list = node.membership.held_tables.as_ref()?;
+    let unknown = joined(list.iter().filter(|name| view.schema().table(name.as_str()).is_none()), ", ");
 
-#[cfg(test)]
-mod tests {
-    use tabularaft_schema::{FieldType, Schema, TableDef};
-
-    use super::*;
-
-    #[test]
-    fn a_disc_table_is_not_given_up_while_another_node_holds_it_in_ram() {
-        let mut def = TableDef::builder("t").unwrap().field("id", FieldType::U64).key("id").build().unwrap();
-        def.copy = CopyMode::Disc;
-        let mut table =
-            (**Schema::default().apply(&def.into()).unwrap().unwrap().table("t").unwrap()).clone();
-        let own = "learner@host".parse().unwrap();
-        assert!(change(&own, &BTreeSet::new(), &table).is_some());
-        table.copies.insert("voter@host".parse().unwrap(), Some(CopyMode::Ram));
-        assert_eq!(change(&own, &BTreeSet::new(), &table), None);
-    }
+    (!unknown.is_empty()).then(|| {
+        format!(
+            "the hold-only list of {} names tables that do not exist: {unknown}; create the tables, or restart the node \
+             with a corrected list",
+            node.name
+        )
+    })
 }

@@ -40,6 +40,9 @@ pub(crate) fn open_replica(node: &Arc<NodeShared>, opened: Opened) -> Arc<Replic
     let peers = Peers::new(node.transport.clone(), introduction, Some(Arc::clone(&opened.store)));
     let replica = Replica::open(node.name.clone(), node.config.clone(), opened, Arc::new(peers));
     replica.member_disks.note(replica.node(), !node.storage.is_diskless());
+    if let Some(list) = &node.membership.held_tables {
+        replica.loading.hold_only.get_or_init(|| list.clone());
+    }
     replica
 }
 

@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, join_all};
 use tabularaft_schema::{NodeId, TableId, TableName};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
-use super::copy_hooks::{self, Copies};
+use super::copy_hooks::{self, WantedCopies};
 use super::export_tables::{self, LocalData};
 use super::former_state::Former;
 use super::join_peer::JoinPeer;
@@ -52,9 +52,7 @@ const ADMISSION_STEP: &str = "being admitted";
 struct Joining {
     peer: String,
     welcome: Welcome,
-    copies: Copies,
-    /// The same for the tables that the cluster lacks.
-    later_copies: Copies,
+    copies: WantedCopies,
     reason: Reason,
     /// Whether local records must be exported first.
     exports: bool,
@@ -100,7 +98,7 @@ pub(crate) fn join_cluster<'a>(
         let peer = JoinPeer::of(peer);
         peer.check_name(node).await?;
         let peer = peer.address;
-        let mut copies = copy_hooks::declared(node)?;
+        let declared = copy_hooks::declared(node)?;
         let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
@@ -117,9 +115,8 @@ pub(crate) fn join_cluster<'a>(
             last_copy::check_join(node, peer).await?;
             BTreeSet::new()
         };
-        let later_copies = copy_hooks::take_unknown(node, &welcome.leader, &mut copies).await;
-        let joining =
-            Joining { peer: peer.to_owned(), welcome, copies, later_copies, reason, exports, on_disk };
+        let copies = WantedCopies::at(node, &welcome.leader, declared).await?;
+        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports, on_disk };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let joined = run_join(&node, joining).await;
@@ -171,7 +168,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
                 // The join cannot be undone any more, so a refusal is only in the log and the status.
                 let _ = boot_tables::update_tables(node, wanted, true).await;
             }
-            copy_hooks::apply(node, &joining.later_copies).await;
+            copy_hooks::apply(node, &joining.copies.later).await;
             node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
             node.lifecycle.rebooted(reason).await;
             Ok(Joined::Joined { exported })
@@ -349,9 +346,12 @@ async fn unless_stopping<T>(
 
 async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<Answer, JoinError> {
     let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
-    let copies = joining.copies.clone().into_iter().collect();
+    let copies = joining.copies.at_admission.clone().into_iter().collect();
     let (name, address, may_vote) = (node.name.clone(), node.advertise(), node.config.voter);
-    let call = Call::JoinAdmit { name, address, may_vote, copies };
+    let call = match joining.copies.hold_only.clone() {
+        Some(hold_only) => Call::JoinAdmitHolding { name, address, copies, hold_only },
+        None => Call::JoinAdmit { name, address, may_vote, copies },
+    };
     let admission = async {
         let answer = leader.call(&call, &joining.members(), ADMISSION_TIMEOUT).await;
         answer.map_err(|why| rolled_back(ADMISSION_STEP, &why))

@@ -1,10 +1,10 @@
 //! What each member reports about itself beyond its description.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use tabularaft_store::{Incarnation, feature_level};
+use tabularaft_store::{Incarnation, View, feature_level};
 
 use crate::base::progress::Progress;
 use crate::base::{runtime, simulation, system};
@@ -14,6 +14,7 @@ use crate::engine::replica::progress::Waiting;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::engine::system::backup_record::BackupRecord;
+use crate::membership::changes::held_tables;
 use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
@@ -66,6 +67,10 @@ pub(crate) struct Reported {
     /// Whether it has lately given way as a stalled leader.
     #[serde(default)]
     pub(crate) has_given_way: bool,
+    /// The feature level of its cluster; `None` from releases up to 0.1.2.
+    pub(crate) cluster_level: Option<u8>,
+    /// Its `hold_only` list, as long as its cluster stores no such lists.
+    pub(crate) hold_only: Option<BTreeSet<TableName>>,
 }
 
 /// The functions of the members that have answered.
@@ -121,6 +126,8 @@ impl Reported {
             drift: Vec::new(),
             functions: None,
             has_given_way: false,
+            cluster_level: None,
+            hold_only: None,
         }
     }
 }
@@ -147,6 +154,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .map(|took| took.as_micros() as u64),
         last_backup_unix_ms: last_backup_unix_ms(node),
     };
+    let cluster_level = replica.map(|replica| replica.store.view().system().feature_level());
     Reported {
         details,
         of: replica.map(|replica| replica.incarnation),
@@ -164,10 +172,22 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             })
             .unwrap_or_default(),
         declines_vote: !node.config.voter,
-        drift: replica.map(|replica| node.record_types.warnings(&replica.store.view())).unwrap_or_default(),
+        drift: replica.map(|replica| drift(node, &replica.store.view())).unwrap_or_default(),
         has_given_way: replica.and_then(Replica::raft).is_some_and(RaftHandle::has_given_way),
         functions: replica.map(|replica| Functions::of_this_program(&replica.store.view())),
+        cluster_level,
+        hold_only: node
+            .membership
+            .held_tables
+            .clone()
+            .filter(|_| cluster_level < Some(feature_level::HOLD_ONLY)),
     }
+}
+
+fn drift(node: &NodeShared, view: &View) -> Vec<String> {
+    let mut warnings = node.record_types.warnings(view);
+    warnings.extend(held_tables::unknown_names(node, view));
+    warnings
 }
 
 /// See [`NodeDetails::last_backup_unix_ms`].

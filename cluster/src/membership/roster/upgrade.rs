@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
-use tabularaft_store::MemberChange;
+use tabularaft_store::{MemberChange, feature_level};
 
 use super::details::{self, Reported};
 use crate::base::text::joined;
@@ -60,9 +60,19 @@ fn raise(node: &NodeShared) -> BoxFuture<'_, Result<u8, MembershipError>> {
             )));
         }
         let understood_by = members.iter().filter_map(|member| member.of).collect();
-        replica.change_members(vec![MemberChange::RaiseLevel { level, understood_by }]).await?;
+        let mut changes = vec![MemberChange::RaiseLevel { level, understood_by }];
+        if present < feature_level::HOLD_ONLY && level >= feature_level::HOLD_ONLY {
+            changes.extend(members.iter().filter_map(stored_list));
+        }
+        replica.change_members(changes).await?;
         Ok(level)
     })
+}
+
+/// Stores a learner's `hold_only` list in the entry that raises the level, so that the list applies to the next command.
+fn stored_list(member: &Reported) -> Option<MemberChange> {
+    let tables = member.hold_only.clone()?;
+    Some(MemberChange::HoldOnly { node: member.of?.node, tables: Some(tables) })
 }
 
 /// Why the level cannot rise with this member.

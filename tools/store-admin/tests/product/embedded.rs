@@ -56,6 +56,7 @@ impl Module for Bank {
         if SKIPS_PAYMENTS.load(Ordering::Relaxed) {
             copy.skip_table::<Payment>()?;
         }
+        copy.copy_table::<Session>(CopyMode::Ram)?;
         copy.copy_table::<Account>(CopyMode::DiscOnly)
     }
 }
@@ -124,6 +125,23 @@ async fn hooks_apply_to_tables_that_the_cluster_lacks() {
     node.shutdown().await;
 }
 
+async fn a_table_that_a_hook_asks_for_counts_as_listed(voter: &Node, peer: &str) {
+    let place = NodeProcess::new(4);
+    let learner = builder(&place).hold_only([]).join(peer).start().await.unwrap();
+
+    // A rename applies the list at once.
+    let session = Session::table_def().name.clone();
+    let other = "other".parse().unwrap();
+    voter.rename_table(&session, &other).await.unwrap();
+    voter.rename_table(&other, &session).await.unwrap();
+    learner.table::<Account>().unwrap().linearize().await.unwrap();
+    learner.wait_for_tables(&["session"], PATIENCE).await.unwrap();
+
+    assert_eq!(learner.table::<Session>().unwrap().count(), Ok(2));
+    assert!(matches!(learner.table::<Payment>().unwrap().count(), Err(ReadError::NoCopy(_))));
+    learner.shutdown().await;
+}
+
 async fn only_a_learner_skips_a_table(peer: &str) {
     SKIPS_PAYMENTS.store(true, Ordering::Relaxed);
     let place = NodeProcess::new(3);
@@ -172,6 +190,7 @@ async fn typed_tables_go_through_joins_copies_a_restart_and_a_restore() {
 
     // In this test, and in this order, because all nodes of the process have the same copy hook.
     hooks_apply_to_tables_that_the_cluster_lacks().await;
+    a_table_that_a_hook_asks_for_counts_as_listed(&nodes[0], &first.address).await;
     only_a_learner_skips_a_table(&first.address).await;
     futures::future::join_all(nodes.iter().map(Node::shutdown)).await;
 }

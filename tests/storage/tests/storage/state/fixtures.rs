@@ -1,6 +1,7 @@
 //! Bytes of every format, read by every build. `TABULARAFT_WRITE_FIXTURES=1` writes them again, which is right only
 //! before the release of the format.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -162,21 +163,13 @@ fn log_with_epochs() -> Log {
 
 #[test]
 fn the_epochs_of_level_4_are_read() {
-    let folder = dir().with_file_name("store-v4");
     let log = log_with_epochs();
     let model = diskless();
     log.feed(&model);
 
     let (_, batch) = log.entries.last().unwrap();
-    let snapshot_meta = model.view().snapshot_meta();
-    for (file, bytes) in [("batch.bin", batch), ("snapshot_meta.bin", &snapshot_meta)] {
-        if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
-            std::fs::create_dir_all(&folder).unwrap();
-            std::fs::write(folder.join(file), bytes).unwrap();
-        }
-        assert_eq!(std::fs::read(folder.join(file)).unwrap(), bytes[..], "{file} has changed");
-        assert_eq!(bytes[0], feature_level::EPOCHS);
-    }
+    check_level_4("batch.bin", batch);
+    check_level_4("snapshot_meta.bin", &model.view().snapshot_meta());
 
     let data = tempfile::tempdir().unwrap();
     let store = on_disk(data.path());
@@ -187,4 +180,33 @@ fn the_epochs_of_level_4_are_read() {
     assert_eq!(view.system(), model.view().system());
     assert_eq!([3, 4, 5].map(|index| view.system().epoch_at(LogIndex(index))), [1, 3, 300]);
     assert_eq!(view.last_version(), (300 << 48) + 1_800_000_000_000_000);
+}
+
+#[test]
+fn the_hold_only_lists_of_level_4_are_read() {
+    let tables = BTreeSet::from(["item".parse().unwrap(), "route".parse().unwrap()]);
+    let mut log = log_with_epochs();
+    log.append(vec![Effect::Member(MemberChange::HoldOnly { node: 2, tables: Some(tables.clone()) })]);
+    let model = diskless();
+    log.feed(&model);
+
+    let (_, batch) = log.entries.last().unwrap();
+    check_level_4("hold_only_batch.bin", batch);
+    check_level_4("hold_only_snapshot_meta.bin", &model.view().snapshot_meta());
+
+    let data = tempfile::tempdir().unwrap();
+    let store = on_disk(data.path());
+    log.feed(&store);
+    store.close().unwrap();
+    drop(store);
+    assert_eq!(on_disk(data.path()).view().system().hold_only(2), Some(&tables));
+}
+
+fn check_level_4(file: &str, bytes: &[u8]) {
+    let path = dir().with_file_name("store-v4").join(file);
+    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
+        std::fs::write(&path, bytes).unwrap();
+    }
+    assert_eq!(std::fs::read(path).unwrap(), bytes, "{file} has changed");
+    assert_eq!(bytes[0], feature_level::EPOCHS);
 }
