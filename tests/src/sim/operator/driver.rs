@@ -15,6 +15,7 @@ use super::advice;
 use super::bounds::Bounds;
 use super::deployments;
 use super::exposure::Exposure;
+use super::held_tables::{HeldTablesCheck, with_list};
 use super::kind::{NodeKind, TableKind};
 use super::records::{self, Attempt, BULK_BYTES_PER_SECOND, BULK_EVERY_MS, FAMILIES};
 use super::requests::{self, Arguments, JOB};
@@ -58,6 +59,7 @@ pub(in crate::sim) struct Operator {
     notes: Arc<Mutex<Notes>>,
     exposure: Exposure,
     bounds: Bounds,
+    held_tables: HeldTablesCheck,
     sessions: u64,
     running: Vec<(Lane, JoinHandle<Attempt>)>,
     /// The processes that have the periodic job, by machine and number of the start.
@@ -79,6 +81,7 @@ impl Operator {
             notes: Arc::new(Mutex::new(notes)),
             exposure: Exposure::default(),
             bounds: Bounds::new(swarm.write_timeout_ms()),
+            held_tables: HeldTablesCheck::default(),
             swarm,
             sessions: 0,
             running: Vec::new(),
@@ -165,6 +168,7 @@ impl Operator {
         Arguments {
             random: Random::new(self.seed, &format!("session {}", self.sessions)),
             names: machines.clone().map(|machine| machine.name.clone()).collect(),
+            with_list: with_list(stage),
             addresses: machines
                 .filter(|it| members.contains(&it.number))
                 .map(|it| it.address.to_string())
@@ -328,6 +332,10 @@ impl Operator {
             } else if table.starts_with("ram") {
                 stage.ledger.lose_ram();
             }
+        }
+        let unheld = self.held_tables.look(stage)?;
+        if unheld > 0 {
+            *notes.counts.entry("checked: unlisted table that a learner is without").or_default() += unheld;
         }
         if now_ms.is_multiple_of(BOUNDS_EVERY_MS) {
             self.bounds.look(stage)?;

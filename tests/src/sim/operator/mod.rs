@@ -9,6 +9,7 @@
 //! | `model.rs`, `exposure.rs` | which records must be there, and when the promises allow a loss |
 //! | `deployments.rs` | programs of two record versions that come and go, and their expiring records |
 //! | `bounds.rs` | what holds at each node all the time |
+//! | `held_tables.rs` | a learner with a `hold_only` list, which never holds another table |
 //! | `advice.rs` | the commands that the status names |
 
 mod advice;
@@ -17,6 +18,7 @@ mod departures;
 mod deployments;
 mod driver;
 mod exposure;
+mod held_tables;
 mod kind;
 mod model;
 mod records;
@@ -25,6 +27,7 @@ mod session;
 mod swarm;
 
 pub(super) use driver::Operator;
+pub(super) use held_tables::{hold_only_list, with_list};
 pub(super) use records::{Attempt, prepare, probe};
 pub(super) use session::Session;
 pub(super) use swarm::Swarm;

@@ -9,7 +9,8 @@ use serde_json::json;
 use tabularaft::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, ReadMode, ScanRequest, TableRef};
 use tabularaft::schema::Value;
 use tabularaft::{
-    BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions, TableDef, TableName, WriteError,
+    BackupOptions, CopyMode, Node, NodeName, OnExisting, Record, RestoreOptions, TableDef, TableName,
+    WriteError,
 };
 
 use super::model::{Doomed, Promise};
@@ -67,8 +68,13 @@ pub(super) fn table_name(family: Family, number: u64) -> TableName {
     format!("{family}{number}").parse().expect("it is a name")
 }
 
-/// Creates a table of each family. `is_mixed`: each member holds it in a random mode.
-pub(in crate::sim) async fn prepare(node: Node, is_mixed: bool, mut random: Random) -> Attempt {
+/// Creates a table of each family. `is_mixed`: each member that is not `with_list` holds it in a random mode.
+pub(in crate::sim) async fn prepare(
+    node: Node,
+    is_mixed: bool,
+    with_list: Vec<NodeName>,
+    mut random: Random,
+) -> Attempt {
     node.create_table::<Filler>().await?;
     for family in FAMILIES {
         let name = table_name(family, 0);
@@ -78,7 +84,7 @@ pub(in crate::sim) async fn prepare(node: Node, is_mixed: bool, mut random: Rand
             ..Item::table_def().clone()
         })
         .await?;
-        for member in node.members().iter().filter(|_| is_mixed) {
+        for member in node.members().iter().filter(|member| is_mixed && !with_list.contains(member)) {
             node.copy_table(&name, member, any_mode(&mut random)).await?;
         }
     }

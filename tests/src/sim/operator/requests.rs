@@ -26,6 +26,8 @@ pub(super) struct Arguments {
     pub(super) random: Random,
     /// Of all machines, members or not.
     pub(super) names: Vec<NodeName>,
+    /// The learners with a `hold_only` list.
+    pub(super) with_list: Vec<NodeName>,
     /// Of the members only: the last member of a cluster that joins another one discards its data on request.
     pub(super) addresses: Vec<String>,
 }
@@ -41,6 +43,13 @@ impl Arguments {
 
     fn name(&mut self) -> NodeName {
         self.one_of(&self.names.clone())
+    }
+
+    /// A node that may get a copy of any table.
+    fn destination(&mut self) -> NodeName {
+        let mut names = self.names.clone();
+        names.retain(|name| !self.with_list.contains(name));
+        self.one_of(&names)
     }
 
     fn address(&mut self) -> String {
@@ -175,10 +184,13 @@ pub(super) async fn about_table(session: Session, kind: TableKind, mut any: Argu
         TableKind::Rename => Ask::TableRename { table, to: other },
         TableKind::SetOption => Ask::TableSet { table, options: vec![any.option()] },
         TableKind::SetCopyMode => Ask::TableCopyMode { table, mode: any.mode() },
-        TableKind::CopyTable => {
-            Ask::CopyTable { table, to: any.name(), from: any.flag().then(|| any.name()), mode: any.mode() }
-        }
-        TableKind::MoveCopy => Ask::MoveCopy { table, from: any.name(), to: any.name() },
+        TableKind::CopyTable => Ask::CopyTable {
+            table,
+            to: any.destination(),
+            from: any.flag().then(|| any.name()),
+            mode: any.mode(),
+        },
+        TableKind::MoveCopy => Ask::MoveCopy { table, from: any.name(), to: any.destination() },
         TableKind::DeleteCopy => Ask::DeleteCopy { table, on: any.name() },
         TableKind::AddIndex => {
             Ask::IndexAdd { table, index: IndexDef { unique: any.flag(), ..IndexDef::on_field(any.field()) } }

@@ -49,6 +49,11 @@ impl Swarm {
         self.has("stalled leader", 5)
     }
 
+    /// Whether the learner, if there is one, has a `hold_only` list.
+    pub(in crate::sim) fn has_hold_only_list(&self) -> bool {
+        self.has("hold-only list", 2)
+    }
+
     pub(super) fn deploys(&self) -> bool {
         self.has("deployments", 2)
     }

@@ -14,7 +14,7 @@ use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
 use super::{LOOK_EVERY_MS, Run};
 use crate::sim::fault::Fault;
 use crate::sim::network::Host;
-use crate::sim::operator::{Attempt, Operator, Session, Swarm, prepare, probe};
+use crate::sim::operator::{Attempt, Operator, Session, Swarm, hold_only_list, prepare, probe, with_list};
 use crate::sim::random::Random;
 
 /// For how long the status must say the same to be relied on. A disk counts as hung after 5 s.
@@ -74,6 +74,10 @@ impl Run {
         if let Some(host) = swarm.diskless() {
             self.stage.world.machine(host).is_diskless = true;
         }
+        if swarm.has_hold_only_list() {
+            let world = &mut self.stage.world;
+            world.hold_only = world.learners.iter().map(|host| (*host, hold_only_list())).collect();
+        }
         self.clients.calm.store(true, Ordering::Relaxed);
         self.form()?;
         for host in self.hosts().filter(|_| swarm.uses_all_machines()) {
@@ -82,7 +86,8 @@ impl Run {
         self.operator = Some(Operator::new(self.plan.seed));
         let is_mixed = random.once_in(2);
         let modes = Random::new(self.plan.seed, "modes");
-        self.command(0, |session| prepare(session.node, is_mixed, modes))?
+        let with_list = with_list(&self.stage);
+        self.command(0, |session| prepare(session.node, is_mixed, with_list, modes))?
             .map_err(|why| format!("the tables are not created: {why}"))?;
         for condition in swarm.conditions(self.hosts().len(), self.election_ms) {
             self.stage.apply(&condition);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, simulation};
+use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, TableName, simulation};
 
 use super::clock::{Clock, note_running};
 use super::machine::Machine;
@@ -21,6 +21,8 @@ pub struct World {
     config: NodeConfig,
     /// Machines whose nodes never vote.
     pub learners: BTreeSet<Host>,
+    /// The `hold_only` lists with which some of the learners start.
+    pub hold_only: BTreeMap<Host, Vec<TableName>>,
     /// By how much the time of day is off.
     day_offset_ms: i64,
     /// By how much more the clocks of single machines are off.
@@ -39,6 +41,7 @@ impl World {
             machines,
             config,
             learners: BTreeSet::new(),
+            hold_only: BTreeMap::new(),
             day_offset_ms: 0,
             skews_ms: BTreeMap::new(),
         };
@@ -96,8 +99,12 @@ impl World {
     fn options(&self, host: Host, join: Option<Host>) -> impl FnOnce(NodeBuilder) -> NodeBuilder + use<> {
         let config = NodeConfig { voter: !self.learners.contains(&host), ..self.config.clone() };
         let peer = join.and_then(|host| self.machines.get(host)).map(|peer| peer.address.to_string());
+        let hold_only = self.hold_only.get(&host).filter(|_| !config.voter).cloned();
         |builder: NodeBuilder| {
-            let builder = builder.config(config);
+            let mut builder = builder.config(config);
+            if let Some(tables) = hold_only {
+                builder = builder.hold_only(tables);
+            }
             match peer {
                 // Only a node that was removed, or has left, has anything to lose.
                 Some(peer) => builder.join(peer).on_local_data(LocalData::Discard),
