@@ -51,7 +51,7 @@ pub use entry::position::{LogIndex, Position};
 pub use entry::request::{Decided, OpResult, RequestId, Seen};
 pub use error::StoreError;
 pub use history::{
-    Change, ChangedMember, History, HistoryEntry, HistoryError, HistoryPage, NewRow, TableEvent,
+    Change, ChangedMember, History, HistoryEntry, HistoryError, HistoryPage, HistoryScope, NewRow, TableEvent,
 };
 pub use indexes::{Duplicates, IndexBounds, IndexEntries, IndexEntry, IndexReadError, IndexState, IndexView};
 pub use options::StoreOptions;

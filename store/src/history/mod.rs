@@ -12,8 +12,10 @@ mod published;
 mod recorder;
 mod ring;
 mod saved_form;
+mod scopes;
 
 pub use change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 pub use published::{History, HistoryError, HistoryPage};
+pub use scopes::HistoryScope;
 
 pub(crate) use recorder::Recorder;

@@ -22,13 +22,20 @@ pub(super) struct NameChange {
     pub(super) to: Option<TableName>,
 }
 
-/// The changes of names, in the order of the log. Each belongs to an entry of the history, which bounds their number.
+/// The changes of names, in the order of the log. The ring bounds their number.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct NameChanges(VecDeque<NameChange>);
 
 impl NameChanges {
     pub(super) fn extend(&mut self, changes: Vec<NameChange>) {
         self.0.extend(changes);
+    }
+
+    /// The lowest log index from which on at most `count_max` changes lie before `index`.
+    pub(super) fn first_of_last(&self, count_max: usize, index: u64) -> u64 {
+        let before = self.0.partition_point(|change| change.index < index);
+        let newest_surplus = before.checked_sub(count_max + 1).and_then(|at| self.0.get(at));
+        newest_surplus.map_or(0, |change| change.index + 1)
     }
 
     pub(super) fn forget_before(&mut self, index: u64) {

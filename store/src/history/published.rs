@@ -10,6 +10,7 @@ use super::file::HistoryFile;
 use super::recorder::Staged;
 use super::ring::Ring;
 use super::saved_form::HistoryEnd;
+use super::scopes::HistoryScope;
 use crate::entry::position::{LogIndex, Position};
 use crate::options::StoreOptions;
 use crate::replicated::cluster_state::ClusterState;
@@ -90,11 +91,12 @@ impl History {
     /// the log's first entry on.
     #[must_use]
     pub fn oldest(&self, table: Option<TableId>) -> Option<LogIndex> {
-        self.lock().begin_of(table).checked_sub(1).map(LogIndex)
+        self.lock().begin_of(scope_of(table)).checked_sub(1).map(LogIndex)
     }
 
     /// At most `entries_max` entries after a position (`None`: from the log's first one), as far as they are
-    /// published. If a `table` is named, none of its changes is missing among them, or this fails.
+    /// published. If a `table` is named, they are the entries that change this table. None of its changes is missing among
+    /// them, or this fails; changes of other tables that are no longer kept do not matter.
     ///
     /// A position that this store has not reached yet gives no entries, and is checked once the store has reached
     /// it.
@@ -107,29 +109,51 @@ impl History {
         table: Option<TableId>,
         entries_max: usize,
     ) -> Result<HistoryPage, HistoryError> {
+        self.read_scope(after, scope_of(table), entries_max)
+    }
+
+    /// As [`read`](Self::read), for any scope.
+    #[doc(hidden)]
+    pub fn read_scope(
+        &self,
+        after: Option<Position>,
+        scope: HistoryScope,
+        entries_max: usize,
+    ) -> Result<HistoryPage, HistoryError> {
         if !self.is_on() {
             return Err(HistoryError::Off);
         }
-        let next = after.map_or(0, |after| after.index.saturating_add(1));
         let ring = self.lock();
-        let begin = ring.begin_of(table);
-        if next < begin {
-            return Err(HistoryError::Compacted { oldest: LogIndex(begin.saturating_sub(1)) });
-        }
-        if let Some(position) = after
-            && ring.position_at(position.index).is_some_and(|own| own != position)
-        {
-            return Err(HistoryError::Lost { position });
-        }
-        let first = ring.entries.partition_point(|(entry, _)| entry.position.index < next);
-        let entries = ring.entries.range(first..).map(|(entry, _)| Arc::clone(entry));
-        let entries: Vec<_> = entries.take(entries_max).collect();
+        let first = first_after(&ring, after, scope)?;
+        let entries = ring.entries_from(scope, first, entries_max);
         let upto = match entries.last() {
             Some(last) if entries.len() == entries_max => Some(last.position),
-            _ if next >= ring.end => after,
+            _ if first >= ring.end => after,
             _ => ring.end.checked_sub(1).and_then(|last| ring.position_at(last)),
         };
         Ok(HistoryPage { entries, upto })
+    }
+
+    /// The last position before the next change of a table or of the members. `None` unless it is known to lie beyond `after`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unchanged_until(&self, after: Option<Position>, scope: HistoryScope) -> Option<Position> {
+        if scope == HistoryScope::All {
+            return None;
+        }
+        let ring = self.lock();
+        let first = first_after(&ring, after, scope).ok()?;
+        let next_change =
+            ring.scopes.entries_from(scope, first).next().map_or(ring.end, |entry| entry.position.index);
+        ring.position_at(next_change.checked_sub(1).filter(|last| *last >= first)?)
+    }
+
+    /// Replaces `touched` by the scopes whose readers have had something new to read since the last call.
+    /// [`HistoryScope::All`] stands for the readers of every scope.
+    #[doc(hidden)]
+    pub fn take_touched(&self, touched: &mut Vec<HistoryScope>) {
+        touched.clear();
+        std::mem::swap(touched, &mut self.lock().scopes.touched);
     }
 
     /// Whether records that were read under `name` at the position may be those of another table than `table`: another table
@@ -182,6 +206,23 @@ impl History {
 
     fn lock(&self) -> MutexGuard<'_, Ring> {
         self.ring.lock()
+    }
+}
+
+fn scope_of(table: Option<TableId>) -> HistoryScope {
+    table.map_or(HistoryScope::All, HistoryScope::Table)
+}
+
+/// The log index after a position, if the ring has every change of the scope from there on.
+fn first_after(ring: &Ring, after: Option<Position>, scope: HistoryScope) -> Result<u64, HistoryError> {
+    let first = after.map_or(0, |after| after.index.saturating_add(1));
+    let begin = ring.begin_of(scope);
+    if first < begin {
+        return Err(HistoryError::Compacted { oldest: LogIndex(begin.saturating_sub(1)) });
+    }
+    match after.filter(|position| ring.position_at(position.index).is_some_and(|own| own != *position)) {
+        Some(position) => Err(HistoryError::Lost { position }),
+        None => Ok(first),
     }
 }
 

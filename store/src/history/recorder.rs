@@ -66,6 +66,11 @@ impl Recorder {
         old: Option<Row>,
     ) {
         if self.entry_bytes > self.bytes_max {
+            if let Effect::Put { table, .. } | Effect::Delete { table, .. } | Effect::Clear { table, .. } =
+                effect
+            {
+                self.skip(table, self.index);
+            }
             return;
         }
         let (def, layout) = (Arc::clone(def), Arc::clone(layout));
@@ -92,7 +97,10 @@ impl Recorder {
 
     /// The members have changed from those of `before` to those of `after`.
     pub(crate) fn member(&mut self, change: &MemberChange, before: &SystemState, after: &SystemState) {
-        let is_internal = matches!(change, MemberChange::RaiseLevel { .. } | MemberChange::RaiseEpoch { .. });
+        let is_internal = matches!(
+            change,
+            MemberChange::RaiseLevel { .. } | MemberChange::RaiseEpoch { .. } | MemberChange::HoldOnly { .. }
+        );
         if !self.on || before == after || is_internal {
             return;
         }
@@ -145,7 +153,8 @@ impl Recorder {
         }
     }
 
-    /// A change of the table in the entry at `index` is not recorded: the records have it already, or have yet to arrive.
+    /// A change of the table in the entry at `index` is not recorded: the records have it already or have yet to arrive,
+    /// or the entry is larger than the history.
     pub(crate) fn skip(&mut self, table: TableId, index: u64) {
         let begin = (table, index + 1);
         if self.on && self.staged.begins.last() != Some(&begin) {

@@ -12,6 +12,7 @@ use tabularaft_schema::{Layout, TableDef, TableId};
 use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 use super::names::NameChanges;
 use super::ring::Ring;
+use super::scopes::HistoryScope;
 use crate::data_dir::incarnation::Incarnation;
 use crate::entry::position::Position;
 use crate::replicated::member::{Member, MemberStatus};
@@ -78,7 +79,15 @@ struct SavedMember {
 
 impl SavedHistory {
     pub(super) fn of(ring: Ring, end: HistoryEnd) -> Self {
-        let Ring { entries, begin, terms, table_begins, names, .. } = ring;
+        // What is known about the time before `begin` is not saved.
+        let Ring { entries, begin, terms, scopes, mut names, .. } = ring;
+        names.forget_before(begin);
+        let table_begins = scopes.begins.into_iter().filter_map(|(scope, own_begin)| match scope {
+            HistoryScope::Table(table) if own_begin > begin => Some((table, own_begin)),
+            _ => None,
+        });
+        let table_begins = table_begins.collect();
+
         let mut encoder = ChangeEncoder::default();
         let entries = entries.iter().map(|(entry, memory_bytes)| SavedEntry {
             position: entry.position,
@@ -94,12 +103,15 @@ impl SavedHistory {
     pub(super) fn into_ring(self) -> Option<Ring> {
         let Self { end, begin, terms, table_begins, names, definitions, entries } = self;
         let decoder = ChangeDecoder::new(definitions);
-        let mut ring = Ring { begin, terms, table_begins, names, ..Ring::after(end.applied) };
+        let mut ring = Ring { begin, scopes_begin: begin, terms, names, ..Ring::after(end.applied) };
+        for (table, own_begin) in table_begins {
+            ring.scopes.begin_at(HistoryScope::Table(table), own_begin);
+        }
 
         for SavedEntry { position, memory_bytes, changes } in entries {
             let changes = changes.into_iter().map(|change| decoder.decode(change)).collect::<Option<_>>()?;
             ring.bytes = ring.bytes.checked_add(memory_bytes)?;
-            ring.entries.push_back((Arc::new(HistoryEntry { position, changes }), memory_bytes));
+            ring.push(HistoryEntry { position, changes }, memory_bytes);
         }
         (ring.begin <= ring.end).then_some(ring)
     }

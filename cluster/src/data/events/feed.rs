@@ -25,6 +25,8 @@ pub(crate) struct Feed {
     /// Weak, so that a subscriber does not keep a stopped store's files open.
     store: Weak<Store>,
     applied: watch::Receiver<u64>,
+    /// Changes only with the selector's scope: a write to another table does not wake the feed.
+    touched: watch::Receiver<()>,
     /// Finds the cluster's newest committed index; `None`: the node did not participate in Raft yet.
     read_index: Option<ReadIndex>,
     selector: Selector,
@@ -39,6 +41,8 @@ pub(crate) struct Feed {
     /// The selected changes of the first entry in `read`, by their positions in it.
     selected: VecDeque<usize>,
     ended: bool,
+    /// The last read has found nothing more. The position then passes the changes of other scopes without a further read.
+    is_caught_up: bool,
 }
 
 /// One selected change.
@@ -67,6 +71,7 @@ impl Feed {
         Self {
             store: Arc::downgrade(&replica.store),
             applied: replica.applied.clone(),
+            touched: replica.scope_signals.subscribe(selector.scope()),
             read_index: replica.read_index().cloned(),
             selector,
             system: Arc::clone(replica.store.view().system()),
@@ -75,6 +80,7 @@ impl Feed {
             read: VecDeque::new(),
             selected: VecDeque::new(),
             ended: false,
+            is_caught_up: false,
         }
     }
 
@@ -132,9 +138,10 @@ impl Feed {
     pub(crate) fn reposition(&mut self, after: Option<Position>) -> Result<(), SubscribeError> {
         let store = self.store()?;
         self.system = Arc::clone(store.view().system());
-        let page = store.history().read(after, self.selector.table(), 0);
+        let page = store.history().read_scope(after, self.selector.scope(), 0);
         page.map_err(|error| SubscribeError::of(error, ClusterPosition::new(&self.system, after)))?;
         (self.after, self.read_upto, self.ended) = (after, after, false);
+        self.is_caught_up = false;
         self.read.clear();
         self.selected.clear();
         Ok(())
@@ -142,7 +149,33 @@ impl Feed {
 
     /// The position up to which every selected change has been returned.
     pub(crate) fn position(&self) -> ClusterPosition {
-        ClusterPosition::new(&self.system, self.after)
+        match self.unchanged_until() {
+            Some((system, until)) => ClusterPosition::new(&system, Some(until)),
+            None => ClusterPosition::new(&self.system, self.after),
+        }
+    }
+
+    /// How far a feed that has caught up may move without passing a change of its scope, with the cluster as of then or later.
+    fn unchanged_until(&self) -> Option<(Arc<SystemState>, Position)> {
+        let store = self.is_caught_up.then(|| self.store.upgrade())??;
+        let until = store.history().unchanged_until(self.read_upto, self.selector.scope())?;
+        Some((Arc::clone(store.read().system()), until))
+    }
+
+    /// Moves as far as [`Self::position`] may have reported, so that the position never goes back.
+    fn pass_other_changes(&mut self) {
+        if let Some((system, until)) = self.unchanged_until() {
+            self.system = system;
+            self.after = Some(until);
+            self.read_upto = Some(until);
+        }
+        self.is_caught_up = false;
+    }
+
+    /// The error after the last entry of the replica. The feed keeps its newest position, since the store is about to close.
+    pub(super) fn stopped(&mut self) -> SubscribeError {
+        self.pass_other_changes();
+        ReadError::Stopped.into()
     }
 
     pub(crate) fn selector(&self) -> &Selector {
@@ -161,12 +194,14 @@ impl Feed {
     pub(crate) async fn next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
         loop {
             // Marked as seen before reading: an entry that is published meanwhile notifies this task again.
-            self.applied.borrow_and_update();
+            self.touched.borrow_and_update();
             let given = self.try_next()?;
             if given.is_some() || self.ended {
                 return Ok(given);
             }
-            self.applied.changed().await.map_err(|_| ReadError::Stopped)?;
+            if self.touched.changed().await.is_err() {
+                return Err(self.stopped());
+            }
         }
     }
 
@@ -178,11 +213,11 @@ impl Feed {
         Ok(())
     }
 
-    /// Resolves when an entry is applied after this call; with `false` if the replica has stopped.
+    /// Resolves when the scope is touched after this call; with `false` if the replica has stopped.
     pub(super) fn more(&self) -> impl Future<Output = bool> + Send + Sync + use<> {
-        let mut applied = self.applied.clone();
-        applied.borrow_and_update();
-        async move { applied.changed().await.is_ok() }
+        let mut touched = self.touched.clone();
+        touched.borrow_and_update();
+        async move { touched.changed().await.is_ok() }
     }
 
     /// The next change, if there is one already.
@@ -234,15 +269,16 @@ impl Feed {
 
     /// Reads more of the history. False if there is nothing more at the moment.
     fn read_on(&mut self) -> Result<bool, SubscribeError> {
+        self.pass_other_changes();
         let store = self.store()?;
-        let page = store.history().read(self.read_upto, self.selector.table(), ENTRIES_AT_ONCE);
+        let page = store.history().read_scope(self.read_upto, self.selector.scope(), ENTRIES_AT_ONCE);
         // After the page, which may hold the founding of the cluster or the beginning of an epoch.
         self.system = Arc::clone(store.read().system());
         let page = page.map_err(|error| SubscribeError::of(error, self.position()))?;
-        let progress = page.upto != self.read_upto;
+        self.is_caught_up = page.entries.is_empty();
         self.read_upto = page.upto;
         self.read = page.entries.into();
         self.select();
-        Ok(progress)
+        Ok(!self.is_caught_up)
     }
 }

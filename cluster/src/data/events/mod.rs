@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! apply ── publishes a view, appends to the store's history ──┐
-//!   │ applied index (watch)                                   │ read behind a place, a few entries at a time
+//!   │ the tables that have changed (a watch for each)         │ read behind a place, a few entries at a time
 //!   └──────────── wakes ─────────▶ Feed ◀─────────────────────┘
 //!                                   │ selected changes
 //!                     Subscription<R>, Subscription<AnyRecord>, the administrative watch
@@ -10,7 +10,8 @@
 //!
 //! Changes are not pushed to subscribers: each reads the history from its own position. So a subscriber that never
 //! reads costs nothing, and a slow one costs what it has read and not used. The history's size is the only limit;
-//! a subscriber that falls behind it gets [`SubscribeError::Compacted`].
+//! a subscriber that falls behind it gets [`SubscribeError::Compacted`]. Changes of other tables neither wake a
+//! subscriber nor make it fall behind.
 
 mod change;
 mod error;

@@ -1,7 +1,7 @@
 //! Which changes a subscriber wants.
 
 use tabularaft_schema::TableId;
-use tabularaft_store::{Change, Incarnation, IndexBounds, MemberChange, TableEvent};
+use tabularaft_store::{Change, HistoryScope, Incarnation, IndexBounds, MemberChange, TableEvent};
 
 /// A pure filter on changes.
 #[derive(Debug, Clone)]
@@ -25,6 +25,15 @@ impl Selector {
         match self {
             Selector::Table { id, .. } => Some(*id),
             Selector::Store | Selector::Members | Selector::System | Selector::LossesOf(_) => None,
+        }
+    }
+
+    /// The part of the history that holds every wanted change.
+    pub(super) fn scope(&self) -> HistoryScope {
+        match self {
+            Selector::Table { id, .. } => HistoryScope::Table(*id),
+            Selector::Members => HistoryScope::Members,
+            Selector::Store | Selector::System | Selector::LossesOf(_) => HistoryScope::All,
         }
     }
 

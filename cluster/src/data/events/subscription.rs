@@ -15,7 +15,6 @@ use super::feed::Feed;
 use super::position::ClusterPosition;
 use crate::base::runtime;
 use crate::data::ddl::record_types::InUse;
-use crate::engine::error::ReadError;
 
 /// How long a node that is behind may take to reach the position at which a subscription resumes.
 pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,6 +29,7 @@ pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 /// It belongs to one incarnation of the node: when the node stops, or joins another cluster, it ends with
 /// [`ReadError::Stopped`].
 ///
+/// [`ReadError::Stopped`]: crate::ReadError::Stopped
 /// [`Table::subscribe`]: crate::Table::subscribe
 /// [`Node::subscribe`]: crate::Node::subscribe
 /// [`NodeConfig::history_bytes`]: crate::NodeConfig::history_bytes
@@ -135,7 +135,7 @@ impl<R> Stream for Subscription<R> {
                 }
                 Ok(None) if this.feed.has_ended() => break,
                 Ok(None) if ready!(more.as_mut().poll(context)) => None,
-                Ok(None) => Some(ReadError::Stopped.into()),
+                Ok(None) => Some(this.feed.stopped()),
                 Err(error) => Some(error),
             };
             (this.more, this.has_failed) = (None, error.is_some());

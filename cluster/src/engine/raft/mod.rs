@@ -40,7 +40,7 @@ mod types;
 mod watch;
 mod wire;
 
-pub(crate) use applied::AppliedSignals;
+pub(crate) use applied::{AppliedSignals, ScopeSignals};
 #[cfg(feature = "test-hooks")]
 pub(crate) use decoders::{entry as decode_entry, message as decode_message};
 pub(crate) use force_single_voter::force;

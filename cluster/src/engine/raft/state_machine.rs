@@ -102,7 +102,7 @@ impl StateMachine {
         }
         writer.publish();
         drop(writer);
-        self.applied.send(&self.store.read(), bytes);
+        self.applied.send(&self.store, bytes);
         Ok(answers)
     }
 }
@@ -215,7 +215,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             .await
             .map_err(io::Error::other)?
             .map_err(io::Error::other)?;
-        self.applied.send_all(&self.store.view());
+        self.applied.send_all(&self.store);
         Ok(())
     }
 

@@ -19,7 +19,9 @@ use crate::base::runtime;
 use crate::base::runtimes::Tasks;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::{StartError, WriteError};
-use crate::engine::raft::{AppliedSignals, Decisions, Hearing, Leadership, Offering, RaftHandle, RaftParts};
+use crate::engine::raft::{
+    AppliedSignals, Decisions, Hearing, Leadership, Offering, RaftHandle, RaftParts, ScopeSignals,
+};
 use crate::engine::replica::crash_state::CrashState;
 use crate::engine::replica::read_index::ReadIndex;
 use crate::engine::rpc::client::Peers;
@@ -85,6 +87,7 @@ pub(crate) struct Replica {
     pub(crate) applied: watch::Receiver<u64>,
     /// See [`AppliedSignals::system`].
     pub(crate) system_applied: watch::Receiver<u64>,
+    pub(crate) scope_signals: ScopeSignals,
     /// The leader whose entries contradict what this node has applied; see `raft/divergence.rs`.
     pub(crate) contradicted_by: watch::Receiver<Option<NodeId>>,
     /// Empty while the node must not vote, see `membership/crash_rejoin.rs`.
@@ -160,6 +163,7 @@ impl Replica {
             leadership,
             applied,
             system_applied: applied_tx.system.subscribe(),
+            scope_signals: applied_tx.scopes(),
             contradicted_by,
             raft: OnceLock::new(),
             idle: Mutex::new(Some(Idle {
@@ -210,7 +214,7 @@ impl Replica {
     /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
     pub(crate) async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
         let Some(mut idle) = self.idle.lock().take() else { return Ok(false) };
-        idle.applied.send_all(&self.store.view());
+        idle.applied.send_all(&self.store);
         let activity = Arc::default();
         let parts = RaftParts {
             node: self.node(),

@@ -1,4 +1,5 @@
 mod restarts;
+mod scopes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
