@@ -43,6 +43,18 @@ pub(crate) fn limit_unacknowledged(_socket: &SockRef<'_>, _limit: Duration) -> i
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// The descriptor of a socket, and the number below which this process's descriptors must stay. `None` without such a limit.
+#[cfg(unix)]
+pub(crate) fn descriptor_and_limit(socket: &SockRef<'_>) -> Option<(u64, u64)> {
+    let descriptor = u64::try_from(std::os::fd::AsRawFd::as_raw_fd(&**socket)).ok()?;
+    Some((descriptor, rustix::process::getrlimit(rustix::process::Resource::Nofile).current?))
+}
+
+#[cfg(not(unix))]
+pub(crate) fn descriptor_and_limit(_socket: &SockRef<'_>) -> Option<(u64, u64)> {
+    None
+}
+
 /// The resident memory of this process; `None` without Linux's `/proc`.
 pub fn resident_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;

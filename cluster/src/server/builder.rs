@@ -31,7 +31,7 @@ use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
 use crate::server::contained::Contained;
-use crate::transport::{Secret, SharedSecret, TransportConfig};
+use crate::transport::{CLIENTS_MAX_DEFAULT, Seats, Secret, SharedSecret, TransportConfig};
 use tracing::Instrument;
 
 const WORKER_THREADS_MAX: usize = 256;
@@ -78,6 +78,9 @@ pub struct NodeBuilder {
 impl_debug!(NodeBuilder, name);
 
 impl NodeBuilder {
+    /// The default of [`clients_max`](Self::clients_max).
+    pub const CLIENTS_MAX_DEFAULT: u32 = CLIENTS_MAX_DEFAULT;
+
     pub(crate) fn new(name: String) -> Self {
         Self {
             name,
@@ -177,9 +180,20 @@ impl NodeBuilder {
         self
     }
 
-    /// The node is a learner that holds only these tables, and those with local content. [`Node::remote_table`] reads the others.
+    /// The node is a learner that holds only these tables, those that a copy hook asks for, and those with local content.
+    /// [`Node::remote_table`] reads the others. A name that no table has causes a warning in the log and in the status.
     pub fn hold_only(mut self, tables: impl IntoIterator<Item = TableName>) -> Self {
         self.held_tables = Some(tables.into_iter().collect());
+        self
+    }
+
+    /// How many connections of [clients](crate::remote::Client) and of service clients the node serves at once. Default 10,000.
+    /// Members and administrative requests do not count.
+    ///
+    /// Each connection takes a file descriptor. The node also refuses clients before they use up the process's limit on open
+    /// files, so raise that limit too.
+    pub fn clients_max(mut self, clients: u32) -> Self {
+        self.transport.seats = Arc::new(Seats::new(clients));
         self
     }
 

@@ -79,7 +79,7 @@ pub(crate) async fn listen(
 /// # Further addresses
 impl Node {
     /// Listens on one more address, `IP:PORT`, until the node stops. It serves the same requests as the first
-    /// address, for at most 1,024 connections. Returns the address with the real port.
+    /// address, and shares its limit on clients. Returns the address with the real port.
     ///
     /// # Errors
     ///

@@ -36,13 +36,14 @@ pub(crate) use dial::pool::{Greeting, Observer, Pool};
 pub(crate) use error::RequestError;
 pub use error::{Closed, ConnectError, TransportError};
 pub(crate) use handshake::admission::Admission;
-pub(crate) use handshake::hello::{Hello, Lane, Peer, PeerIdentity, Role};
+pub(crate) use handshake::hello::{Hello, Lane, PeerIdentity, Role};
 pub use handshake::refusal::Refusal;
 pub(crate) use handshake::secret::SharedSecret;
 pub use handshake::secret::{Secret, SecretError};
 pub(crate) use listen::listener::Listener;
 pub(crate) use listen::reply::Reply;
-pub(crate) use listen::session::{Session, SessionFactory};
+pub(crate) use listen::seats::{CLIENTS_MAX_DEFAULT, Seat, Seats};
+pub(crate) use listen::session::{Peer, Session, SessionFactory};
 pub use net::address::{check_address, split_address};
 pub(crate) use net::config::TransportConfig;
 #[cfg(any(test, feature = "test-hooks"))]

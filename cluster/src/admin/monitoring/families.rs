@@ -69,6 +69,7 @@ impl Metrics {
     pub fn families(&self) -> Vec<MetricFamily> {
         let mut all = Families::default();
         self.of_cluster(&mut all);
+        self.of_connections(&mut all);
         self.of_writes(&mut all);
         self.of_space(&mut all);
         self.of_work(&mut all);
@@ -128,10 +129,20 @@ impl Metrics {
             "The time since the member answered the leader.",
             contacts,
         );
+    }
+
+    fn of_connections(&self, all: &mut Families) {
         all.one(
             "connections_refused_total",
             "Refused connections.",
             MetricValue::Counter(self.connections_refused),
+        );
+        all.one("clients", "The connections of clients.", gauge(self.clients));
+        all.one("clients_limit", "Beyond this number clients are refused.", gauge(self.clients_limit));
+        all.one(
+            "clients_refused_total",
+            "Clients that found no room.",
+            MetricValue::Counter(self.clients_refused),
         );
     }
 

@@ -120,6 +120,12 @@ pub struct Metrics {
     pub calls_refused: u64,
     /// What large requests and answers of clients hold of the node's budget for them.
     pub request_memory_bytes: u64,
+    /// The connections of clients that this node serves at its own port.
+    pub clients: u64,
+    /// The setting `clients_max`.
+    pub clients_limit: u64,
+    /// The connections of clients that this node has refused because of that setting, or of its limit on open files.
+    pub clients_refused: u64,
 }
 
 /// Writes by their outcome.
@@ -210,6 +216,9 @@ pub(super) fn of(node: &NodeShared) -> Metrics {
         calls_failed: counters.calls_failed.get(),
         calls_refused: counters.calls_refused.get(),
         request_memory_bytes: node.transport.budget.used_bytes() as u64,
+        clients: node.transport.seats.clients().into(),
+        clients_limit: node.transport.seats.clients_max.into(),
+        clients_refused: node.transport.seats.refused.get(),
         ..replica.map(|replica| of_replica(node, &replica)).unwrap_or_default()
     }
 }

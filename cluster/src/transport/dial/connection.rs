@@ -130,6 +130,15 @@ impl Connection {
     ///
     /// Safe: a request whose start was dropped is not sent.
     pub(crate) async fn start(&self, payload: Bytes, order: Order) -> Result<PendingCall, RequestError> {
+        self.start_request(payload, order, false).await
+    }
+
+    async fn start_request(
+        &self,
+        payload: Bytes,
+        order: Order,
+        parks: bool,
+    ) -> Result<PendingCall, RequestError> {
         let (bytes, limit) = (payload.len(), self.link.message_bytes_max);
         if bytes > limit {
             return Err(RequestError::TooLarge { bytes, limit });
@@ -140,9 +149,9 @@ impl Connection {
             let _queued = QueuedCaller::take(&waiters.queueing);
             let _first = waiters.first_in_line.lock().await;
             self.link.calls.outbox.room(room).await;
-            return self.link.calls.begin(payload, order);
+            return self.link.calls.begin(payload, order, parks);
         }
-        self.link.calls.begin(payload, order)
+        self.link.calls.begin(payload, order, parks)
     }
 
     /// Sends a request and waits for its reply until `deadline`.
@@ -155,8 +164,18 @@ impl Connection {
     ///
     /// A dropped call may or may not have been sent.
     pub(crate) async fn call(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, RequestError> {
+        self.exchange(payload, deadline, false).await
+    }
+
+    /// As [`Self::call`], for a request that waits at the peer for an event. It takes no room from other requests.
+    pub(crate) async fn poll(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, RequestError> {
+        self.exchange(payload, deadline, true).await
+    }
+
+    async fn exchange(&self, payload: Bytes, deadline: Instant, parks: bool) -> Result<Bytes, RequestError> {
         let began = runtime::now();
-        let Some(started) = runtime::until(deadline, self.start(payload, Order::Kept)).await else {
+        let Some(started) = runtime::until(deadline, self.start_request(payload, Order::Kept, parks)).await
+        else {
             return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: runtime::now() - began }));
         };
         let peer = || self.addr().to_owned();

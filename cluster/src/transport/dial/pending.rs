@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use crate::transport::error::NotSentWhy;
 use crate::transport::handshake::refusal::CallRefusal;
 use crate::transport::wire::frame::{Frame, FrameKind};
-use crate::transport::wire::outbox::{Order, Outbox};
+use crate::transport::wire::outbox::{Order, Outbox, Parked};
 use crate::transport::wire::parts::Incoming;
 use crate::transport::wire::reader::FrameReader;
 use crate::transport::{Closed, RequestError};
@@ -29,7 +29,13 @@ pub(crate) struct Calls {
 struct Waiting {
     /// Ids rise by one and are never used twice on a connection.
     last_id: u64,
-    callers: HashMap<u64, oneshot::Sender<Result<Bytes, RequestError>>>,
+    callers: HashMap<u64, Caller>,
+}
+
+struct Caller {
+    reply: oneshot::Sender<Result<Bytes, RequestError>>,
+    /// A request stays parked until its reply arrives, even if the caller has gone away.
+    _parked: Option<Parked>,
 }
 
 /// The future reply to a started call. Dropping it does not cancel the request.
@@ -55,15 +61,21 @@ impl Calls {
 
     /// Queues a request. The caller is registered before the request can be sent, and both happen under one lock, so
     /// ids are queued in order.
-    pub(crate) fn begin(&self, payload: Bytes, order: Order) -> Result<PendingCall, RequestError> {
+    pub(crate) fn begin(
+        &self,
+        payload: Bytes,
+        order: Order,
+        parks: bool,
+    ) -> Result<PendingCall, RequestError> {
         let (sender, reply) = oneshot::channel();
         let mut waiting = self.waiting.lock();
         let id = waiting.last_id + 1;
         let request = Frame { kind: FrameKind::Request, id, payload };
+        let parked = parks.then(|| self.outbox.park());
         self.outbox.asked(0);
         self.outbox.push(request, order).map_err(|why| self.not_sent(NotSentWhy::Closed(why)))?;
         waiting.last_id = id;
-        waiting.callers.insert(id, sender);
+        waiting.callers.insert(id, Caller { reply: sender, _parked: parked });
         Ok(PendingCall { reply, addr: Arc::clone(&self.addr) })
     }
 
@@ -92,7 +104,7 @@ impl Calls {
             caller.ok_or(Closed::Damaged { what: "a reply to a request that does not wait for one" })?;
         self.outbox.answered(1);
         // A caller that has gone away does not want the reply.
-        let _ = caller.send(result);
+        let _ = caller.reply.send(result);
         Ok(())
     }
 
@@ -112,7 +124,7 @@ impl Calls {
             } else {
                 self.not_sent(NotSentWhy::Closed(why.clone()))
             };
-            let _ = caller.send(Err(error));
+            let _ = caller.reply.send(Err(error));
         }
     }
 }

@@ -1,7 +1,6 @@
 //! The messages with which the two sides of a connection introduce themselves.
 
 use std::fmt;
-use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
@@ -101,30 +100,5 @@ impl fmt::Display for Lane {
             Self::Probes => "probes",
             Self::Services => "services",
         })
-    }
-}
-
-/// The other side of an accepted connection, as the service sees it.
-#[derive(Clone, Debug)]
-pub(crate) struct Peer {
-    /// Who it is.
-    pub(crate) identity: PeerIdentity,
-    /// The id of the cluster that it expects this node to belong to; `None` if it does not know one.
-    pub(crate) cluster_id: Option<u128>,
-    /// Whether it connected as a member or as a client.
-    pub(crate) role: Role,
-    /// What the connection is for.
-    pub(crate) lane: Lane,
-    /// Where its end of the connection is.
-    pub(crate) remote: SocketAddr,
-}
-
-impl Peer {
-    /// Its name and host, for the log.
-    pub(crate) fn label(&self) -> String {
-        match &self.identity.name {
-            Some(name) => format!("{name} at {}", self.remote.ip()),
-            None => self.remote.ip().to_string(),
-        }
     }
 }

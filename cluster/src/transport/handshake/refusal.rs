@@ -85,8 +85,11 @@ pub enum Refusal {
         /// The address of the node that has it.
         by: String,
     },
-    /// The node serves as many connections as it may.
-    #[error("the node serves {limit} connections already, and takes no more")]
+    /// The node serves as many clients as it may.
+    #[error(
+        "the node serves {limit} clients already, and takes no more; raise its setting clients_max, or its limit on \
+         open files"
+    )]
     Busy {
         /// The limit.
         limit: usize,

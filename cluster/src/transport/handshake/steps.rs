@@ -13,24 +13,22 @@
 //! Persistent: a step is `tag u8 | length u16 LE | body`; tag 1 is a key message, tag 2 a refusal (postcard).
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::hello::Accepted;
 use super::noise;
 use crate::base::runtime;
 use crate::transport::error::HandshakeError;
 use crate::transport::listen::newcomers::{Slot, Stage};
-use crate::transport::net::socket::{self, Stream};
+use crate::transport::net::socket::{self, Inbound, Stream};
 use crate::transport::wire::frame::{Frame, FrameKind};
 use crate::transport::wire::preamble::Preamble;
 use crate::transport::wire::reader::FrameReader;
 use crate::transport::wire::record::{Opener, Protection, Sealer};
 use crate::transport::wire::writer::FrameWriter;
-use crate::transport::{Admission, Closed, ConnectError, Hello, Refusal, Secret, TransportConfig};
+use crate::transport::{Admission, Closed, ConnectError, Hello, Refusal, Seat, Secret, TransportConfig};
 
 const STEP_KEY: u8 = 1;
 const STEP_REFUSAL: u8 = 2;
@@ -72,8 +70,7 @@ pub(crate) struct Arrival {
     pub(crate) accepted: Accepted,
     /// The fingerprint of the secret that it has proven.
     pub(crate) proven: Option<String>,
-    /// Its permit among the connections of the listener; released when dropped.
-    pub(crate) permit: OwnedSemaphorePermit,
+    pub(crate) seat: Seat,
 }
 
 /// Does the dialer's part on a fresh socket.
@@ -159,7 +156,7 @@ pub(crate) async fn accept(
     mut stream: Stream,
     config: &TransportConfig,
     admission: &dyn Admission,
-    permits: &Arc<Semaphore>,
+    inbound: Inbound,
     slot: &Slot,
 ) -> Result<Arrival, HandshakeError> {
     let (protection, proven) = match secure(&mut stream, config, slot).await {
@@ -174,11 +171,11 @@ pub(crate) async fn accept(
     };
     let mut halves = Halves::new(stream, protection, config.stall_timeout);
     let first = halves.reader.next().await.map_err(HandshakeError::Broken)?;
-    match decide(&first, config, admission, permits) {
-        Ok((hello, accepted, permit)) => {
+    match decide(&first, config, admission, inbound) {
+        Ok((hello, accepted, seat)) => {
             let answer = Frame::control(FrameKind::Accepted, encode(&accepted));
             halves.writer.send(&answer).await.map_err(broken)?;
-            Ok(Arrival { halves, hello, accepted, proven, permit })
+            Ok(Arrival { halves, hello, accepted, proven, seat })
         }
         Err(refusal) => {
             let _ = halves.writer.send(&Frame::control(FrameKind::Refused, encode(&refusal))).await;
@@ -230,8 +227,8 @@ fn decide(
     first: &Frame,
     config: &TransportConfig,
     admission: &dyn Admission,
-    permits: &Arc<Semaphore>,
-) -> Result<(Hello, Accepted, OwnedSemaphorePermit), Refusal> {
+    inbound: Inbound,
+) -> Result<(Hello, Accepted, Seat), Refusal> {
     if first.kind != FrameKind::Hello {
         return Err(Refusal::NotOurProtocol);
     }
@@ -243,9 +240,9 @@ fn decide(
         return Err(Refusal::WrongNode { wanted, actual: accepted.identity.node_id });
     }
     admission.admit(&hello)?;
-    let busy = |_| Refusal::Busy { limit: config.max_connections };
-    let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
-    Ok((hello, accepted, permit))
+    let seat =
+        Seat::take(&config.seats, &config.known_addresses, &hello, inbound.remote.ip(), inbound.files)?;
+    Ok((hello, accepted, seat))
 }
 
 /// Why two sides with these preambles cannot talk; `None` if they can.

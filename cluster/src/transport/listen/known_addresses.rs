@@ -8,7 +8,8 @@ use parking_lot::Mutex;
 /// How many addresses are remembered: those noted last.
 const ADDRESSES_MAX: usize = 1_024;
 
-/// The addresses that this node has dialed (those of members), and those from which a peer has proven the secret.
+/// The addresses that this node has dialed (those of members), and those from which a member or an operator has
+/// connected. Thousands of clients would displace these addresses, so theirs are left out.
 #[derive(Debug, Default)]
 pub(crate) struct KnownAddresses {
     noted: Mutex<Noted>,

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::Semaphore;
 use tokio::sync::oneshot;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -20,7 +19,7 @@ use super::served;
 use crate::base::runtime;
 use crate::transport::error::HandshakeError;
 use crate::transport::handshake::steps::{self, Arrival};
-use crate::transport::net::socket::{self, Acceptor, Stream};
+use crate::transport::net::socket::{self, Acceptor, Inbound, Stream};
 use crate::transport::{Admission, Closed, Hello, Lane, SessionFactory, TransportConfig, TransportError};
 
 /// The pause after a failed accept, as when the process has no file descriptors left; it doubles up to the maximum.
@@ -51,8 +50,6 @@ struct Shared {
     config: TransportConfig,
     admission: Arc<dyn Admission>,
     service: Arc<dyn SessionFactory>,
-    /// One permit for each connection that may be served.
-    permits: Arc<Semaphore>,
     newcomers: Newcomers,
     /// Limits the log lines about rejected peers, by address.
     rejected: FaultLog,
@@ -77,17 +74,14 @@ impl Listener {
         let socket = socket::listen(addr, &config).await?;
         let addr =
             socket.local_addr().map_err(|error| TransportError::Bind { listen: addr.to_owned(), error })?;
-        let permits = Arc::new(Semaphore::new(config.max_connections));
         let orders = watch::Sender::new(Orders::default());
-        let newcomers = Newcomers::new(config.max_handshakes, Arc::clone(&config.known_addresses));
-        let shared = Arc::new(Shared {
-            newcomers,
-            config,
-            admission,
-            service,
-            permits,
-            rejected: FaultLog::default(),
-        });
+        let newcomers = Newcomers::new(
+            config.seats.clients_max as usize,
+            config.max_handshakes,
+            Arc::clone(&config.known_addresses),
+        );
+        let shared =
+            Arc::new(Shared { newcomers, config, admission, service, rejected: FaultLog::default() });
         let runtimes = shared.config.runtimes.clone();
         let accepting =
             accept_all(socket, shared, orders.subscribe()).instrument(info_span!("listener", %addr));
@@ -141,11 +135,11 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
             }
             // Accepts without waiting for a free slot: a full kernel backlog would keep members out.
             accepted = socket.accept() => match accepted {
-                Ok((stream, remote)) => {
+                Ok((stream, inbound)) => {
                     backoff.reset();
-                    let span = debug_span!("peer", %remote);
-                    let newcomer = shared.newcomers.admit(remote.ip());
-                    let connection = serve_socket(stream, remote, Arc::clone(&shared), newcomer, orders.clone());
+                    let span = debug_span!("peer", remote = %inbound.remote);
+                    let newcomer = shared.newcomers.admit(inbound.remote.ip(), inbound.files);
+                    let connection = serve_socket(stream, inbound, Arc::clone(&shared), newcomer, orders.clone());
                     shared.config.runtimes.own.spawn_in(&mut connections, connection.instrument(span));
                 }
                 Err(error) => {
@@ -163,24 +157,24 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
 /// Serves one accepted socket, from its handshake to its end.
 async fn serve_socket(
     stream: Stream,
-    remote: SocketAddr,
+    inbound: Inbound,
     shared: Arc<Shared>,
     (slot, displaced): (Slot, Displaced),
     orders: watch::Receiver<Orders>,
 ) {
+    let remote = inbound.remote;
     let generation = orders.borrow().generation;
     let mut until = orders.clone();
     // All arms may be dropped anywhere: no request has been accepted yet.
     let arrival = tokio::select! {
         biased;
-        result = shake_hands(stream, &shared, &slot) => result,
+        result = shake_hands(stream, inbound, &shared, &slot) => result,
         () = ordered_to_end(&mut until, generation) => return,
         _ = displaced => Err(HandshakeError::Displaced { slots: shared.config.max_handshakes }),
     };
     drop(slot);
     match arrival {
         Ok(arrival) => {
-            shared.config.known_addresses.note(remote.ip());
             let (hello, proven) = (arrival.hello.clone(), arrival.proven.clone());
             // Both arms only wait, so that either may be dropped.
             let changed = orders.clone();
@@ -228,9 +222,14 @@ async fn serve_calls(
     }
 }
 
-async fn shake_hands(stream: Stream, shared: &Shared, slot: &Slot) -> Result<Arrival, HandshakeError> {
+async fn shake_hands(
+    stream: Stream,
+    inbound: Inbound,
+    shared: &Shared,
+    slot: &Slot,
+) -> Result<Arrival, HandshakeError> {
     let config = &shared.config;
-    let handshake = steps::accept(stream, config, shared.admission.as_ref(), &shared.permits, slot);
+    let handshake = steps::accept(stream, config, shared.admission.as_ref(), inbound, slot);
     let timed_out = HandshakeError::TimedOut { after: config.handshake_timeout };
     runtime::within(config.handshake_timeout, handshake).await.unwrap_or(Err(timed_out))
 }

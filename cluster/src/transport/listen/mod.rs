@@ -5,5 +5,6 @@ pub(crate) mod listener;
 pub(crate) mod metered;
 pub(crate) mod newcomers;
 pub(crate) mod reply;
+pub(crate) mod seats;
 pub(crate) mod served;
 pub(crate) mod session;

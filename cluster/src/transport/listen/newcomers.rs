@@ -1,5 +1,8 @@
 //! Accepted connections that have not proven the secret. Anyone can open them, so a flood must not affect members:
 //! their addresses have slots of their own, and a newcomer that finds no free slot displaces another.
+//!
+//! All clients of a node may dial at the same moment. So that they displace neither each other nor a member, there are first
+//! as many common slots as the node may have clients, as far as the open files allow.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -11,6 +14,7 @@ use tokio::sync::oneshot;
 
 use super::known_addresses::KnownAddresses;
 use crate::base::runtime;
+use crate::transport::net::open_files::OpenFiles;
 
 /// A newcomer that has waited this long has had its chance to authenticate. Among those the newest loses its slot
 /// first: a flood displaces itself, and slow dialers that connected before it keep their slots.
@@ -31,6 +35,8 @@ pub(crate) enum Stage {
 #[derive(Debug)]
 pub(crate) struct Newcomers {
     known: Arc<KnownAddresses>,
+    /// No newcomer displaces another from these slots.
+    common: Arc<Slots>,
     members: Arc<Slots>,
     others: Arc<Slots>,
 }
@@ -68,24 +74,33 @@ pub(crate) struct Slot {
 pub(crate) type Displaced = oneshot::Receiver<()>;
 
 impl Newcomers {
-    /// `limit` slots for each kind of address.
-    pub(crate) fn new(limit: usize, known: Arc<KnownAddresses>) -> Self {
-        let slots = || Arc::new(Slots { limit: limit.max(1), taken: Mutex::default() });
-        Self { known, members: slots(), others: slots() }
+    /// `common` slots for all, and beyond them `limit` slots for each kind of address.
+    pub(crate) fn new(common: usize, limit: usize, known: Arc<KnownAddresses>) -> Self {
+        let slots = |limit| Arc::new(Slots { limit, taken: Mutex::default() });
+        Self { known, common: slots(common), members: slots(limit), others: slots(limit) }
     }
 
-    /// A slot for a newcomer from this address; never waits.
-    pub(crate) fn admit(&self, from: IpAddr) -> (Slot, Displaced) {
-        let slots = if self.known.contains(from) { &self.members } else { &self.others };
-        let (number, displaced) = slots.taken.lock().add(runtime::now(), slots.limit);
+    /// A slot for a newcomer from this address; never waits. Only the task that accepts calls this.
+    pub(crate) fn admit(&self, from: IpAddr, files: OpenFiles) -> (Slot, Displaced) {
+        let fits_in_common =
+            !files.is_in_reserve() && self.common.taken.lock().by_number.len() < self.common.limit;
+        let (slots, limit) = if fits_in_common {
+            (&self.common, self.common.limit)
+        } else {
+            let slots = if self.known.contains(from) { &self.members } else { &self.others };
+            (slots, files.share_of_reserve(slots.limit))
+        };
+        let (number, displaced) = slots.taken.lock().add(runtime::now(), limit);
         (Slot { slots: Arc::clone(slots), number }, displaced)
     }
 
-    /// Displaces one newcomer, from a member's address only if there is no other. Called when accepting fails, as
+    /// Displaces one newcomer, from the slots of members only if there is no other. Called when accepting fails, as
     /// when the process has no file descriptors left.
     pub(crate) fn displace_one(&self) {
-        if !self.others.taken.lock().displace(runtime::now()) {
-            self.members.taken.lock().displace(runtime::now());
+        for slots in [&self.others, &self.common, &self.members] {
+            if slots.taken.lock().displace(runtime::now()) {
+                return;
+            }
         }
     }
 }
@@ -165,14 +180,28 @@ mod tests {
         assert_eq!(left(&[0, 1, 2, 3, 4, 5], stage_of), [2, 4, 5, 6]);
     }
 
+    #[test]
+    fn as_many_dialers_as_there_may_be_clients_displace_nobody_unless_files_are_short() {
+        let displaced_among = |count: usize, files| {
+            let newcomers = Newcomers::new(100, LIMIT, Arc::default());
+            let mut all: Vec<_> =
+                (0..count).map(|_| newcomers.admit(IpAddr::from([10, 0, 0, 2]), files)).collect();
+            let outcomes = all.iter_mut().map(|(_, displaced)| displaced.try_recv());
+            outcomes.filter(|outcome| *outcome == Err(oneshot::error::TryRecvError::Closed)).count()
+        };
+        assert_eq!(displaced_among(100 + LIMIT, OpenFiles::UNLIMITED), 0);
+        assert_eq!(displaced_among(110 + LIMIT, OpenFiles::UNLIMITED), 10);
+        assert_eq!(displaced_among(100, OpenFiles { descriptor: 30, limit: 32 }), 98);
+    }
+
     #[tokio::test]
     async fn strangers_take_no_slots_of_members() {
         let (member, stranger) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
         let known = Arc::new(KnownAddresses::default());
         known.note(member);
-        let newcomers = Newcomers::new(LIMIT, known);
-        let (of_member, mut displaced) = newcomers.admit(member);
-        let others: Vec<_> = (0..100).map(|_| newcomers.admit(stranger)).collect();
+        let newcomers = Newcomers::new(0, LIMIT, known);
+        let (of_member, mut displaced) = newcomers.admit(member, OpenFiles::UNLIMITED);
+        let others: Vec<_> = (0..100).map(|_| newcomers.admit(stranger, OpenFiles::UNLIMITED)).collect();
         assert!(displaced.try_recv().is_err_and(|why| why == oneshot::error::TryRecvError::Empty));
         assert_eq!(newcomers.others.taken.lock().by_number.len(), LIMIT);
         for (_slot, displaced) in others.into_iter().take(100 - LIMIT) {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::base::budget::Share;
 use crate::transport::handshake::refusal::CallRefusal;
 use crate::transport::wire::frame::{Frame, FrameKind};
-use crate::transport::wire::outbox::{Order, Outbox};
+use crate::transport::wire::outbox::{Order, Outbox, Parked};
 
 /// The way back to the caller of one request. It may be moved anywhere and used at any time, in any order.
 ///
@@ -23,13 +23,19 @@ pub(crate) struct Reply {
     message_bytes_max: usize,
     /// What the request of a client holds of the budget.
     pub(super) share: Option<Share>,
+    parked: Option<Parked>,
 }
 
 impl Reply {
     /// The way back to the caller of a request of `request_bytes` bytes.
     pub(crate) fn new(outbox: Arc<Outbox>, id: u64, request_bytes: usize, message_bytes_max: usize) -> Self {
         outbox.asked(request_bytes);
-        Self { outbox: Some(outbox), id, request_bytes, message_bytes_max, share: None }
+        Self { outbox: Some(outbox), id, request_bytes, message_bytes_max, share: None, parked: None }
+    }
+
+    /// The request may wait for a long time, so it does not count against the connection's limit on unanswered requests.
+    pub(crate) fn park(&mut self) {
+        self.parked = self.outbox.as_ref().map(Outbox::park);
     }
 
     /// Answers the request. Never blocks; when the connection has ended, the reply is dropped.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use tracing::Instrument;
 
 use crate::base::handover::chained;
+use crate::base::runtime;
 use crate::transport::handshake::hello::Lane;
 use crate::transport::handshake::steps::{Arrival, Halves};
 use crate::transport::listen::metered::Metered;
@@ -18,7 +19,7 @@ use crate::transport::wire::reader::FrameReader;
 use crate::transport::wire::writer::Side;
 use crate::transport::{Closed, Peer, Reply, Role, Session, SessionFactory, TransportConfig};
 
-/// Serves an admitted dialer until it disconnects or `ordered_to_end` is ready.
+/// Serves an admitted dialer until it disconnects, loses its seat, or `ordered_to_end` is ready.
 pub(crate) async fn serve(
     arrival: Arrival,
     remote: SocketAddr,
@@ -26,7 +27,8 @@ pub(crate) async fn serve(
     config: &TransportConfig,
     ordered_to_end: impl Future<Output = ()>,
 ) {
-    let Arrival { halves: Halves { mut reader, writer }, hello, accepted, permit, .. } = arrival;
+    let Arrival { halves: Halves { mut reader, writer }, hello, accepted, seat, .. } = arrival;
+    let seat = Arc::new(seat);
     let config = &if hello.lane == Lane::Services { config.for_services() } else { config.clone() };
     let gate = Gate::new(config, &hello.from, &accepted.identity, false);
     reader.open_up(gate);
@@ -41,13 +43,14 @@ pub(crate) async fn serve(
         role: hello.role,
         lane: hello.lane,
         remote,
+        seat: Arc::clone(&seat),
     });
     // The connection is over when any arm is ready, so it does not matter where the others are dropped.
     let why = tokio::select! {
         biased;
         why = take_requests(&mut reader, session.as_mut(), &outbox, config, metered) => outbox.close(why),
         why = outbox.closed() => why,
-        () = ordered_to_end => {
+        _ = runtime::unless(seat.lost(), ordered_to_end) => {
             outbox.finish();
             Closed::Here
         }
@@ -55,7 +58,6 @@ pub(crate) async fn serve(
     tracing::debug!(%why, "connection ended");
     session.closed(&why);
     let _ = writer.await;
-    drop(permit);
 }
 
 /// Hands requests to the session in the order in which they come, as long as not too many are unanswered.

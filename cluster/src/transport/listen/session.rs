@@ -1,8 +1,38 @@
 //! What a node does with the requests of its peers.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
+
 use bytes::Bytes;
 
-use crate::transport::{Closed, Peer, Reply};
+use crate::transport::{Closed, Lane, PeerIdentity, Reply, Role, Seat};
+
+/// The other side of an accepted connection, as the service sees it.
+#[derive(Clone, Debug)]
+pub(crate) struct Peer {
+    /// Who it is.
+    pub(crate) identity: PeerIdentity,
+    /// The id of the cluster that it expects this node to belong to; `None` if it does not know one.
+    pub(crate) cluster_id: Option<u128>,
+    /// Whether it connected as a member or as a client.
+    pub(crate) role: Role,
+    /// What the connection is for.
+    pub(crate) lane: Lane,
+    /// Where its end of the connection is.
+    pub(crate) remote: SocketAddr,
+    /// What it counts as among the connections of this node.
+    pub(crate) seat: Arc<Seat>,
+}
+
+impl Peer {
+    /// Its name and host, for the log.
+    pub(crate) fn label(&self) -> String {
+        match &self.identity.name {
+            Some(name) => format!("{name} at {}", self.remote.ip()),
+            None => self.remote.ip().to_string(),
+        }
+    }
+}
 
 /// Makes a [`Session`] for each accepted connection.
 pub(crate) trait SessionFactory: Send + Sync + 'static {

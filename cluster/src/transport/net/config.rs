@@ -15,6 +15,7 @@ use crate::base::runtimes::Runtimes;
 use crate::transport::Links;
 use crate::transport::handshake::secret::SharedSecret;
 use crate::transport::listen::known_addresses::KnownAddresses;
+use crate::transport::{CLIENTS_MAX_DEFAULT, Seats};
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
 /// Nothing that a node sends to others, or appends to its log, may be larger.
@@ -40,7 +41,7 @@ pub(crate) struct TransportConfig {
     /// False: only replies count for `unanswered_bytes`. Default: true.
     pub(crate) counts_requests: bool,
     /// How many requests of one connection may be without a reply; beyond it the client waits before it sends, and
-    /// the server stops reading. Default: 4,096.
+    /// the server stops reading. Parked requests do not count. Default: 4,096.
     pub(crate) max_unanswered: usize,
     /// How long the TCP connection may take, once the name is resolved. Default: 5 s.
     pub(crate) connect_timeout: Duration,
@@ -52,10 +53,10 @@ pub(crate) struct TransportConfig {
     pub(crate) stall_timeout: Duration,
     /// How long the closing side waits until what it has queued is written. Default: 1 s.
     pub(crate) close_timeout: Duration,
-    /// How many connections a listener serves at once. Default: 1,024.
-    pub(crate) max_connections: usize,
-    /// How many connections of a listener may be in the handshake at once, counted separately for addresses of
-    /// members and for all others. A further one displaces one of them, preferably one that has sent nothing yet
+    /// The connections of clients and operators, and their limit. Clones of this configuration share them.
+    pub(crate) seats: Arc<Seats>,
+    /// How many connections of a listener may be in the handshake at once beyond `clients_max`, counted separately for
+    /// addresses of members and for all others. A further one displaces one of them, preferably one that has sent nothing yet
     /// or has not proven the secret. Default: 256.
     pub(crate) max_handshakes: usize,
     /// The wait before a failed address is dialed again; doubles with each failure. Default: 20 ms.
@@ -112,7 +113,7 @@ impl Default for TransportConfig {
             proof_timeout: Duration::from_secs(2),
             stall_timeout: Duration::from_secs(10),
             close_timeout: Duration::from_secs(1),
-            max_connections: 1024,
+            seats: Arc::new(Seats::new(CLIENTS_MAX_DEFAULT)),
             max_handshakes: 256,
             backoff_initial: Duration::from_millis(20),
             backoff_max: Duration::from_secs(1),

@@ -12,4 +12,5 @@ pub(crate) mod links;
     allow(unreachable_pub, reason = "a simulation brings its own network")
 )]
 pub(crate) mod network;
+pub(crate) mod open_files;
 pub(crate) mod socket;

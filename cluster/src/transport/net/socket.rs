@@ -10,6 +10,7 @@ use tokio::{
 };
 
 use super::network::{Accept, ByteStream};
+use super::open_files::OpenFiles;
 use crate::base::system;
 use crate::transport::{TransportConfig, TransportError};
 
@@ -25,6 +26,10 @@ const KEEPALIVE_PROBES: u32 = 3;
 /// retransmits after pauses that double, and a link that was down for a minute might be unusable for another
 /// minute after it is restored.
 const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(5);
+
+/// How many dialers may wait to be accepted. A dialer that finds this queue full tries again only after a second or more, and
+/// all clients of a node that has stopped dial the next node at once.
+const BACKLOG: i32 = 4_096;
 
 /// A connected socket.
 pub(crate) type Stream = tokio::io::Join<ReadHalf, WriteHalf>;
@@ -45,6 +50,13 @@ impl<T: AsyncWrite + Any + Send + Unpin> Sink for T {}
 pub(crate) enum Acceptor {
     Tcp(TcpListener),
     Simulated(Box<dyn Accept>, SocketAddr),
+}
+
+/// Where an accepted socket comes from, and what it takes of the process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Inbound {
+    pub(crate) remote: SocketAddr,
+    pub(crate) files: OpenFiles,
 }
 
 /// All addresses that `addr` (host and port) resolves to.
@@ -78,7 +90,10 @@ pub(crate) async fn listen(addr: &str, config: &TransportConfig) -> Result<Accep
     if let (Some(network), Some(target)) = (&config.network, targets.first()) {
         return network.listen(*target).map(|accept| Acceptor::Simulated(accept, *target)).map_err(refused);
     }
-    TcpListener::bind(targets.as_slice()).await.map(Acceptor::Tcp).map_err(refused)
+    let listener = TcpListener::bind(targets.as_slice()).await.map_err(refused)?;
+    // A system that does not lengthen the queue of a listening socket keeps the usual length.
+    let _ = SockRef::from(&listener).listen(BACKLOG);
+    Ok(Acceptor::Tcp(listener))
 }
 
 /// Small frames are sent at once. A machine that lost its power cannot close its sockets, so it is detected by
@@ -111,17 +126,19 @@ impl Acceptor {
         }
     }
 
-    /// Waits for the next connection, and returns it with the dialer's address.
-    pub(crate) async fn accept(&self) -> io::Result<(Stream, SocketAddr)> {
+    /// Waits for the next connection.
+    pub(crate) async fn accept(&self) -> io::Result<(Stream, Inbound)> {
         match self {
             Self::Tcp(listener) => {
                 let (stream, remote) = listener.accept().await?;
                 tune(&SockRef::from(&stream));
-                Ok((tcp_stream(stream), remote))
+                let files = system::descriptor_and_limit(&SockRef::from(&stream))
+                    .map_or(OpenFiles::UNLIMITED, |(descriptor, limit)| OpenFiles { descriptor, limit });
+                Ok((tcp_stream(stream), Inbound { remote, files }))
             }
             Self::Simulated(accept, _) => {
                 let (stream, remote) = accept.accept().await?;
-                Ok((simulated_stream(stream), remote))
+                Ok((simulated_stream(stream), Inbound { remote, files: OpenFiles::UNLIMITED }))
             }
         }
     }

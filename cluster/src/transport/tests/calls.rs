@@ -150,3 +150,26 @@ async fn more_bytes_than_the_queue_takes_flow_through_a_slow_reader_without_loss
     });
     soon("all replies", futures::future::join_all(calls)).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parked_requests_take_no_room_from_others_even_after_their_callers_have_gone() {
+    let config = TransportConfig { max_unanswered: 2, ..TransportConfig::default() };
+    let (parked, mut polls) = mpsc::channel(QUEUE);
+    let server = Server::start(config.clone(), move |payload, mut reply| {
+        if payload == "poll" {
+            reply.park();
+            assert!(parked.try_send(reply).is_ok());
+        } else {
+            reply.send(payload);
+        }
+    })
+    .await;
+    let connection = server.connect(&config).await;
+
+    let mut unanswered = Vec::new();
+    for _ in 0..10 {
+        assert!(connection.poll("poll".into(), deadline()).now_or_never().is_none());
+        unanswered.push(soon("a poll", polls.recv()).await);
+    }
+    assert_eq!(call(&connection, "read").await.unwrap(), "read");
+}

@@ -173,21 +173,27 @@ async fn a_dialer_that_wants_another_node_learns_which_node_this_is() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_listener_says_so_and_has_room_again_when_a_connection_ends() {
-    let config = TransportConfig { max_connections: 1, ..with(&secret()) };
+async fn a_full_listener_refuses_only_clients_and_has_room_again_when_a_client_leaves() {
+    let config = TransportConfig { seats: Arc::new(Seats::new(1)), ..with(&secret()) };
     let mut server = Server::echo(config.clone()).await;
-    let first = server.connect(&config).await;
-    assert_eq!(refused(&server, hello(), &config).await, Refusal::Busy { limit: 1 });
+    let client =
+        || Hello { from: PeerIdentity::client(), role: Role::Client, lane: Lane::Services, ..hello() };
+    let first = soon("a connection", Connection::open(&server.addr, client(), &config)).await.unwrap();
+    assert_eq!(refused(&server, client(), &config).await, Refusal::Busy { limit: 1 });
+    let member = server.connect(&config).await;
+    call(&member, "x").await.unwrap();
+
     drop(first);
     server.next_closed().await;
-    let pool = Pool::new(config, Arc::new(|_, _| hello()), Arc::new(|_, _| ()));
-    let second = pool.get_until(&server.addr, Lane::Calls, None, deadline()).await.unwrap();
+    let pool = Pool::new(config, Arc::new(move |_, _| client()), Arc::new(|_, _| ()));
+    let second = pool.get_until(&server.addr, Lane::Services, None, deadline()).await.unwrap();
     call(&second, "x").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_dialer_takes_the_slot_of_a_silent_connection_when_all_are_taken() {
-    let config = TransportConfig { max_handshakes: 1, ..TransportConfig::default() };
+    let config =
+        TransportConfig { max_handshakes: 1, seats: Arc::new(Seats::new(0)), ..TransportConfig::default() };
     let mut server = Server::echo(config).await;
     let _silent =
         [TcpStream::connect(&server.addr).await.unwrap(), TcpStream::connect(&server.addr).await.unwrap()];

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::mem;
+use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
@@ -12,6 +13,9 @@ use super::parts::next_frame;
 use super::window::Window;
 use crate::base::runtime;
 use crate::transport::{Closed, TransportConfig};
+
+/// How many requests of one connection may be parked. Further ones count as other requests do.
+const PARKED_MAX: usize = 65_536;
 
 /// Whether a message may overtake those that were sent before it on the same connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +44,16 @@ pub(crate) struct Outbox {
     unanswered_bytes: usize,
 }
 
+/// Marks a request that waits for an event, such as the poll of an idle subscription. Until this is dropped, the connection
+/// has room for one more request.
+pub(crate) struct Parked(Arc<Outbox>);
+
+impl Drop for Parked {
+    fn drop(&mut self) {
+        self.0.queue.lock().parked -= 1;
+    }
+}
+
 struct Queue {
     /// Messages that are written before the next part of a large one.
     frames: Vec<Frame>,
@@ -55,6 +69,8 @@ struct Queue {
     /// Requests of this connection that have no reply yet, and their bytes as far as this side keeps them.
     unanswered: usize,
     unanswered_bytes: usize,
+    /// How many [`Parked`] exist.
+    parked: usize,
     /// Requests above this id have not been handed to the socket, not even in part.
     taken_through: u64,
     /// Nothing may be added any more.
@@ -90,6 +106,7 @@ impl Outbox {
             active_at: runtime::now(),
             unanswered: 0,
             unanswered_bytes: 0,
+            parked: 0,
             taken_through: 0,
             ended: false,
         };
@@ -141,6 +158,11 @@ impl Outbox {
         queue.unanswered_bytes += bytes;
     }
 
+    pub(crate) fn park(self: &Arc<Self>) -> Parked {
+        self.make_room(|queue| queue.parked += 1);
+        Parked(Arc::clone(self))
+    }
+
     /// The bytes of a request are not kept any more.
     pub(crate) fn released(&self, bytes: usize) {
         self.make_room(|queue| queue.unanswered_bytes = queue.unanswered_bytes.saturating_sub(bytes));
@@ -190,7 +212,7 @@ impl Outbox {
     fn has_room_in(&self, queue: &Queue, order: Order) -> bool {
         let before = queue.frames_bytes + if order == Order::Kept { queue.large_bytes } else { 0 };
         before < self.queue_bytes
-            && queue.unanswered < self.max_unanswered
+            && queue.unanswered.saturating_sub(queue.parked.min(PARKED_MAX)) < self.max_unanswered
             && queue.kept_bytes() < self.unanswered_bytes
     }
 
