@@ -4,19 +4,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::marker::PhantomData;
 use std::ops::RangeBounds;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use futures::future::{BoxFuture, poll_fn};
 use futures::{FutureExt as _, Stream};
 use parking_lot::Mutex;
-use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record};
+use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, key_of_storage_key};
 
 use super::failure::Failure;
 use super::message::{Ask, Changes, Opened, Outcome, StoredChange};
+use super::query::RESTARTS_MAX;
 use super::selection::prefix_bounds;
-use super::server::WATCH_WAIT;
 use super::shape::{Known, Shape};
 use super::source::Source;
 use super::table::RemoteTable;
@@ -26,11 +26,30 @@ use crate::data::events::{Change, ChangeKind, ClusterPosition, SubscribeError};
 use crate::data::table::key_bounds;
 use crate::engine::error::ReadError;
 
+/// Each empty reply makes the next poll longer, so idle subscribers cost their node almost nothing. A change makes it short again,
+/// so a subscriber of a busy table soon notices a hung node.
+const IDLE_WAIT_FIRST: Duration = Duration::from_secs(4);
+const IDLE_WAIT_MAX: Duration = Duration::from_secs(16);
+/// What the shortest poll takes with its reply. It does not count against the timeout of the table.
+const POLL_TIME: Duration = Duration::from_secs(2);
+
 type Subscribed<R> = Result<(Vec<R>, RemoteSubscription<R>), SubscribeError>;
 
 /// # Subscriptions
 impl<R: Record> RemoteTable<R> {
     /// The records at one position, in the order of their keys, and each change after it exactly once.
+    ///
+    /// ```
+    /// # use tabularaft::{Record, SubscribeError, remote::RemoteTable};
+    /// async fn print_all<R: Record + std::fmt::Debug>(table: &RemoteTable<R>) -> Result<(), SubscribeError> {
+    ///     let (records, mut changes) = table.subscribe().await?;
+    ///     println!("{records:?}");
+    ///     while let Some(change) = changes.next().await? {
+    ///         println!("{:?} becomes {:?}", change.old, change.new);
+    ///     }
+    ///     Ok(())
+    /// }
+    /// ```
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -38,7 +57,7 @@ impl<R: Record> RemoteTable<R> {
         self.follow(IndexBounds::ALL).await
     }
 
-    /// As [`subscribe`](Self::subscribe), for one key.
+    /// The records of one key, and each change of them. See [`subscribe`](Self::subscribe).
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -46,7 +65,7 @@ impl<R: Record> RemoteTable<R> {
         self.follow(IndexBounds::prefix(&key.to_key())).await
     }
 
-    /// As [`subscribe`](Self::subscribe), for a range of keys.
+    /// The records of a range of keys, and each change in that range. See [`subscribe`](Self::subscribe).
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -86,12 +105,24 @@ impl<R: Record> RemoteTable<R> {
     }
 
     pub(super) async fn follow(&self, keys: IndexBounds) -> Subscribed<R> {
+        for _ in 0..RESTARTS_MAX {
+            match self.follow_once(keys.clone()).await {
+                Err(SubscribeError::Read(ReadError::Cursor)) => {}
+                subscribed => return subscribed,
+            }
+        }
+        self.follow_once(keys).await
+    }
+
+    /// Fails with [`ReadError::Cursor`] if a bag changes its shape meanwhile, which gives its records other storage keys.
+    async fn follow_once(&self, keys: IndexBounds) -> Subscribed<R> {
         let mut page = self.source.page_of(&keys, None).await?;
         if page.table.shape.def.options.local_content {
             return Err(SubscribeError::LocalContent(self.name().clone()));
         }
         let mut changes =
             RemoteSubscription::new(&self.source, &page.table, keys, ClusterPosition::from_parts(page.at));
+        let is_bag = page.table.shape.def.kind == TableKind::Bag;
         let mut records = BTreeMap::new();
         loop {
             for (key, record) in page.found.records {
@@ -99,6 +130,9 @@ impl<R: Record> RemoteTable<R> {
             }
             let Some(next) = page.found.next else { break };
             page = self.source.page_of(&changes.keys, Some(next)).await?;
+            if is_bag && page.table.known.version != changes.table.version {
+                return Err(ReadError::Cursor.into());
+            }
         }
         // The pages are of several views. The changes since the first one bring all of them to the last.
         while changes.cursor.position < ClusterPosition::from_parts(page.at) || changes.cursor.given > 0 {
@@ -112,6 +146,9 @@ impl<R: Record> RemoteTable<R> {
                     (None, Change { kind: ChangeKind::Clear, .. }) => records.clear(),
                     (None, Change { kind: ChangeKind::Dropped, .. }) => {
                         return Err(ReadError::NoSuchTable(self.name().clone()).into());
+                    }
+                    (None, Change { kind: ChangeKind::Altered, .. }) if is_bag => {
+                        return Err(ReadError::Cursor.into());
                     }
                     (None, _) => {}
                 }
@@ -135,6 +172,8 @@ pub struct RemoteSubscription<R> {
     waiting: VecDeque<StoredChange>,
     /// The mutex only makes the subscription `Sync`.
     fetching: Mutex<Option<BoxFuture<'static, Result<Changes, Failure>>>>,
+    /// How much longer than the shortest poll the next one waits.
+    idle_wait: Duration,
     has_ended: bool,
     /// The stream has returned an error that would repeat.
     has_failed: bool,
@@ -153,6 +192,7 @@ impl<R: Record> RemoteSubscription<R> {
             cursor: WatchCursor { position, given: 0 },
             waiting: VecDeque::new(),
             fetching: Mutex::default(),
+            idle_wait: Duration::ZERO,
             has_ended: false,
             has_failed: false,
             record: PhantomData,
@@ -168,23 +208,21 @@ impl<R: Record> RemoteSubscription<R> {
         poll_fn(|context| self.poll_change(context)).await
     }
 
-    /// As [`Subscription::position`](crate::Subscription::position).
+    /// The position up to which every change has been returned. Store it to resume [`after`](Self::after) it.
     pub fn position(&self) -> ClusterPosition {
         self.position
     }
 
-    /// As [`Subscription::after`](crate::Subscription::after).
+    /// Continues after the position of an earlier subscription, with the errors of [`Subscription::after`](crate::Subscription::after).
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn after(mut self, position: ClusterPosition) -> Result<Self, SubscribeError> {
         if position.cluster_id() != self.table.cluster {
-            let is_former = position.recoveries() < self.position.recoveries();
-            return Err(if is_former {
-                SubscribeError::BeforeRecovery(position)
-            } else {
-                SubscribeError::OtherCluster(position)
-            });
+            // Only a node knows whether its cluster was recovered from that of the position.
+            self.cursor = WatchCursor { position, given: 0 };
+            self.fetch(false).await?;
+            return Err(SubscribeError::OtherCluster(position));
         }
         let moves_ahead = position > self.position;
         self = Self::new(&self.source, &self.source.opened(), self.keys, position);
@@ -233,15 +271,16 @@ impl<R: Record> RemoteSubscription<R> {
             waits,
             fence: self.source.fence.clone(),
         };
-        let link = Arc::clone(&self.source.link);
-        let name = self.source.name.clone();
-        let deadline = self.source.deadline() + 2 * WATCH_WAIT;
+        let source = self.source.clone();
+        let position = self.cursor.position;
+        let wait = if waits { self.idle_wait } else { Duration::ZERO };
+        let deadline = self.source.deadline() + wait + POLL_TIME;
         Box::pin(async move {
-            match link.ask(&ask, deadline).await {
+            match source.link.poll(&ask, wait, deadline).await {
                 Ok((Outcome::Changes(changes), _)) => Ok(changes),
                 Ok(_) => Err(Failure::unexpected()),
-                Err(Failure::Stale) => Err(Failure::NoSuchTable(name)),
-                Err(failure) => Err(failure),
+                Err(Failure::Stale) => Err(Failure::NoSuchTable(source.name.clone())),
+                Err(failure) => Err(source.explain(failure, position).await),
             }
         })
     }
@@ -291,6 +330,12 @@ impl<R: Record> RemoteSubscription<R> {
             let fetched =
                 ready!(self.fetching.lock().get_or_insert_with(|| self.fetch(true)).poll_unpin(context));
             *self.fetching.get_mut() = None;
+            self.idle_wait = match &fetched {
+                Ok(page) if page.changes.is_empty() => {
+                    (4 * self.idle_wait).clamp(IDLE_WAIT_FIRST, IDLE_WAIT_MAX)
+                }
+                _ => Duration::ZERO,
+            };
             self.has_failed = fetched.as_ref().is_err_and(|failure| !failure.may_pass());
             self.take(fetched?);
         }

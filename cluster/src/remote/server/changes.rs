@@ -4,36 +4,49 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tabularaft_schema::{Layout, TableDef};
-use tabularaft_store::{IndexBounds, TableEvent};
+use tabularaft_schema::{Layout, TableDef, TableKind};
+use tabularaft_store::{IndexBounds, TableEvent, bag_storage_key, key_of_storage_key};
 
 use super::reads::check_fence;
 use crate::admin::handlers::watch::{Gathered, watched_kind};
 use crate::admin::protocol::{PAGE_BYTES_MAX, WatchCursor};
 use crate::base::runtime;
 use crate::data::events::{
-    Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, check_followed,
+    Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
 };
+use crate::engine::error::ReadError;
 use crate::engine::replica::Replica;
 use crate::engine::replica::readable::ready;
+use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Changes, Fence, Outcome, StoredChange};
 use crate::remote::shape::{Known, Shape};
 
-/// How long a request waits for a change. The subscriber notices a hung node after twice that.
-pub(crate) const WATCH_WAIT: Duration = Duration::from_secs(1);
+/// How long a poll waits for a change, at least and at most.
+const POLL_WAIT_MIN: Duration = Duration::from_secs(1);
+const POLL_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The part of the sender's patience that is left for the reply. A client of release 0.1.2 has a patience of 1.8 s.
+const REPLY_TIME: Duration = Duration::from_millis(800);
+/// How often a waiting poll checks that its node still serves.
+const CHECK_INTERVAL_MS: u64 = 1_000;
 
+/// How long a poll waits for a change if its sender waits this long for the reply.
+pub(super) fn poll_wait(sender_waits_ms: u32) -> Duration {
+    runtime::ms(sender_waits_ms.into()).saturating_sub(REPLY_TIME).clamp(POLL_WAIT_MIN, POLL_WAIT_MAX)
+}
+
+/// The next changes after the cursor. Without `wait` they are those that have already happened.
 pub(super) async fn watch(
+    node: &NodeShared,
     replica: &Replica,
     table: Known,
     keys: &IndexBounds,
     after: WatchCursor,
-    waits: bool,
+    wait: Option<Duration>,
     fence: Option<&Fence>,
 ) -> Result<Outcome, Failure> {
-    let deadline = runtime::after(WATCH_WAIT);
     let mut feed = Feed::new(replica, Selector::Table { id: table.id, bounds: keys.clone() });
-    feed.resume(after.position, deadline).await?;
+    feed.resume(after.position, runtime::after(POLL_WAIT_MIN)).await?;
     // Only a voter is known to have had a table that is dropped by now.
     let view = replica.store.view();
     let there = view
@@ -46,14 +59,22 @@ pub(super) async fn watch(
     }
     check_followed(&view, table.id)?;
     // A subscription resumes with a request that does not wait. Its later requests follow the table through a rename.
-    if let Some(present) = view.schema().table_by_id(table.id).filter(|_| !waits) {
+    if let Some(present) = view.schema().table_by_id(table.id).filter(|_| wait.is_none()) {
         feed.check_same_table(&present.def.name)?;
     }
     drop(view);
 
     let mut gathered = Gathered::after(after);
-    let until = if waits { deadline } else { runtime::now() };
-    match runtime::until(until, gathered.fill(&mut feed, PAGE_BYTES_MAX)).await {
+    let deadline = runtime::after(wait.filter(|_| there.is_some()).unwrap_or_default());
+    let filling =
+        runtime::unless(no_longer_serves(node, replica, fence), gathered.fill(&mut feed, PAGE_BYTES_MAX));
+    match runtime::until(deadline, filling).await.flatten() {
+        // The subscriber needs the newest position: the history of the next start may not reach back to its cursor.
+        Some(Err(SubscribeError::Read(ReadError::Stopped)))
+            if after.given == 0 && gathered.changes.is_empty() && feed.position() != after.position =>
+        {
+            gathered.next.position = feed.position();
+        }
         Some(filled) => filled?,
         None if there.is_none() => return Err(Failure::Stale),
         // Changes of other records advance the cursor too.
@@ -65,6 +86,19 @@ pub(super) async fn watch(
     let mut before = None;
     let changes = gathered.changes.iter().map(|(given, position)| stored(given, *position, &mut before));
     Ok(Outcome::Changes(Changes { changes: changes.collect::<Result<_, _>>()?, next: gathered.next }))
+}
+
+/// Resolves when the subscriber had better ask another node, or another shard.
+async fn no_longer_serves(node: &NodeShared, replica: &Replica, fence: Option<&Fence>) {
+    runtime::sleep(POLL_WAIT_MIN).await;
+    while replica.hearing().leader(replica.node()).is_some()
+        && !node.lifecycle.is_draining()
+        && !node.is_stopping()
+        && fence.is_none_or(|fence| check_fence(&replica.store.read(), Some(fence)).is_ok())
+    {
+        // All polls check at the same moment, so that thousands of them wake the node only once.
+        runtime::sleep(runtime::ms(CHECK_INTERVAL_MS - runtime::unix_ms() % CHECK_INTERVAL_MS)).await;
+    }
 }
 
 /// `before` is the definition of the last record that was sent.
@@ -79,13 +113,20 @@ fn stored(
         return Err(Failure::unavailable("the node has given up its copy of the table"));
     }
     let shape = shape_to_send(&given.change, before);
+    // A page gives a record of a bag the key that it has once it is rewritten, and so must its change.
+    let storage_key = match (given.change.storage_key(), given.change.def(), new.as_ref().or(old.as_ref())) {
+        (Some(key), Some(def), Some(record)) if def.kind == TableKind::Bag => {
+            Some(bag_storage_key(key_of_storage_key(def, key), record))
+        }
+        (key, ..) => key.cloned(),
+    };
     Ok(StoredChange {
         position: position.to_parts(),
         index: index.0,
         more,
         kind: watched_kind(kind).0,
         shape,
-        storage_key: given.change.storage_key().cloned(),
+        storage_key,
         old,
         new,
         version,
@@ -95,8 +136,11 @@ fn stored(
 /// `None` if the subscriber has the shape already.
 fn shape_to_send(change: &tabularaft_store::Change, before: &mut Option<Arc<TableDef>>) -> Option<Shape> {
     let def = Arc::clone(change.def()?);
-    if matches!(change, tabularaft_store::Change::Table { event: TableEvent::Altered, .. }) {
-        // This tells the subscriber of a new name. The layout is a placeholder, so the next record brings the true one.
+    if matches!(
+        change,
+        tabularaft_store::Change::Table { event: TableEvent::Altered | TableEvent::Dropped, .. }
+    ) {
+        // This tells the name of the table. The layout is a placeholder, so the next record brings the true one.
         *before = None;
         return Some(Shape { layout: Arc::new(Layout::of_shape(&def.shape)), def });
     }
