@@ -1,5 +1,6 @@
 //! The figures. The top of each file explains the names that it prints.
 
+mod clients;
 mod copy;
 mod distance;
 mod expiry;
@@ -49,6 +50,8 @@ pub enum Figure {
     Idle(Scale),
     /// What 30 learners cost the leader, and faults beside 100.
     Learners(Programs),
+    /// What 5,000 clients with idle subscriptions cost the nodes.
+    Clients(clients::Crowd),
     /// Copies over a round trip of 40 ms.
     Distance(Programs),
     /// Moves of slots, and what sharding costs.
@@ -91,6 +94,7 @@ impl Figure {
             Self::Idle(scale) => idle::take(&scale).await,
             Self::SchemaChanges { records } => schema_changes::take(records).await,
             Self::Learners(programs) => learners::take(&programs).await,
+            Self::Clients(crowd) => clients::take(&crowd).await,
             Self::Distance(programs) => distance::take(&programs),
             Self::Shards(programs) => shards::take(&programs).await,
             Self::Transactions => transactions::take().await,
