@@ -142,6 +142,12 @@ impl Pool {
         slots.by_key.retain(|(of, _), slot| of != addr || !matches!(slot.state, State::Failed { .. }));
     }
 
+    /// Makes the next caller dial this address again. A connection stays open for the callers that hold it.
+    pub(crate) fn forget_connections(&self, addr: &str) {
+        let mut slots = self.shared.slots.lock();
+        slots.by_key.retain(|(of, _), slot| of != addr || !matches!(slot.state, State::Connected(_)));
+    }
+
     /// Closes all connections, also those in use, and cancels all attempts. New ones may be made.
     ///
     /// # Cancel safety
