@@ -2,6 +2,7 @@
 //! `cargo xtask upgrade` build these and run them.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
+mod client_program;
 mod every_command;
 mod failover;
 mod interface;
@@ -12,3 +13,4 @@ mod rolling;
 mod samples;
 mod stored;
 mod stored_shards;
+mod typed_client;

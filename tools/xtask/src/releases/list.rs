@@ -11,6 +11,8 @@ pub(crate) struct Release {
     pub(crate) version: String,
     /// Its data opens only after `store-admin migrate`, and its nodes cannot be members beside today's.
     pub(crate) needs_migration: bool,
+    /// It has the typed client, whose protocol is among its formats.
+    pub(crate) has_client: bool,
     /// Archives of what it has stored, which were added after it: the path and the git hash of each.
     pub(crate) stored: Vec<(String, String)>,
 }
@@ -34,6 +36,7 @@ fn release(entry: &toml::Value) -> Result<Release, String> {
         commit: text("commit")?.to_owned(),
         version: text("version")?.to_owned(),
         needs_migration: entry.get("needs_migration").and_then(toml::Value::as_bool).unwrap_or(false),
+        has_client: entry.get("formats").is_some_and(|formats| formats.get("remote").is_some()),
         stored: stored
             .map(|(path, hash)| (path.clone(), hash.as_str().unwrap_or_default().to_owned()))
             .collect(),
@@ -55,6 +58,7 @@ mod tests {
     fn the_list_has_a_release_to_compare_with_and_todays_version_is_not_among_them() {
         let releases = read(&crate::step::root()).unwrap();
         assert!(releases.iter().any(|release| !release.needs_migration));
+        assert!(releases.last().is_some_and(|newest| newest.has_client));
         assert!(releases.iter().all(|release| release.version != env!("CARGO_PKG_VERSION")));
     }
 

@@ -11,6 +11,8 @@ use crate::step;
 
 /// A program that uses locks, jobs and services through the API of the first release.
 const APPLICATION: &str = "tests/fixtures/releases/application.rs";
+/// A program that uses the typed client through the API of the first release that has the client.
+const CLIENT: &str = "tests/tests/releases/client_program.rs";
 
 /// Rolling upgrades between each release and today's tree. The short form takes only the newest release, and
 /// measures no failover.
@@ -23,7 +25,12 @@ pub(crate) fn upgrade(words: &[&str]) -> Result<(), String> {
     let releases = list::read(&step::root())?;
     let count = if profile == Profile::Quick { 1 } else { releases.len() };
     for release in releases.iter().rev().take(count).filter(|release| !release.needs_migration) {
-        let mut tests = command(release, &history::build(release, profile)?, &Build::of_today()?)?;
+        let old = history::build(release, profile)?;
+        let mut tests = command(release, &old, &Build::of_today()?)?;
+        if release.has_client {
+            add_program(&mut tests, "RELEASE_CLIENT", CLIENT, release, &old)?;
+            tests.arg("typed_client::");
+        }
         step::run(
             tests.args(filters).envs((profile == Profile::AsTests).then_some(("UPGRADE_IS_MEASURED", "1"))),
         )?;
@@ -43,21 +50,23 @@ fn command(release: &Release, old: &Build, today: &Build) -> Result<Command, Str
     tests.env("RELEASE", release.name()).env("RELEASE_STORE_ADMIN", old.program("store-admin")?);
     if !release.needs_migration {
         tests.env("RELEASE_BROKER", old.program("broker")?);
-        add_application(&mut tests, "RELEASE_APPLICATION", release, old)?;
-        add_application(&mut tests, "TODAYS_APPLICATION", release, today)?;
+        add_program(&mut tests, "RELEASE_APPLICATION", APPLICATION, release, old)?;
+        add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, today)?;
     }
     Ok(tests)
 }
 
-fn add_application(
+/// Links a program with the libraries of a build, and names the program to the tests in this variable.
+fn add_program(
     tests: &mut Command,
     variable: &str,
+    source: &str,
     release: &Release,
     build: &Build,
 ) -> Result<(), String> {
     let folder = history::folder(release).join(variable.to_lowercase());
     fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    let source = step::root().join(APPLICATION);
+    let source = step::root().join(source);
     tests.env(variable, programs::link(build, build.package("tabularaft")?, &source, &folder)?);
     Ok(())
 }
