@@ -5,17 +5,29 @@ use std::net::TcpStream;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tabularaft::remote::{RemoteSubscription, RemoteTable};
+use tabularaft::{Record, Rejection, WriteError};
 use tabularaft_processes::network::reserved_port::ReservedPort;
 use tabularaft_processes::{
     NodeProcess, OwnedChild, await_one_cluster, has_program, on_loopback, static_seeds,
 };
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
+use tokio::runtime::Runtime;
 
 use super::chromium::Chromium;
 use super::support::{Http, succeeds, under_load};
 
 const USERS: &str = "/store/api/v1/tables/user";
+
+#[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
+#[record(table = "user", kind = "ordered-set", copy = "disc")]
+struct User {
+    #[key]
+    id: u64,
+    name: String,
+}
 
 fn block_of_the_guide(language: &str) -> &'static str {
     let guide = include_str!("../../../../docs/guide/http-api.md");
@@ -64,6 +76,13 @@ impl Proxied {
         wait_for_blocking("nginx listens", PATIENCE, || TcpStream::connect(&front).is_ok());
         Self { _nginx: nginx, nodes, http: Http::at(&front).token(&token), token, _ports: ports }
     }
+
+    /// The table through a typed client that has only the token and the URL of nginx.
+    async fn typed_users(&self) -> RemoteTable<User> {
+        let url = format!("{}/store", self.http.url());
+        let client = tabularaft_http::connect(&url, Some(&self.token)).await.unwrap();
+        client.with_timeout(PATIENCE).table().await.unwrap()
+    }
 }
 
 #[test]
@@ -103,6 +122,38 @@ fn follow(http: &Http, mut after: String) -> Vec<u64> {
     }
 }
 
+/// The same through a typed client, which must change its node without an error.
+async fn follow_typed(mut changes: RemoteSubscription<User>) -> Vec<u64> {
+    let mut keys = Vec::new();
+    loop {
+        match changes.next().await.unwrap().unwrap().new.unwrap().id {
+            0 => return keys,
+            key => keys.push(key),
+        }
+    }
+}
+
+/// Inserts a user, and reads the user back at whichever node nginx chooses.
+///
+/// A stopping node resets a connection that it has not accepted yet, and nginx cannot tell that from a crash. So the
+/// outcome may be unknown, and only the repetition of such a write may find its key taken.
+async fn insert_typed(users: &RemoteTable<User>, id: u64) {
+    let user = User { id, name: "typed".to_owned() };
+    let mut outcome = users.insert_new(&user).await;
+    let is_repeated = matches!(outcome, Err(WriteError::Unknown { .. }));
+    if is_repeated {
+        eprintln!("user {id}: {outcome:?}");
+        outcome = users.insert_new(&user).await;
+    }
+    let is_taken = matches!(outcome, Err(WriteError::Rejected(Rejection::KeyExists { .. })));
+    assert!(outcome.is_ok() || (is_repeated && is_taken), "user {id}: {outcome:?}");
+
+    if is_taken {
+        users.linearize().await.unwrap();
+    }
+    assert_eq!(users.get(id).await.unwrap(), Some(user));
+}
+
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn a_drained_rolling_restart_behind_nginx_fails_no_write_and_misses_no_change() {
@@ -113,6 +164,11 @@ fn a_drained_rolling_restart_behind_nginx_fails_no_write_and_misses_no_change() 
     let http = proxied.http.clone();
     let page = http.get(&format!("{USERS}/records?read=linearizable")).ok();
     let watch = std::thread::spawn(move || follow(&http, page["position"].as_str().unwrap().to_owned()));
+
+    let runtime = Runtime::new().unwrap();
+    let users = runtime.block_on(proxied.typed_users());
+    let typed_watch = runtime.spawn(follow_typed(runtime.block_on(users.changes()).unwrap()));
+
     // A write that nginx has sent twice would fail its condition.
     let writer = proxied.http.with("if-none-match", "*");
     let put = |id: u64| {
@@ -121,30 +177,42 @@ fn a_drained_rolling_restart_behind_nginx_fails_no_write_and_misses_no_change() 
             .ok();
     };
     let next = AtomicU64::new(1);
-    let await_writes = || {
-        let before = next.load(Ordering::Relaxed);
-        wait_for_blocking("writes continue", PATIENCE, || next.load(Ordering::Relaxed) > before + 100);
+    // Even threads write JSON, and odd threads use the typed client.
+    let written = [AtomicU64::new(0), AtomicU64::new(0)];
+    let write = |thread: usize| {
+        let id = next.fetch_add(1, Ordering::Relaxed);
+        match thread % 2 {
+            0 => put(id),
+            _ => runtime.block_on(insert_typed(&users, id)),
+        }
+        written[thread % 2].fetch_add(1, Ordering::Relaxed);
     };
-    under_load(
-        16,
-        |_| put(next.fetch_add(1, Ordering::Relaxed)),
-        || {
-            for node in &mut proxied.nodes {
-                await_writes();
-                node.done("node drain");
-                node.done("node await-safe-to-stop --timeout 60");
-                node.stop();
-                await_writes();
-                node.start();
-                node.await_line("ready name=");
-            }
-        },
-    );
+    under_load(16, write, || {
+        for node in &mut proxied.nodes {
+            await_writes(&written);
+            node.done("node drain");
+            node.done("node await-safe-to-stop --timeout 60");
+            node.stop();
+            await_writes(&written);
+            node.start();
+            node.await_line("ready name=");
+        }
+    });
+
     put(0);
     let mut keys = watch.join().unwrap();
+    assert!(runtime.block_on(typed_watch).unwrap() == keys, "the two subscribers saw different changes");
     keys.sort_unstable();
-    eprintln!("{} changes", keys.len());
+    eprintln!("{} changes; JSON and typed writes: {written:?}", keys.len());
     assert!(keys.into_iter().eq(1..next.into_inner()));
+}
+
+/// Waits until each count has grown.
+fn await_writes(counts: &[AtomicU64]) {
+    for count in counts {
+        let before = count.load(Ordering::Relaxed);
+        wait_for_blocking("writes continue", PATIENCE, || count.load(Ordering::Relaxed) > before + 50);
+    }
 }
 
 #[test]
