@@ -55,6 +55,8 @@ chapter!(
     "Let each part of a program declare its tables, and run hooks when a node joins."
 );
 chapter!(membership, "membership.md", "Add and remove nodes, and choose the voters.");
+// The crate `tabularaft-http` runs the programs of this chapter.
+#[cfg(not(doctest))]
 chapter!(learners_and_clients, "learners-and-clients.md", "Choose between a voter, a learner and a client.");
 chapter!(forming, "forming.md", "Let nodes discover each other and form one cluster.");
 chapter!(member_events, "member-events.md", "Watch the members, and handle a network partition.");

@@ -16,7 +16,7 @@ use crate::{step, unlocked};
 /// How long one program may run, for the command `timeout`.
 const RUN_SECONDS: &str = "120";
 /// What the programs of the guide use besides `tabularaft` and its dependencies.
-const GUIDE_LIBRARIES: [&str; 2] = ["tabularaft_testing", "tabularaft_shards"];
+const GUIDE_LIBRARIES: [&str; 3] = ["tabularaft_testing", "tabularaft_shards", "tabularaft_http"];
 
 /// Those of the README, the guide and the examples compile and run, and the release's tools compile. The programs of
 /// a release that needs a migration only have to compile.
