@@ -1,6 +1,6 @@
 //! Administration: the protocol between `store-admin` and a node, its client, the documents it reads, and backups.
 
-mod auth;
+pub(crate) mod auth;
 pub(crate) mod backup;
 pub(crate) mod client;
 pub(crate) mod founding;

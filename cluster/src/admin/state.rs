@@ -58,7 +58,7 @@ impl AdminState {
     }
 
     /// A stopping node waits for the write until the result is dropped. `None`: it is too late.
-    pub(super) fn accept_write(&self) -> Option<watch::Receiver<bool>> {
+    pub(crate) fn accept_write(&self) -> Option<watch::Receiver<bool>> {
         Some(self.writes.subscribe()).filter(|is_closed| !*is_closed.borrow())
     }
 

@@ -28,7 +28,12 @@ pub fn call(bytes: &[u8]) {
     crate::remote::message::decode_any(bytes);
 }
 
-/// The answer to one.
+/// A request of a typed client with a token: its decoding, and the validation of its layouts, keys and records.
+pub fn client_request(bytes: &[u8]) {
+    crate::remote::tunnel::fuzz(bytes);
+}
+
+/// The answer to a request on the calls lane.
 pub fn answer(bytes: &[u8]) {
     again::<Answer>(bytes);
 }

@@ -22,7 +22,7 @@ use crate::membership::changes::leader_answer::answer_of;
 use crate::membership::changes::removal_watch::{accept_removal, other_members};
 use crate::membership::changes::{self, incarnation_check};
 use crate::membership::failure_detector::prober;
-use crate::membership::roster::details;
+use crate::membership::roster::{details, leadership};
 use crate::node::shared::NodeShared;
 use crate::transport::fault_log::PeerFaults;
 use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
@@ -77,6 +77,7 @@ impl Session for CallsSession {
                 }
             }
             Call::Admin(request) => {
+                self.peer.seat.note_operator();
                 let (node, from) = (self.node.clone(), self.peer.remote);
                 self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
@@ -89,7 +90,12 @@ impl Session for CallsSession {
             }
             Call::Remote(request) => {
                 let Some(node) = self.node.upgrade() else { return };
-                self.executor.spawn(async move { reply.send(crate::remote::serve(&node, request).await) });
+                let Some(reply) = crate::remote::seat_client(&node, &self.peer.seat, &request, reply) else {
+                    return;
+                };
+                let from = self.peer.remote;
+                self.executor
+                    .spawn(async move { reply.send(crate::remote::serve(&node, from, request).await) });
             }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
@@ -155,12 +161,13 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::Probe(matrix) => prober::answer(node, &replica, matrix),
         Call::ShortProbe { news, digest } => prober::answer_short(node, &replica, news, digest),
         Call::BeginLeave(of) => as_leader(changes::begin_leave(&replica, of, node.is_stopping()).await),
-        Call::TransferLeader { term, to } => {
-            crate::membership::roster::leadership::answer(&replica, term, to).await
-        }
+        Call::TransferLeader { term, to } => leadership::answer(&replica, term, to).await,
         Call::Reach { name, address } => changes::presence::answer_reach(&replica, &name, &address).await,
         Call::JoinAdmit { name, address, may_vote, copies } => {
-            as_leader(changes::admit(&replica, name, address, may_vote, copies).await)
+            as_leader(changes::admit(&replica, name, address, may_vote, copies, None).await)
+        }
+        Call::JoinAdmitHolding { name, address, copies, hold_only } => {
+            as_leader(changes::admit(&replica, name, address, false, copies, Some(hold_only)).await)
         }
         Call::JoinFinish { node } => as_leader(changes::finish(&replica, node).await),
         Call::JoinVote { node } => as_leader(changes::consider(&replica, node).await),
@@ -218,6 +225,7 @@ fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
         Call::Details => details::answer(node, None),
         // These calls are for the leader: the caller continues with the next node.
         Call::JoinAdmit { .. }
+        | Call::JoinAdmitHolding { .. }
         | Call::JoinFinish { .. }
         | Call::JoinVote { .. }
         | Call::MayVote { .. }

@@ -1,5 +1,6 @@
-//! The sender of an administrative request, and what its token allows.
+//! The sender of a request, and what its token allows.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use tabularaft_schema::TableName;
@@ -27,6 +28,12 @@ pub(crate) struct Caller {
 impl Caller {
     pub(crate) fn without_token(who: &str, from: String, role: TokenRole) -> Self {
         Self { who: who.to_owned(), from, role, scope: TokenScope::default(), token: None }
+    }
+
+    /// A peer on the node's own port. The handshake has proved that it has the secret, if there is one.
+    pub(crate) fn on_own_port(node: &NodeShared, from: SocketAddr) -> Self {
+        let who = if node.transport.secret.is_none() { "anonymous" } else { "cluster secret" };
+        Self::without_token(who, from.to_string(), TokenRole::Admin)
     }
 
     /// Fails unless the caller has this role, or a higher one, for the table; without a table, for the whole cluster.

@@ -1,7 +1,8 @@
-//! Who may do what: tokens and their roles, the audit of changes, and the rotation of the secret.
+//! Who may do what: the admission of requests, tokens and their roles, the audit of changes, and the rotation of the secret.
 
+pub(crate) mod admission;
 pub(super) mod audit;
-pub(super) mod caller;
+pub(crate) mod caller;
 mod rotation;
 pub(super) mod serve;
-pub(super) mod tokens;
+pub(crate) mod tokens;

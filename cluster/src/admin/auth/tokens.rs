@@ -68,9 +68,16 @@ pub(crate) fn role_to_read(table: &TableName) -> TokenRole {
 
 /// For more than a read the token must be valid at the quorum too: a node that is cut off would hold the request of a revoked
 /// token until it is back, and then carry it out.
-pub(crate) async fn confirm(node: &NodeShared, caller: &Caller) -> Result<(), AdminError> {
+pub(super) async fn confirm(node: &NodeShared, caller: &Caller) -> Result<(), AdminError> {
+    if caller.token.is_some() {
+        records::wait(node, &*replica(node)?, ReadMode::Linearizable).await?;
+    }
+    check_valid(node, caller)
+}
+
+/// Fails if the caller's token has been revoked or has expired, as far as this node knows.
+pub(crate) fn check_valid(node: &NodeShared, caller: &Caller) -> Result<(), AdminError> {
     let Some(token) = &caller.token else { return Ok(()) };
-    records::wait(node, &*replica(node)?, ReadMode::Linearizable).await?;
     find(node, token)?.map(drop).ok_or_else(|| {
         AdminError::new(AdminErrorKind::Forbidden, "the token has been revoked, or has expired")
     })

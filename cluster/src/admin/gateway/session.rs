@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tabularaft_schema::TableName;
 
+use crate::admin::auth::admission::{Admitted, Demand, RequestKind, Target, admit};
 use crate::admin::auth::caller::Caller;
 use crate::admin::auth::serve::answer_caller;
 use crate::admin::auth::tokens;
@@ -27,8 +28,8 @@ const OTHER_REQUEST_BYTES_MAX: usize = 1 << 20;
 /// The requests of one caller, checked against its role.
 #[derive(Clone)]
 pub struct Session {
-    pub(super) node: Arc<NodeShared>,
-    pub(super) caller: Caller,
+    pub(crate) node: Arc<NodeShared>,
+    pub(crate) caller: Caller,
 }
 
 impl_debug!(Session);
@@ -72,6 +73,18 @@ impl Session {
         self.require(TokenRole::Write, self.caller.scope.tables.first())
     }
 
+    /// Admits a read of a page of records.
+    pub(super) async fn admit_read(&self, table: &TableName) -> Result<Admitted, AdminError> {
+        let rights = vec![(tokens::role_to_read(table), Target::Table(table.clone()))];
+        admit(&self.node, &self.caller, Demand::new("read", RequestKind::Read, rights, Part::Pages)).await
+    }
+
+    /// Admits a write of records. A batch names no table here: each of its tables is checked when it is opened.
+    pub(super) async fn admit_write(&self, table: Option<&TableName>) -> Result<Admitted, AdminError> {
+        let rights = vec![(TokenRole::Write, table.cloned().map_or(Target::SomeTable, Target::Table))];
+        admit(&self.node, &self.caller, Demand::new("write", RequestKind::Write, rights, Part::Pages)).await
+    }
+
     /// An empty share of the node's budget.
     pub fn share(&self, part: Part) -> Share {
         self.node.transport.budget.share(part)
@@ -101,10 +114,9 @@ impl Session {
     ) -> Result<(AdminReply, Share), AdminError> {
         let Self { node, caller } = self.clone();
         let is_read = request.is_read();
-        let mut share = self.share(Part::Documents);
         let answering = async move {
             let _body = body;
-            Ok((answer_caller(&node, &caller, request, &mut share).await?, share))
+            answer_caller(&node, &caller, request).await
         };
         let executor = self.node.executor();
         let answered = match is_read {

@@ -57,9 +57,7 @@ impl From<WriteError> for AdminError {
         let message = error.to_string();
         match error {
             WriteError::Unknown { .. } => AdminError::unknown(message),
-            WriteError::NoLeader | WriteError::Overloaded { .. } | WriteError::Stopped => {
-                AdminError::not_ready(message)
-            }
+            _ if error.is_retryable() => AdminError::not_ready(message),
             WriteError::NoSuchTable(_) => AdminError::not_found(message),
             WriteError::Record(_) => AdminError::invalid(message),
             _ => AdminError::refused(message),
@@ -73,9 +71,8 @@ impl From<ReadError> for AdminError {
         match error {
             ReadError::NoSuchTable(_) => AdminError::not_found(message),
             ReadError::NoCopy(_) | ReadError::NotMember { .. } => AdminError::refused(message),
-            ReadError::Loading(_) | ReadError::NoLeader | ReadError::Behind { .. } | ReadError::Stopped => {
-                AdminError::not_ready(message)
-            }
+            ReadError::Unknown { .. } => AdminError::unknown(message),
+            _ if error.is_retryable() => AdminError::not_ready(message),
             _ => AdminError::internal(message),
         }
     }

@@ -1,125 +1,207 @@
-//! What is done for each request: waiting for the state that its sender has seen, and the head of the reply.
+//! What is done for each request: waiting for the state that its sender has seen, its admission, and the head of the reply.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft_schema::{SchemaChange, TableName};
 
+use super::access::Sender;
 use super::tables::{Origin, open, seen};
-use super::{changes, reads, writes};
-use crate::admin::AdminErrorKind;
-use crate::admin::handlers::layouts;
-use crate::admin::handlers::response::room;
-use crate::base::budget::Part;
+use super::{changes, definitions, reads, writes};
+use crate::admin::auth::admission::Admitted;
+use crate::admin::auth::caller::Caller;
+use crate::base::budget::{Part, Share};
 use crate::base::runtime;
-use crate::data::ddl::contract::contract_for_client;
-use crate::data::ddl::declare::ensure;
-use crate::data::ddl::wanted::Wanted;
-use crate::engine::error::{ReadError, RemoteError, TableError};
+use crate::engine::error::{ReadError, RemoteError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
-use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Head, Outcome, Reply, Seen};
-use crate::remote::shape::Shape;
 
 /// How long a node tries to reach the sender's position, before the sender tries another.
 const CATCH_UP_WAIT: Duration = Duration::from_millis(500);
 /// The longest that a request holds anything, whether or not its sender is still there.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// Serves an encoded request. The encoded [`Answer`] holds its share of the budget until it is sent.
-pub(crate) async fn serve(node: &Arc<NodeShared>, request: Bytes) -> Bytes {
-    let encode = |answer| postcard::to_stdvec::<Answer>(&answer).expect("bytes can be encoded");
-    let encoded = |reply: Reply| {
-        encode(Answer::Remote(postcard::to_stdvec(&reply).expect("it has plain values").into()))
-    };
+/// Serves a request that has come through the node's own port. The encoded [`Answer`] holds its share of the budget until it
+/// is sent.
+pub(crate) async fn serve(node: &Arc<NodeShared>, from: SocketAddr, request: Bytes) -> Bytes {
     let Ok((head, ask)) = postcard::from_bytes::<(Head, Ask)>(&request) else {
-        return encode(Answer::Failed("this node does not understand the request".to_owned())).into();
+        return not_understood().into();
     };
     drop(request);
-    let mut share = node.transport.budget.share(if matches!(ask, Ask::Watch { .. }) {
-        Part::Changes
-    } else {
-        Part::Pages
-    });
-    loop {
-        let bytes = encoded(answer(node, head, &ask, Origin::Elsewhere).await);
-        let size = bytes.len();
-        if share.try_resize(size) || !matches!(ask, Ask::Read(_) | Ask::Watch { .. }) {
-            return share.attach(bytes);
+
+    let caller = Caller::on_own_port(node, from);
+    let (answer, share) = answer_sender(node, Sender::OwnPort(&caller), head, &ask).await;
+    share.attach(answer)
+}
+
+/// Answers the node's own program, which needs no admission.
+pub(in crate::remote) fn answer_own<'a>(
+    node: &'a Arc<NodeShared>,
+    head: Head,
+    ask: &'a Ask,
+) -> BoxFuture<'a, Reply> {
+    Box::pin(async move {
+        match Serving::begin(node, None, head, ask).await {
+            Ok(serving) => serving.carry_out().await,
+            Err(refusal) => *refusal,
         }
-        // Only now is the size known. The records are read again when there is room for them, and for some growth.
-        drop(bytes);
-        if let Err(busy) = room(node, &mut share, size + size / 8).await {
-            return encoded(refusal(Failure::unavailable(busy))).into();
-        }
-    }
+    })
+}
+
+/// Admits and answers the request of another process. Returns the encoded [`Answer`] and its share of the budget.
+pub(in crate::remote) fn answer_sender<'a>(
+    node: &'a Arc<NodeShared>,
+    sender: Sender<'a>,
+    head: Head,
+    ask: &'a Ask,
+) -> BoxFuture<'a, (Vec<u8>, Share)> {
+    Box::pin(async move {
+        // The admission comes second: it looks tables and tokens up in a state that is no older than the sender's.
+        let early_reply = match Serving::begin(node, Some(sender), head, ask).await {
+            Ok(serving) => match serving.admit(sender).await {
+                Ok(Some(admitted)) => return serving.answer_admitted(admitted).await,
+                Ok(None) => serving.reply(Ok(Outcome::Done), None),
+                Err(failure) => serving.reply(Err(failure), None),
+            },
+            Err(refusal) => *refusal,
+        };
+        (encode_reply(&early_reply), node.transport.budget.share(Part::Pages))
+    })
+}
+
+/// The encoded [`Answer`] to a request of a newer release.
+pub(in crate::remote) fn not_understood() -> Vec<u8> {
+    let answer = Answer::Failed("this node does not understand the request".to_owned());
+    postcard::to_stdvec(&answer).expect("text can be encoded")
+}
+
+/// The encoded [`Answer`] of a node that tells nothing of its state.
+pub(in crate::remote) fn encode_refusal(failure: Failure) -> Vec<u8> {
+    encode_reply(&refusal(failure))
+}
+
+fn encode_reply(reply: &Reply) -> Vec<u8> {
+    let answer = Answer::Remote(postcard::to_stdvec(reply).expect("it has plain values").into());
+    postcard::to_stdvec(&answer).expect("bytes can be encoded")
 }
 
 fn refusal(failure: Failure) -> Reply {
     Reply { at: None, is_fit: false, voters: Vec::new(), outcome: Err(failure) }
 }
 
-pub(in crate::remote) fn answer<'a>(
+/// A request on a node that has reached the state which the sender has seen.
+struct Serving<'a> {
     node: &'a Arc<NodeShared>,
+    replica: Arc<Replica>,
+    /// `None`: the node's own program.
+    sender: Option<Sender<'a>>,
     head: Head,
     ask: &'a Ask,
-    origin: Origin,
-) -> BoxFuture<'a, Reply> {
-    Box::pin(async move {
+    deadline: Instant,
+}
+
+impl<'a> Serving<'a> {
+    async fn begin(
+        node: &'a Arc<NodeShared>,
+        sender: Option<Sender<'a>>,
+        head: Head,
+        ask: &'a Ask,
+    ) -> Result<Self, Box<Reply>> {
         let Some(replica) = node.replica() else {
-            return refusal(Failure::unavailable(node.why_no_replica()));
+            return Err(Box::new(refusal(Failure::unavailable(node.why_no_replica()))));
         };
         let deadline = runtime::after(runtime::ms(head.wait_ms.into()).min(WAIT_MAX));
         match reach(&replica, head.after).await {
-            Ok(()) => {}
+            Ok(()) => Ok(Self { node, replica, sender, head, ask, deadline }),
             Err(lost @ Failure::Remote(RemoteError::PositionLost)) => {
-                return Reply { at: Some(seen(&replica.store.read())), ..refusal(lost) };
+                Err(Box::new(Reply { at: Some(seen(&replica.store.read())), ..refusal(lost) }))
             }
-            Err(failure) => return refusal(failure),
+            Err(failure) => Err(Box::new(refusal(failure))),
         }
-        let has_leader = replica.hearing().leader(replica.node()).is_some();
-        let mut at = seen(&replica.store.read());
-        let outcome = match ask {
+    }
+
+    /// `None`: the request has nothing left to do.
+    async fn admit(&self, sender: Sender<'_>) -> Result<Option<Admitted>, Failure> {
+        // The sender may know a node that has a leader.
+        if !matches!(self.ask, Ask::Greet | Ask::Open { .. } | Ask::Read(_)) && !self.has_leader() {
+            return Err(Failure::NoLeader);
+        }
+        sender.admit(self.node, &self.replica, self.ask, self.deadline).await
+    }
+
+    async fn answer_admitted(&self, mut admitted: Admitted) -> (Vec<u8>, Share) {
+        let may_repeat = matches!(self.ask, Ask::Read(_) | Ask::Watch { .. });
+        loop {
+            let reply = self.carry_out().await;
+            admitted.conclude(|| Some(WriteError::from(reply.outcome.as_ref().err()?.clone()).to_string()));
+            let answer = encode_reply(&reply);
+            drop(reply);
+
+            let size = answer.len();
+            if admitted.try_hold(size) || !may_repeat {
+                return (answer, admitted.into_share());
+            }
+
+            // Only now is the size known. The records are read again when there is room for them.
+            drop(answer);
+            if let Err(busy) = admitted.wait_for_room(self.node, size).await {
+                return (encode_refusal(Failure::unavailable(busy)), admitted.into_share());
+            }
+        }
+    }
+
+    async fn carry_out(&self) -> Reply {
+        let Self { node, replica, deadline, .. } = self;
+        let origin = if self.sender.is_some() { Origin::Elsewhere } else { Origin::ThisNode };
+        let mut read_at = None;
+        let outcome = match self.ask {
             Ask::Greet => Ok(Outcome::Done),
-            Ask::Open { name, known } => open(&replica, name, *known),
+            Ask::Open { name, known } => open(replica, name, *known),
             Ask::Read(read) => {
                 let view = replica.store.view();
-                at = seen(&view);
+                read_at = Some(seen(&view));
                 reads::read(node, view, read, origin).await
             }
-            // The sender may know a node that has a leader.
-            _ if !has_leader && origin == Origin::Elsewhere => Err(Failure::NoLeader),
-            Ask::Linearize => linearize(&replica, deadline).await,
-            Ask::Declare { name, own } => declare(node, name, own).await,
-            Ask::Create(shape) => create(node, shape).await,
-            Ask::Contract { name, own } => {
-                changed(Box::pin(contract_for_client(node, name, &own.declaration())).await)
-            }
-            Ask::Drop(name) => changed(node.change_schema(SchemaChange::DropTable(name.clone())).await),
+            Ask::Linearize => linearize(replica, *deadline).await,
+            Ask::Declare { name, own } => definitions::declare(node, name, own).await,
+            Ask::Create(shape) => definitions::create(node, shape).await,
+            Ask::Contract { name, own } => definitions::contract(node, name, own).await,
+            Ask::Drop(name) => definitions::drop_table(node, name).await,
             Ask::Write { tables, request } => {
-                writes::write(node, &replica, tables, request, origin, deadline).await
+                writes::write(node, replica, tables, request, origin, *deadline).await
             }
             Ask::Watch { table, keys, after, waits, fence } => {
-                Box::pin(changes::watch(&replica, *table, keys, *after, *waits, fence.as_ref())).await
+                let wait = waits.then(|| changes::poll_wait(self.head.wait_ms));
+                Box::pin(changes::watch(node, replica, *table, keys, *after, wait, fence.as_ref())).await
             }
         };
-        if !matches!(ask, Ask::Read(_)) {
-            at = seen(&replica.store.read());
-        }
-        let is_fit = has_leader && !node.lifecycle.is_draining() && !node.is_stopping();
-        let tells_voters = head.wants_voters || head.after.is_some_and(|after| after.1.term < at.1.term);
-        Reply {
-            at: Some(at),
-            is_fit,
-            voters: if tells_voters { voters(node, &replica) } else { Vec::new() },
-            outcome,
-        }
-    })
+
+        let checked =
+            self.sender.map_or(Ok(()), |sender| sender.check_answer(node, replica, self.ask, &outcome));
+        self.reply(checked.and(outcome), read_at)
+    }
+
+    /// `read_at` is the state that a read has seen.
+    fn reply(&self, outcome: Result<Outcome, Failure>, read_at: Option<Seen>) -> Reply {
+        let Self { node, replica, head, .. } = self;
+        let at = read_at.unwrap_or_else(|| seen(&replica.store.read()));
+        let is_fit = self.has_leader() && !node.lifecycle.is_draining() && !node.is_stopping();
+
+        // Only a holder of the secret can dial the voters.
+        let wants_voters = head.wants_voters || head.after.is_some_and(|after| after.1.term < at.1.term);
+        let tells_voters = wants_voters && !matches!(self.sender, Some(Sender::Tunnel(_)));
+        let voters = if tells_voters { voters(node, replica) } else { Vec::new() };
+        Reply { at: Some(at), is_fit, voters, outcome }
+    }
+
+    fn has_leader(&self) -> bool {
+        self.replica.hearing().leader(self.replica.node()).is_some()
+    }
 }
 
 /// The voters, which hold every table: the leader first, and without those that drain or are unreachable.
@@ -171,29 +253,4 @@ async fn reach(replica: &Replica, after: Option<Seen>) -> Result<(), Failure> {
 async fn linearize(replica: &Replica, deadline: Instant) -> Result<Outcome, Failure> {
     replica.read_index().ok_or(Failure::NoLeader)?.wait(deadline).await?;
     Ok(Outcome::Done)
-}
-
-async fn declare(node: &Arc<NodeShared>, name: &TableName, own: &Shape) -> Result<Outcome, Failure> {
-    // This node may not know yet that the table was dropped.
-    crate::data::ddl::declare::catch_up(node).await?;
-    changed(ensure(node, &Wanted::named(name, &own.declaration())).await)
-}
-
-fn changed<T>(outcome: Result<T, TableError>) -> Result<Outcome, Failure> {
-    match outcome {
-        Ok(_) => Ok(Outcome::Done),
-        Err(TableError::Write(error)) => Err(error.into()),
-        Err(other) => Err(Failure::Rejected(Rejection::Schema(other.to_string()))),
-    }
-}
-
-async fn create(node: &NodeShared, shape: &Shape) -> Result<Outcome, Failure> {
-    match layouts::create(node, Box::new((*shape.def).clone()), Arc::clone(&shape.layout), false).await {
-        Ok(_) => Ok(Outcome::Done),
-        // Creating the same table twice does no harm.
-        Err(error) if matches!(error.kind, AdminErrorKind::NotReady | AdminErrorKind::Unknown) => {
-            Err(Failure::unavailable(error))
-        }
-        Err(error) => Err(Failure::Rejected(Rejection::Schema(error.message))),
-    }
 }

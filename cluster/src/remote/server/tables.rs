@@ -42,13 +42,18 @@ fn known_as(view: &View, table: &Table) -> Known {
     Known { cluster: seen(view).2, id: table.id, version: table.def.shape.version }
 }
 
+/// The table that was known, or else the table of this name.
+pub(super) fn to_open<'v>(view: &'v View, name: &TableName, known: Option<Known>) -> Option<&'v Arc<Table>> {
+    let schema = view.schema();
+    let same =
+        known.filter(|known| known.cluster == seen(view).2).and_then(|known| schema.table_by_id(known.id));
+    same.or_else(|| schema.table(name.as_str()))
+}
+
 pub(super) fn open(replica: &Replica, name: &TableName, known: Option<Known>) -> Result<Outcome, Failure> {
     let view = replica.store.view();
     let schema = view.schema();
-    let same =
-        known.filter(|known| known.cluster == seen(&view).2).and_then(|known| schema.table_by_id(known.id));
-    let table =
-        same.or_else(|| schema.table(name.as_str())).ok_or_else(|| Failure::NoSuchTable(name.clone()))?;
+    let table = to_open(&view, name, known).ok_or_else(|| Failure::NoSuchTable(name.clone()))?;
     Ok(Outcome::Opened(Opened {
         known: known_as(&view, table),
         shape: Shape { def: Arc::clone(&table.def), layout: schema.layout(table) },

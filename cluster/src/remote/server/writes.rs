@@ -23,11 +23,8 @@ pub(super) async fn write(
     deadline: Instant,
 ) -> Result<Outcome, Failure> {
     check(&replica.store.read(), tables, request, origin)?;
-    // The program's own shutdown hooks may still write.
-    let accepted = node.admin.accept_write();
-    if accepted.is_none() && origin == Origin::Elsewhere {
-        return Err(Failure::unavailable("the node is stopping"));
-    }
+    // A stopping node waits for the writes of its own program too, and refuses none: shutdown hooks may still write.
+    let _accepted = if origin == Origin::ThisNode { node.admin.accept_write() } else { None };
     let outcome = node.write_again(request, deadline).await;
     if let Err(WriteError::Rejected(
         Rejection::Conflict { version, .. }

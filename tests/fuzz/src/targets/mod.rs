@@ -12,6 +12,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "connection", run: wire::connection },
     Target { name: "handshake", run: wire::handshake },
     Target { name: "call", run: wire::call },
+    Target { name: "client_request", run: wire::client_request },
     Target { name: "answer", run: wire::answer },
     Target { name: "bulk", run: wire::bulk },
     Target { name: "raft", run: wire::raft },

@@ -18,6 +18,11 @@ pub(super) fn call(bytes: &[u8]) {
     decoders::service_message(bytes);
 }
 
+/// What a typed client with a token sends.
+pub(super) fn client_request(bytes: &[u8]) {
+    decoders::client_request(bytes);
+}
+
 /// Answers on the calls lane.
 pub(super) fn answer(bytes: &[u8]) {
     decoders::answer(bytes);

@@ -1,0 +1,53 @@
+//! What a node knows of the tables of `tabularaft-shards`: their names, which are persistent.
+//!
+//! Adding a shard, moving slots or dropping a sharded table reaches a node as a write of one record. So that write has the
+//! audit event.
+
+use serde_json::Value as Json;
+use tabularaft_schema::{Schema, TableName};
+use tabularaft_store::View;
+
+use crate::engine::write::Op;
+
+/// In the home cluster: the shards, their tables and the planned moves.
+const CATALOG: &str = "shards.catalog";
+/// In each shard: its slots.
+const HOLDING: &str = "shards.holding";
+/// The mover's notes of its progress.
+const PROGRESS: [&str; 2] = ["shards.report", "shards.import"];
+/// Ends the name of a shard's part of a sharded table.
+const PART_SUFFIX: &str = ".part";
+
+/// Whether the table belongs to the shards. A write past their fence could be lost in a move.
+pub(super) fn is_of_shards(schema: &Schema, table: &TableName) -> bool {
+    let name = table.as_str();
+    let is_part = name.ends_with(PART_SUFFIX) && schema.table(HOLDING).is_some();
+    is_part || name == CATALOG || name == HOLDING || PROGRESS.contains(&name)
+}
+
+/// The text of the audit event, if the operation changes the shards. It has the start of each field that changes.
+pub(super) fn audit_text(view: &View, op: &Op) -> Option<String> {
+    let table = view.schema().table_by_id(op.table()?)?;
+    let name = table.def.name.as_str();
+    if name != CATALOG && name != HOLDING {
+        return None;
+    }
+    let (key, record) = match op {
+        Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } => (key, value),
+        Op::Delete { .. } | Op::DeleteObject { .. } => return Some(format!("shards delete {name}")),
+        _ => return Some(format!("shards change {name}")),
+    };
+
+    let layout = view.schema().layout(table);
+    let stored = view.table(table.id).and_then(|copy| copy.get(key).ok().flatten());
+    let before = stored.and_then(|row| layout.to_json(row.value()).ok()).unwrap_or_default();
+    let mut text = format!("shards change {name}");
+    if let Ok(Json::Object(after)) = layout.to_json(record) {
+        for (field, value) in after.iter().filter(|(field, value)| before.get(field.as_str()) != Some(*value))
+        {
+            let value = value.to_string();
+            text += &format!(" {field}={value:.150}");
+        }
+    }
+    Some(text)
+}
